@@ -13,10 +13,11 @@ from finality.cli.context import context_of
 from finality.cli.jobs import checked_key
 from finality.cli.output import note, plain, show_json, show_table
 from finality.clock import show_moment
-from finality.core.errors import Failed, UsageError
+from finality.core.errors import DependencyError, Failed, UsageError
 from finality.core.names import Names
 from finality.core.notes import note_key
 from finality.executor.action import read_action
+from finality.executor.http_client import Away
 from finality.executor.memory import PAUSE, pause_of
 from finality.executor.order import Order
 from finality.executor.service import actions_of
@@ -83,7 +84,10 @@ def try_out(
         names = ", ".join(sorted(name for tenant, name in known if tenant == order.tenant)) or "none"
         raise UsageError(f"tenant {order.tenant} has no action {action!r}; there are: {names}")
     chosen = known[order.tenant, action]
-    result = carry_out(chosen, Means(context.actions, chosen.spec, order, is_rehearsal=True))
+    try:
+        result = carry_out(chosen, Means(context.actions, chosen.spec, order, is_rehearsal=True))
+    except Away as away:
+        raise DependencyError(f"the target of {action} is away ({away}): check its url, or try later") from None
     if as_json:
         show_json({"ok": result.ok, "request": result.request, "answer": result.answer})
     else:

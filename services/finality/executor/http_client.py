@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import Mapping, Sequence
-from http.client import HTTPException
+from http.client import HTTPException, InvalidURL
 from typing import Any, NamedTuple
 from urllib.error import HTTPError, URLError
 from urllib.request import HTTPRedirectHandler, HTTPSHandler, ProxyHandler, Request, build_opener
@@ -24,11 +24,13 @@ _SHOWN = 300  # characters of an answer that are kept
 
 
 class Away(Exception):
-    """The target does not answer, or asks for patience. after_s: for how long, 0 = it does not say."""
+    """The target does not answer, or asks for patience. after_s: for how long, 0 = it does not say.
+    is_unsure: it may have done what was asked all the same."""
 
-    def __init__(self, text: str, after_s: float = 0) -> None:
+    def __init__(self, text: str, after_s: float = 0, is_unsure: bool = False) -> None:
         super().__init__(text)
         self.after_s = after_s
+        self.is_unsure = is_unsure
 
 
 class Refused(Exception):
@@ -114,7 +116,11 @@ class Http:
                 return found
             if error.code in (408, 425, 429) or error.code >= 500:
                 after = error.headers.get("Retry-After", "")
-                raise Away(found.text, float(after) if after.isdigit() else 0) from None
+                raise Away(found.text, float(after) if after.isdigit() else 0, error.code >= 500) from None
             raise Refused(found.text) from None
-        except (URLError, HTTPException, OSError) as error:
-            raise Away(str(getattr(error, "reason", None) or error or type(error).__name__)) from None
+        except URLError as error:  # before the whole request was sent
+            raise Away(str(error.reason)) from None
+        except (InvalidURL, ValueError):  # its text may hold a token
+            raise Refused("a header or the address holds a character that HTTP cannot carry there") from None
+        except (HTTPException, OSError) as error:
+            raise Away(str(error) or type(error).__name__, is_unsure=True) from None

@@ -8,7 +8,8 @@
 | the log was told | told | nothing |
 
 An order that nobody waits for any more is not begun. A target that is away is asked again, with growing pauses, until
-then. Orders in doubt are left to the fold: it lets them expire, and orders the next one if the contract allows it.
+then; but a request that may have arrived is in doubt where a second one could do harm. Orders in doubt are left to the
+fold: it lets them expire, and orders the next one if the contract allows it.
 
 Members of one group share the partitions of the topic of commands; offsets are stored behind orders that need nothing
 more. Only the site that leads acts.
@@ -42,6 +43,7 @@ _PAUSES_S = (1, 2, 5, 10, 20, 30)
 _MINUTE_NS = 60 * 10**9
 _MOST_WAITING = 10_000
 _GRACE_S = 20.0
+_CALM_S = 300.0  # a target that nobody has asked for so long hinders nobody
 CarryOut = Callable[[Action, Order, bool], Result]
 
 
@@ -53,7 +55,7 @@ class Answers(Protocol):
 
 
 class _Task:
-    """An order that is not over. due: when it is tried next, monotonic ns."""
+    """An order that is not over. due: when it is tried next, monotonic ns. is_ours: noted here as begun."""
 
     def __init__(self, order: Order, place: SourcePartition, offset: int) -> None:
         self.order = order
@@ -62,6 +64,7 @@ class _Task:
         self.due = 0
         self.tries = 0
         self.is_again = False
+        self.is_ours = False
         self.running: Future[Result] | None = None
 
 
@@ -105,7 +108,7 @@ class Executor:
         self._memory.follow()
         if not self._leads():
             time.sleep(0.1)
-            return 0
+            return self._collect()  # who leads now finds the answers in the notes
         count = self._take()
         if self._memory.pause is None:
             self._log.ends("actions_rest")
@@ -114,7 +117,7 @@ class Executor:
             self._log.begins(
                 "actions_rest", f"{self._memory.pause.owner} paused all actions: {self._memory.pause.reason}"
             )
-        count += self._collect()
+        count += self._collect() + self._tell()
         self._store()
         return count
 
@@ -128,6 +131,7 @@ class Executor:
         with suppress(FinalityError):
             while any(task.running is not None for task in self._tasks.values()) and time.monotonic() < over:
                 self._collect()
+                self._tell()
                 time.sleep(0.05)
         self._pool.shutdown(wait=False, cancel_futures=True)
         self._reader.close()
@@ -172,8 +176,13 @@ class Executor:
         chosen: list[tuple[_Task, Action]] = []
         for ident, task in list(self._tasks.items()):
             order = task.order
+            if task.running is not None or task.due > now:
+                continue
             known = self._memory.order(ident)
-            if task.running is not None or task.due > now or (known is not None and known.state != "begun"):
+            if known is not None and (known.is_over or not (task.is_ours or self._is_wanted(task))):
+                del self._tasks[ident]  # somebody else took it up while it waited here
+                continue
+            if known is not None and known.state != "begun":
                 continue
             if order.ends <= self._clock.wall_ns():
                 self._end(task, "expired", "nobody waits for it any more")
@@ -184,6 +193,7 @@ class Executor:
                 self._end(task, "failed", f"tenant {order.tenant} has no action {order.action!r}")
                 continue
             if len(chosen) < free and self._is_in_bounds(order, now):
+                task.is_ours = True
                 chosen.append((task, action))
         self._memory.keep({task.order.id: self._note(task, "begun") for task, _ in chosen})
         for task, action in chosen:
@@ -203,28 +213,33 @@ class Executor:
         return True
 
     def _collect(self) -> int:
-        """Results, and telling the log of them."""
+        """Remember what targets have answered."""
         ended: dict[str, Done] = {}
         for ident, task in self._tasks.items():
             if task.running is None or not task.running.done():
                 continue
+            order = task.order
+            about = f"{order.tenant}/{order.action}"
             try:
                 result = task.running.result()
             except Away as away:
                 task.running = None
+                self._log.begins("target_away", f"action {order.action}: {away}", about, _CALM_S)
+                if away.is_unsure and not may_repeat(self._actions[order.tenant, order.action]):
+                    ended[ident] = self._note(task, "in doubt", answer=f"{away}; it is not sent twice")
+                    continue
                 pause = max(away.after_s, _PAUSES_S[min(task.tries - 1, len(_PAUSES_S) - 1)])
                 task.due = self._clock.monotonic_ns() + int(pause * 1e9)
-                self._log.begins("target_away", f"action {task.order.action}: {away}", task.order.action)
                 continue
             task.running = None
-            self._log.ends("target_away", task.order.action)
+            self._log.ends("target_away", about=about)
             ended[ident] = self._note(task, "done" if result.ok else "failed", result.request, result.answer)
         if ended:
             self._hook.at("order.answered", -1)
         self._memory.keep(ended)
         for done in ended.values():
             self._say(done)
-        return len(ended) + self._tell()
+        return len(ended)
 
     def _tell(self) -> int:
         """Tell the log of all that have ended."""

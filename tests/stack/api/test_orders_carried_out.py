@@ -57,8 +57,11 @@ def test_a_failed_job_is_run_again_and_its_history_says_why_and_how(site: Served
     site.command("contracts", "apply", str(site.folder / "nightly.yaml"))
     event = {"job": JOB, "phase": "FAILED", "attempt": 1, "at": "2026-03-12T01:00:00Z"}
     (site.folder / "first.ndjson").write_text(json.dumps(event) + "\n")
-    site.command("replay", "--source", "canonical", str(site.folder / "first.ndjson"))
     executor = site.services[-1]
+    site.command("actions", "pause", "--owner", "ada", "--reason", "the cluster moves")
+    until(lambda: "ada paused all actions: the cluster moves" in executor.said, lambda: f"the pause of {executor}")
+    site.command("replay", "--source", "canonical", str(site.folder / "first.ndjson"))
+    site.command("actions", "resume")
     until(lambda: site.outcomes().get(JOB) == "SATISFIED", lambda: f"{site.outcomes()}\n{executor.said}")
     shown = finality("--config", site.config, "jobs", "show", JOB, "--json", folder=site.folder).document
     assert "command" in [row["kind"] for row in shown["history"]]

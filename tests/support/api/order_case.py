@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from finality.core.interfaces import LineLog, RawRecord, SourcePartition
+from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.records import Record
 from finality.executor.action import Action, read_action
 from finality.executor.loop import Executor
 from finality.executor.memory import Memory
 from finality.executor.order import Order
 from finality.executor.targets import Means, Result, carry_out
+from finality.runtime.service_log import ServiceLog, plain_lines
 from finality.settings import ActionOptions
 from support.api.kept_notes import KeptNotes
 from support.waiting import until
@@ -76,6 +77,7 @@ class OrderCase:
         self.notes = KeptNotes()
         self.told: list[tuple[str, bool]] = []
         self.lines: list[str] = []
+        self.log = ServiceLog(plain_lines(self.lines.append), lambda: self.now / 1e9)
         self.leads = True
         self.dies_at = ""
         self._all: list[Executor] = []
@@ -111,7 +113,7 @@ class OrderCase:
             self,
             lambda: self.leads,
             self,
-            LineLog(self.lines.append),
+            self.log,
             self,
             self.options.at_once,
             self.options.a_minute,

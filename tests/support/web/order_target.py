@@ -21,7 +21,7 @@ class Seen(NamedTuple):
 
 
 class OrderTarget:
-    """answer: status and document for a request; default 200. effects: what was done, by key, each once."""
+    """answer: status and document for a request; default 200, 0 hangs up. effects: what was done, by key, once."""
 
     def __init__(self, answer: Callable[[Seen], tuple[int, Any]] = lambda seen: (200, {"ok": True})) -> None:
         self.answer = answer
@@ -38,6 +38,8 @@ class OrderTarget:
                 status, document = target.answer(seen)
                 if status < 300 and "idempotency-key" in seen.headers:
                     target.effects.setdefault(seen.headers["idempotency-key"], body)
+                if not status:
+                    return
                 content = json.dumps(document).encode()
                 self.send_response(status)
                 self.send_header("Content-Length", str(len(content)))
@@ -51,7 +53,7 @@ class OrderTarget:
 
         self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self._server.server_port}"
-        Thread(target=self._server.serve_forever, daemon=True).start()
+        Thread(target=self._server.serve_forever, args=(0.02,), daemon=True).start()
 
     def close(self) -> None:
         """Free the address."""

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
+from finality.core.errors import DependencyError
+from finality.core.job_key import job_key
 from finality.core.notes import note_key
-from finality.executor.memory import PAUSE
-from finality.site.promises.orders import orders_in
+from finality.executor.memory import PAUSE, Memory
+from finality.site.promises.orders import Done, State, orders_in
 from support.api.order_case import Killed, OrderCase, action_of, order_of
 from support.waiting import until
 from support.web.order_target import OrderTarget
@@ -31,6 +34,11 @@ def http_case(target: OrderTarget, idempotent: bool = True, **options: object) -
         f'http: {{url: "{target.url}/run/${{id}}", idempotent: {str(idempotent).lower()}, json: {{job: "${{job}}"}}}}'
     )
     return OrderCase(action_of(spec), targets=(target.url,), **options)
+
+
+def states_of(case: OrderCase) -> list[State]:
+    """Of all orders that are remembered."""
+    return sorted(done.state for done in orders_in(case.notes.notes, case.now).values())
 
 
 @pytest.mark.parametrize("step", ["order.begun", "order.answered", "order.told"])
@@ -90,11 +98,13 @@ def test_a_target_that_is_away_is_asked_again_until_nobody_waits(target: OrderTa
         case.now += SECOND
     assert len(target.seen) < 60, "pauses grow"
     assert len([line for line in case.lines if "503" in line]) == 1, "one message for all of it"
+    assert list(case.log.states) == ["target_away"]
     target.answer = lambda seen: (200, {})
     case.now += 60 * SECOND
     case.run(executor, 1)
     assert case.told == [(first, True)]
-    assert sorted(done.state for done in orders_in(case.notes.notes, case.now).values()) == ["done", "expired"]
+    assert case.log.states == {}, "and the alert ends"
+    assert states_of(case) == ["done", "expired"]
     case.close()
 
 
@@ -131,8 +141,6 @@ def test_what_cannot_be_done_is_told_at_once(target: OrderTarget) -> None:
 
 def test_a_jobs_name_stays_text_everywhere(target: OrderTarget, tmp_path: Path) -> None:
     name = "$(touch x); {{7*7}} ${order} ../../admin"
-    from finality.core.job_key import job_key
-
     key = job_key("acme", "canonical", "prod", "nightly", name)
     spec = f'command: {{run: [/bin/echo, "-n", "job=${{id}}", "$${{id}}"], folder: "{tmp_path}"}}'
     case = OrderCase(action_of(spec), commands=("/bin/echo",))
@@ -152,3 +160,89 @@ def test_a_jobs_name_stays_text_everywhere(target: OrderTarget, tmp_path: Path) 
     assert "is not on the list" in done.answer, "its dots could lead out of the path"
     with suppress(Killed):
         case.close()
+
+
+@pytest.mark.parametrize(
+    ("status", "idempotent", "requests", "state"),
+    [(0, False, 1, "in doubt"), (504, False, 1, "in doubt"), (429, False, 2, "done"), (0, True, 2, "done")],
+)
+def test_what_may_have_arrived_goes_again_only_where_that_is_harmless(
+    target: OrderTarget, status: int, idempotent: bool, requests: int, state: State
+) -> None:
+    case = http_case(target, idempotent)
+    order_of(case, 1, expires_after=str(10**6 * SECOND))
+    target.answer = lambda seen: (status if len(target.seen) == 1 else 200, {})
+    executor = case.begin()
+
+    def step() -> None:
+        case.now += SECOND
+        executor.step()
+
+    until(lambda: case.topic.committed, "the end of the order", step)
+    assert (len(target.seen), states_of(case)) == (requests, [state])
+    case.close()
+
+
+def test_what_found_no_connection_is_not_in_doubt() -> None:
+    with socket.socket() as deaf:
+        deaf.bind(("127.0.0.1", 0))
+        url = f"http://127.0.0.1:{deaf.getsockname()[1]}"
+        case = OrderCase(action_of(f'http: {{url: "{url}/run"}}'), targets=(url,))
+        order_of(case, 1)
+        until(lambda: case.log.states, "a first try", case.begin().step)
+    assert states_of(case) == ["begun"]
+    case.close()
+
+
+@pytest.mark.parametrize(("there", "here"), [("begun", "in doubt"), ("in doubt", "in doubt"), ("expired", "expired")])
+def test_an_order_that_waited_here_while_the_other_site_took_it_up_is_not_sent(
+    target: OrderTarget, there: State, here: State
+) -> None:
+    case = http_case(target, idempotent=False, a_minute=1)
+    order_of(case, 1)
+    waits = order_of(case, 2)
+    executor = case.begin()
+    case.run(executor, 1)
+    assert states_of(case) == ["done"], "one a minute"
+    case.now += 61 * SECOND
+    Memory(case.notes, case).keep({waits: Done("acme/canonical/prod/nightly/2", "rerun", 1, there, 1)})
+    executor.step()
+    assert (len(target.seen), states_of(case), case.topic.committed) == (1, ["done", here], 2)
+    case.close()
+
+
+def test_an_answer_that_comes_after_a_takeover_is_kept_for_the_new_site(target: OrderTarget) -> None:
+    case = http_case(target, idempotent=False)
+    order = order_of(case, 1)
+    target.answer = lambda seen: (200, until(lambda: not case.leads, "the takeover"))
+    old = case.begin()
+    old.step()
+    case.leads = False
+    until(lambda: states_of(case) == ["done"], "the answer", old.step)
+    assert case.told == []
+    case.leads = True
+    case.run(case.begin(), 1)
+    assert (case.told, len(target.seen)) == ([(order, True)], 1)
+    case.close()
+
+
+@pytest.mark.parametrize("name", ["夜間", "two\nlines"])
+def test_a_name_that_fits_in_no_header_fails_its_order_alone(target: OrderTarget, name: str) -> None:
+    case = OrderCase(action_of(f'http: {{url: "{target.url}/", headers: {{X-Job: "${{id}}"}}}}'), targets=(target.url,))
+    odd, usual = order_of(case, 1, job=job_key("acme", "canonical", "prod", "nightly", name)), order_of(case, 2)
+    case.run(case.begin(), 2)
+    assert (sorted(case.told), len(target.seen)) == ([(odd, False), (usual, True)], 1)
+    case.close()
+
+
+def test_an_order_whose_beginning_could_not_be_noted_is_sent_once_it_can(target: OrderTarget) -> None:
+    case = http_case(target, idempotent=False)
+    order = order_of(case, 1)
+    executor = case.begin()
+    case.notes.trouble = "no room"
+    with pytest.raises(DependencyError):
+        executor.step()
+    case.notes.trouble = ""
+    case.run(executor, 1)
+    assert (case.told, len(target.seen)) == ([(order, True)], 1)
+    case.close()

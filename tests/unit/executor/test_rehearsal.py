@@ -1,0 +1,39 @@
+"""`finality actions try` as people run it."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+
+from support.command import Ended, faults_of, finality
+from support.web.order_target import OrderTarget
+
+HEAD = "apiVersion: finality.dev/v1alpha1\nkind: Action\nmetadata: {name: rerun, tenant: acme}\n"
+
+
+def tried(target: OrderTarget, folder: Path) -> Ended:
+    """An action that asks its target before it changes anything. No broker is asked."""
+    (folder / "actions").mkdir()
+    spec = f'spec: {{argo: {{url: "{target.url}", namespace: jobs, retry: "${{id}}"}}}}\n'
+    (folder / "actions" / "rerun.yaml").write_text(HEAD + spec)
+    place = target.url.removeprefix("http://")
+    (folder / "finality.toml").write_text(
+        f'[sites.primary]\nkafka = {{"bootstrap.servers" = "{place}"}}\nredis = {{url = "redis://{place}"}}\n'
+        f'[actions]\ntargets = ["{target.url}"]\n'
+    )
+    words = ("actions", "try", "rerun", "--job", "acme/canonical/prod/run/7", "--json")
+    return finality("--config", "finality.toml", *words, folder=folder)
+
+
+def test_it_says_what_would_be_sent(tmp_path: Path) -> None:
+    with closing(OrderTarget(lambda seen: (200, {"status": {"phase": "Failed"}}))) as target:
+        done = tried(target, tmp_path)
+    assert (done.code, faults_of("actions-try", done.document)) == (0, [])
+    assert done.document["request"].startswith(f"PUT {target.url}/api/v1/workflows/jobs/7/retry")
+    assert [seen.method for seen in target.seen] == ["GET"]
+
+
+def test_a_target_that_is_away_gets_one_line(tmp_path: Path) -> None:
+    with closing(OrderTarget(lambda seen: (503, {}))) as target:
+        done = tried(target, tmp_path)
+    assert (done.code, len(done.err.splitlines()), "503" in done.err) == (3, 1, True), done
