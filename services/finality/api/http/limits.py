@@ -60,7 +60,7 @@ class Rate:
         now = self._clock()
         left, at = self._left.pop(visitor, (_AT_ONCE, now))
         left = min(_AT_ONCE, left + (now - at) * _EACH_SECOND)
-        self._left[visitor] = (max(left - 1, 0.0), now)
+        self._left[visitor] = (left - 1 if left >= 1 else left, now)
         if len(self._left) > _REMEMBERED:
             self._left.popitem(last=False)
         return left >= 1

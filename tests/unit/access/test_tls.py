@@ -1,0 +1,40 @@
+"""The API with a certificate."""
+
+from __future__ import annotations
+
+import json
+import ssl
+from contextlib import closing
+from pathlib import Path
+from urllib.request import urlopen
+
+import pytest
+
+from clusters.secured import Authority
+from finality.api.http.serve import Server, check_certificate
+from finality.core.errors import UsageError
+from finality.runtime.telemetry.serve_pages import Address
+from support.api.api_case import ApiCase, model_events
+from support.waiting import PATIENCE_S
+
+
+def test_it_answers_who_trusts_its_authority(tmp_path: Path) -> None:
+    authority = Authority(tmp_path)
+    cert, key = map(str, authority.issue("api"))
+    trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    trust.load_verify_locations(authority.file)
+    with closing(ApiCase(tmp_path, model_events())) as case:
+        case.read()
+        with (
+            closing(Server(case.app, Address("127.0.0.1", 0), cert, key)) as server,
+            urlopen(f"https://{server.address}/api/v1/jobs?limit=1", timeout=PATIENCE_S, context=trust) as answer,
+        ):
+            assert len(json.load(answer)["jobs"]) == 1
+
+
+def test_a_certificate_needs_its_own_key(tmp_path: Path) -> None:
+    authority = Authority(tmp_path)
+    (cert, _), (_, other) = authority.issue("api"), authority.issue("other")
+    for key in ("", str(other), str(tmp_path / "absent")):
+        with pytest.raises(UsageError, match="belong together"):
+            check_certificate(str(cert), key)
