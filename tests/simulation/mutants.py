@@ -48,8 +48,8 @@ SUCCESSION = "workers/reconciler/succession.py"
 MUTANTS = (
     Mutant("repeats are taken again", FOLD, "known is not None and at <= known", "False", "hole,crash"),
     Mutant("repeats in a pack are taken again", FOLD, "places[0] > known and (before is", "(before is", "hole,crash"),
-    Mutant("the short way forgets an older ending", "core/jobs/usual_events.py", "order < job.order", "False"),
-    Mutant("the short way folds what was finished", "core/jobs/usual_events.py", "key not in state.tombstones", "True"),
+    Mutant("the short way forgets an older ending", "core/jobs/usual/events.py", "order < job.order", "False"),
+    Mutant("the short way folds what was finished", "core/jobs/usual/events.py", "key not in state.tombstones", "True"),
     Mutant("a gap in the source is not noticed", FOLD, "(known is None or before > known)", "False", "hole"),
     Mutant(
         "offsets are committed before the flush",

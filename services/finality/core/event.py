@@ -152,7 +152,7 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fiel
 
 _NO_TIME = "a time is not decimal nanoseconds"
 _decoder = msgspec.json.Decoder(Event)
-_encoder = msgspec.json.Encoder(order="sorted")
+_encoder = msgspec.json.Encoder(order="deterministic")  # sorts dictionaries; the fields are in order
 
 
 def decode_event(value: bytes) -> Event:
@@ -212,7 +212,7 @@ def fault_of(event: Event) -> str:
 
 def is_time(value: str) -> bool:
     """True for a whole number within ±(2^63-1) in its one decimal form."""
-    if value.isdigit() and value.isascii() and len(value) < 19:
+    if value.isdigit() and value.isascii() and (len(value) < 19 or (len(value) == 19 and value < "9")):
         return value[0] != "0" or value == "0"
     digits = value[1:] if value[:1] == "-" else value
     if not (digits.isdigit() and digits.isascii() and len(digits) <= 19):

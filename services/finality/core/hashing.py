@@ -48,6 +48,7 @@ _INPUT_TAG = b"finality/input/1"
 _STREAM_TAG = b"finality/stream/1"
 _CONTENT_TAG = b"finality/content/1"
 _ITEM = shake_128(b"finality/item/1")
+_big_endian = int.from_bytes
 
 _CHAIN = struct.Struct(">16s32sQ32sQII32s")
 _INPUT = struct.Struct(">16s32sQIiiI")
@@ -140,4 +141,4 @@ def item_sum(item: bytes) -> int:
     """
     shake = _ITEM.copy()  # quicker than a new one by a fifth
     shake.update(item)
-    return int.from_bytes(shake.digest(_DIGEST_BYTES), "big")
+    return _big_endian(shake.digest(_DIGEST_BYTES))

@@ -42,7 +42,7 @@ from finality.core.jobs.quarantine import dispute
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import COMMAND as COMMAND_WAIT
 from finality.core.jobs.timers import HOLD, SETTLE
-from finality.core.jobs.usual_events import UsualEvents
+from finality.core.jobs.usual.events import UsualEvents
 from finality.core.log.genesis import Genesis
 from finality.core.log.packs import Pack, read_pack
 from finality.core.records import (

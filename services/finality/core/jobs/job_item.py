@@ -14,7 +14,7 @@ __all__ = ["export_extra", "export_job", "import_job", "text"]
 
 def text(time: int) -> str:
     """A time as hashed documents carry it: decimal ns, "" = unknown."""
-    return "" if time == NO_TIME else str(time)
+    return "" if time == NO_TIME else f"{time}"
 
 
 def _number(value: str) -> int:
@@ -23,21 +23,22 @@ def _number(value: str) -> int:
 
 def export_job(job: Job) -> list[Any]:
     """The job as one state item, without its key: a list in a fixed order, times and 64-bit numbers as text."""
+    order, starts = job.order, job.starts
     return [
         job.final,
         job.contract.name,
         job.contract.version,
-        [job.order[0], job.order[1], str(job.order[2])],
+        [order[0], order[1], f"{order[2]}"],
         job.phase,
         job.reason,
         job.word,
-        [list(content) for content in job.rivals],
-        [str(start) for start in job.starts],
+        [list(content) for content in job.rivals] if job.rivals else [],
+        [f"{starts[0]}"] if len(starts) == 1 else [str(start) for start in starts],
         text(job.end),
         text(job.created),
         text(job.latest),
-        str(job.deadline),
-        str(job.settle),
+        f"{job.deadline}" if job.deadline else "0",
+        f"{job.settle}" if job.settle else "0",
         job.signature,
         job.flags,
         export_extra(job.extra or _NO_EXTRA, job.numbered) if job.extra or job.numbered else None,

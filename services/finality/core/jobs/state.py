@@ -97,7 +97,7 @@ class State:
         """A job is about to change."""
         key = "j/" + job.key
         if key not in self._old:
-            self._old[key] = self._job_bytes(job)
+            self._old[key] = key.encode() + b"\0" + encode(export_job(job))
 
     def add(self, job: Job) -> None:
         """A new open job."""
@@ -113,6 +113,11 @@ class State:
         """An open job's outcome is in this step's entries; it becomes a tombstone when those have their indices."""
         self._finals[job.key] = job
         self.jobs.pop(job.key, None)
+
+    def bury_at_once(self, job: Job) -> None:
+        """As `finish` and `bury`, for a job that knows the index of its outcome."""
+        del self.jobs[job.key]
+        self.tombstones.put(job.key, encode(export_job(job)))
 
     def finishing(self, key: str) -> Job | None:
         """A job that finished within the step at hand."""
@@ -213,9 +218,6 @@ class State:
         if key not in self._old:
             self._old[key] = self._item(key)
 
-    def _job_bytes(self, job: Job) -> bytes:
-        return b"j/%b\0%b" % (job.key.encode(), encode(export_job(job)))
-
     def _stone_bytes(self, key: str) -> bytes:
         return b"j/%b\0%b" % (key.encode(), self.tombstones[key])
 
@@ -235,15 +237,13 @@ class State:
 
     def _item(self, key: str) -> bytes | None:
         """The current bytes of an item, None when there is none."""
-        if key[:2] == "j/":
-            job = self.jobs.get(key[2:])
-            if job is not None:
-                return self._job_bytes(job)
+        kind, _, rest = key.partition("/")
+        if kind == "j":
+            job = self.jobs.get(rest)
             try:
-                return b"%b\0%b" % (key.encode(), self.tombstones[key[2:]])
+                return key.encode() + b"\0" + (self.tombstones[rest] if job is None else encode(export_job(job)))
             except KeyError:
                 return None
-        kind, _, rest = key.partition("/")
         value: list[Any] | None = None
         if kind == "h":
             value = self._header()
@@ -268,17 +268,17 @@ class State:
     def digest(self) -> tuple[str, int]:
         """SHA-256 of the sum over all items, as hex, and how many items there are."""
         header = self.header = b"h\0" + encode(self._header())
-        changed = self.changed
+        changed, position = self.changed, self.position
+        gone = [old for old in self._old.values() if old is not None]
+        come = []
         for key, old in self._old.items():
-            if old is not None:
-                self._sum -= item_sum(old)
-                self._count -= 1
             new = self._item(key)
             if changed is not None and new != old:
-                changed[key] = (self.position, new)
+                changed[key] = (position, new)
             if new is not None:
-                self._sum += item_sum(new)
-                self._count += 1
+                come.append(new)
+        self._sum += sum(map(item_sum, come)) - sum(map(item_sum, gone))
+        self._count += len(come) - len(gone)
         self._old.clear()
         self._moved.clear()
         self.tombstones.pack()

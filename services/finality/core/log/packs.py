@@ -42,6 +42,8 @@ STEPS = "fn-steps"
 TRACES = "fn-traces"
 _STEP = rb"[0-9]{1,18}(?:\.[0-9]{1,9})?"
 _STEPS = re.compile(rb"(?:%b(?: %b)*)?" % (_STEP, _STEP))
+_SHORT = {b"%d" % step: step for step in range(1_000)}  # steps that need neither that pattern nor parsing
+_WRITTEN = tuple(_SHORT)
 _TRACE = re.compile(rb"[!-~]+")
 _NO_TRACE = b"-"
 _MOST = 10**18  # offsets have at most 18 digits
@@ -68,8 +70,8 @@ def encode_pack(pack: Pack) -> tuple[bytes, Headers]:
     """Value and headers of a pack's record."""
     steps, last = [], pack.places[0][0]
     for offset, ordinal in pack.places[1:]:
-        steps.append(b"%d.%d" % (offset - last, ordinal) if ordinal else b"%d" % (offset - last))
-        last = offset
+        step, last = offset - last, offset
+        steps.append(b"%d.%d" % (step, ordinal) if ordinal else _WRITTEN[step] if 0 <= step < 1_000 else b"%d" % step)
     headers: list[tuple[str, bytes | None]] = [
         (KIND, PACK),
         (SOURCE, encode_source(pack.first)),
@@ -89,9 +91,9 @@ def read_pack(value: bytes | None, headers: Headers) -> Pack:
         first = decode_source(known.get(SOURCE) or b"")
     except Rejected:
         raise Rejected("BAD_PACK", "its first place is none") from None
-    if _STEPS.fullmatch(steps) is None or len(values) != (steps.count(b" ") + 2 if steps else 1):
+    places = _places(first.at, steps) if len(values) == (steps.count(b" ") + 2 if steps else 1) else None
+    if places is None:
         raise Rejected("BAD_PACK", "its places are not as many as its events")
-    places = _places(first.at, steps)
     if places[-1][0] >= _MOST:
         raise Rejected("BAD_PACK", "a place is too great")
     if traces is None:
@@ -102,12 +104,16 @@ def read_pack(value: bytes | None, headers: Headers) -> Pack:
     return Pack(first, places, values, [b"" if trace == _NO_TRACE else trace for trace in parents])
 
 
-def _places(first: Coordinate, steps: bytes) -> list[Place]:
+def _places(first: Coordinate, steps: bytes) -> list[Place] | None:
+    """None where the steps are none."""
     if not steps:
         return [first]
-    if b"." not in steps:
-        offsets = accumulate(map(int, steps.split(b" ")), initial=first.offset)
+    try:
+        offsets = accumulate(map(_SHORT.__getitem__, steps.split(b" ")), initial=first.offset)
         return [first, *list(zip(offsets, repeat(0)))[1:]]
+    except KeyError:
+        if _STEPS.fullmatch(steps) is None:
+            return None
     places: list[Place] = [first]
     for step in steps.split(b" "):
         offsets_on, _, ordinal = step.partition(b".")

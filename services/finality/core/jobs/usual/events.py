@@ -10,12 +10,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from sys import intern
-from typing import NamedTuple
 
 import msgspec
 
 from finality.core.contracts.contract import Contract
-from finality.core.event import ENDED, MAX_EVENT_BYTES, OPEN, fault_of, phase_rank
+from finality.core.event import ENDED, MAX_EVENT_BYTES, fault_of, phase_rank
 from finality.core.hashing import encode
 from finality.core.job_key import is_job_key
 from finality.core.jobs.entries import DeltaEntry, Made
@@ -23,38 +22,15 @@ from finality.core.jobs.job import ENDED_PLACE, NO_TIME, Job, OrderKey
 from finality.core.jobs.job_rules import JobRules
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import DEADLINE
+from finality.core.jobs.usual.shapes import UsualEvent, plain_outcome, read_digits, read_usual
 
 __all__ = ["UsualEvents"]
 
-_RANKS = {phase: phase_rank(phase) for phase in (OPEN | ENDED) - {"UNKNOWN"}}
 _MOST_GROUPS = 10_000
 _HOLE = "\x7f"  # stands for what differs between two entries; never a whole text of a contract
 
 
-class _Event(msgspec.Struct, forbid_unknown_fields=True, gc=False):
-    """The fields that a usual event may have; see `Event`."""
-
-    job: str
-    at: str = ""
-    attempt: int = 0
-    created: str = ""
-    end: str = ""
-    labels: dict[str, str] | msgspec.UnsetType = msgspec.UNSET
-    max_attempts: int = 0
-    name: str = ""
-    parent: str = ""
-    phase: str = ""
-    precision: str = ""
-    reason: str = ""
-    revision: str = ""
-    revision_epoch: str = ""
-    root: str = ""
-    snapshot: bool = False
-    start: str = ""
-    word: str = ""
-
-
-class _Group(NamedTuple):
+class _Group(msgspec.Struct, gc=False):
     """What the jobs of one `tenant/source/instance/kind` share. contract: of new ones, None where a name or labels
     decide, or it is not simple."""
 
@@ -62,15 +38,12 @@ class _Group(NamedTuple):
     contract: Contract | None
 
 
-class _Owed(NamedTuple):
+class _Owed(msgspec.Struct, gc=False):
     """What an open plain job of a phase lacks: the delta entry before, between and behind its key and time."""
 
     signature: str
     head: bytes
     middle: bytes
-
-
-_decode = msgspec.json.Decoder(_Event).decode
 
 
 class UsualEvents:
@@ -111,7 +84,7 @@ class UsualEvents:
             if owed.signature != job.signature:
                 job.signature = owed.signature
                 state.index += 1
-                entry = b'%b%b%b"%d"}' % (owed.head, encode(job.key), owed.middle, state.log_time)
+                entry = b"".join((owed.head, encode(job.key), owed.middle, encode(state.log_time), b'"}'))
                 made.append(Made(state.index, len(made), "delta", entry))
         return number
 
@@ -124,29 +97,33 @@ class UsualEvents:
             return
         job.deadline = job.settle = 0
         job.signature = ""
-        entry = self._rules.outcome(job, contract, "outcome")
-        entry.time = str(state.log_time)
-        state.index += 1
-        job.final = state.index
-        made.append(Made(state.index, len(made), "outcome", encode(entry)))
-        state.finish(job)
-        state.bury()
+        state.index = job.final = state.index + 1
+        made.append(Made(state.index, len(made), "outcome", plain_outcome(job, state.log_time)))
+        state.bury_at_once(job)
 
     def _merge(self, value: bytes) -> tuple[Job, bool] | None:
         """The job with the event's evidence, and whether its order moved; None, and nothing changed, where the event is
         not usual."""
         try:
-            event = _decode(value)
+            event = read_usual(value)
+            when, revision = event.at, event.revision
+            if (when and not when.isdigit()) or (revision and not revision.isdigit()):
+                return None
+            at: int = read_digits(when) if when else NO_TIME
+            place: int = read_digits(revision) if revision else 0
         except (msgspec.DecodeError, UnicodeDecodeError):
             return None
-        state, key, when, revision = self._state, event.job, event.at, event.revision
-        rank = _RANKS.get(event.phase)
-        if rank is None or len(value) > MAX_EVENT_BYTES or fault_of(event):  # type: ignore[arg-type]  # has the fields
+        state, key = self._state, event.job
+        if len(value) > MAX_EVENT_BYTES:
             return None
-        at = int(when) if when else NO_TIME
+        start, created, end, epoch = event.start, event.created, event.end, event.revision_epoch
+        has_more_times = (start and start != when) or (created and created != when) or (end and end != when)
+        if (has_more_times or epoch or event.parent or event.root) and fault_of(event):  # type: ignore[arg-type]
+            return None
         if revision:
-            order = (1, int(event.revision_epoch or 0), int(revision))
+            order = (1, int(epoch) if epoch else 0, place)
         else:
+            rank = phase_rank(event.phase)
             order = (0, event.attempt, at * 16 + rank + (ENDED_PLACE if rank == 9 and state.fold_version > 1 else 0))
         prefix = key.rpartition("/")[0]
         group = self._groups.get(prefix) or self._group_of(prefix, key)
@@ -203,25 +180,26 @@ class UsualEvents:
         known = (contract.name, contract.version)
         entry = DeltaEntry(lack.actual, "pending", known, lack.delta, lack.expected, _HOLE, phase=phase, time=_HOLE)
         head, middle, _ = encode(entry).split(encode(_HOLE))
-        owed = self._owed[contract, phase] = _Owed(lack.signature, head, middle)
+        owed = self._owed[contract, phase] = _Owed(lack.signature, head, middle + b'"')
         return owed
 
 
-def _join(job: Job, event: _Event, at: int, order: OrderKey) -> tuple[Job, bool]:
+def _join(job: Job, event: UsualEvent, at: int, order: OrderKey) -> tuple[Job, bool]:
     """As `Job.merge`, for an event whose order is not the job's."""
-    created = int(event.created) if event.created else at
+    created = int(event.created) if event.created and event.created != event.at else at
     if created != NO_TIME and (job.created == NO_TIME or created < job.created):
         job.created = created
     if at > job.latest:  # noqa: PLR1730  # a call for each event
         job.latest = at
-    if event.start or event.attempt:
-        job.merge_attempt(event.attempt, int(event.start) if event.start else NO_TIME)
+    start = event.start
+    if start or event.attempt:
+        job.merge_attempt(event.attempt, at if start == event.at else int(start) if start else NO_TIME)
     if order < job.order:
         return job, False
     phase, reason, word = event.phase, event.reason, event.word
     job.order = order
     job.end = NO_TIME if phase not in ENDED else int(event.end) if event.end else at
-    job.phase = intern(phase)
+    job.phase = phase
     job.reason = intern(reason) if reason else ""
     job.word = intern(word) if len(word) < 64 else word
     return job, True

@@ -1,0 +1,37 @@
+"""The short way reads fields by means of its own. At the border of each, it says what the second fold says."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from finality.core.event import MAX_ATTEMPT, MAX_TIME
+from property.test_fold_two_ways import compare
+from support.histories.borg_history import Written, event_records, genesis
+from support.histories.drawn import History
+
+JOB = "default/s/i/run/1"
+NO_NUMBERS = ["00", "07", "-0", "+7", " 7", "7 ", "7\n", "7.0", "7e0", "1_0", "٧", "²", "null", "9" * 5_000, 7, None]
+NUMBERS = ["", *map(str, (0, 7, -7, 10**15, 10**18, 9 * 10**18, MAX_TIME, MAX_TIME + 1, 2**64)), *NO_NUMBERS]
+BORDERS = {
+    **dict.fromkeys(("at", "created", "start", "end", "revision", "revision_epoch"), NUMBERS),
+    **dict.fromkeys(("attempt", "max_attempts"), (-1, 0, MAX_ATTEMPT, MAX_ATTEMPT + 1, "1", True, 1.0)),
+    **dict.fromkeys(("job", "parent", "root"), ("", "a/b", "default/s/i/run/", "default/s/i/run/é", JOB + "2")),
+    "reason": ("", "E_1", "e", "É", "E\n", "\nE", "E" * 64, "E" * 65),
+    "word": ("", "\x7f", '"\\', "ü" * 256, "ü" * 257),
+    "phase": ("", "UNKNOWN", "succeeded", "RUNNING", "CONTINUED"),
+    "labels": ({}, {"a": "b"}, {"a": 1}, None),
+}
+
+
+@pytest.mark.parametrize("known", [False, True])
+@pytest.mark.parametrize("field", BORDERS)
+def test_both_folds_agree_at_the_borders_of_a_field(field, known):
+    kinds = set()
+    for value in BORDERS[field]:
+        events = [{"job": JOB, "at": "3", "phase": "PENDING"}] if known else []
+        events.append({"job": JOB, "at": "7", "phase": "SUCCEEDED", "revision": "2", field: value})
+        records = event_records([Written(b"key", json.dumps(event).encode()) for event in events])
+        kinds |= compare(History(genesis(), records))
+    assert {"outcome", "rejected"} <= kinds
