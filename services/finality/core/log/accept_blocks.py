@@ -18,7 +18,9 @@ voters of the epoch's site · I5 terms rise by one, one author each.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
+from itertools import chain as joined
+from itertools import repeat
 
 import msgspec
 from msgspec.structs import replace
@@ -61,7 +63,7 @@ class VoterRow(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fiel
     signature: str = ""
 
 
-class BlockRow(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
+class BlockRow(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):
     """One entry with its place: position of the input record that caused it, ordinal among that record's entries."""
 
     position: int
@@ -216,7 +218,7 @@ def accept_decoded(
         return _accept_leader(record, tip, home, copied)
     if copied == (tip.active == home):
         return "NOT_ACTIVE"
-    return _accept_block(record, tip, links, iter(own))
+    return _accept_block(record, tip, links, own)
 
 
 def accept_record(record: Record, tip: LogTip, home: Home, before: int, own: Iterable[OwnEntry] = ()) -> LogTip | str:
@@ -303,18 +305,17 @@ def _are_signed(rows: list[VoterRow], voters: Voters, stream: bytes, fact: tuple
     return all(is_signed(voters.key_of(row.replica), row.signature, said) for row in rows)
 
 
-def _accept_block(block: Block, tip: LogTip, links: list[bytes], own: Iterator[OwnEntry]) -> LogTip | str:
+def _accept_block(block: Block, tip: LogTip, links: list[bytes], own: Iterable[OwnEntry]) -> LogTip | str:
     refusal = _check_head(block, tip)
     if refusal:
         return refusal
     chain, position, ordinal = tip.chain, tip.position, tip.ordinal
-    index = tip.index
-    last = len(block.entries) - 1
+    index, stream, fold = tip.index, tip.stream, tip.fold
     control: bytes | None = None
     is_ours = False  # so far the chain is that of `own`
-    for place, row in enumerate(block.entries):
+    for row, known in zip(block.entries, joined(own, repeat(None)), strict=False):
         index += 1
-        entry = bytes(row.entry)
+        entry = b"" + row.entry  # half of what `bytes()` costs
         if row.position < position or (row.position == position and row.ordinal != ordinal + 1):
             return "ORDER"
         if row.position > position and (row.ordinal != 0 or row.position > MAX_INT):
@@ -322,16 +323,15 @@ def _accept_block(block: Block, tip: LogTip, links: list[bytes], own: Iterator[O
         if len(entry) > MAX_ENTRY_BYTES:
             return "ENTRY_SIZE"
         position, ordinal = row.position, row.ordinal
-        known = next(own, None)
-        same = known is not None and (known.position, known.ordinal, known.entry) == (position, ordinal, entry)
+        same = known is not None and known.entry == entry and known.position == position and known.ordinal == ordinal
         if is_ours and same and known is not None:
             chain = known.chain
         else:
-            chain = chain_next(tip.stream, index, chain, position, ordinal, tip.fold, entry)
+            chain = chain_next(stream, index, chain, position, ordinal, fold, entry)
             is_ours = same and known is not None and known.chain == chain
         links.append(chain)
-        if _CONTROL_MARK in entry:
-            if place != last:
+        if entry.partition(_CONTROL_MARK)[1]:  # `in` first tries it as a number, and makes an exception of that
+            if index != tip.index + len(block.entries):
                 return "CUT"
             control = entry
     if chain.hex() != block.chain:

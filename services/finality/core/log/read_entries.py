@@ -131,7 +131,7 @@ def _entries(block: Block, links: Iterable[bytes], offset: int) -> list[Certifie
     entries = []
     for row, after in zip(block.entries, links, strict=True):
         number += 1
-        entry = bytes(row.entry)
+        entry = b"" + row.entry
         entries.append(
             CertifiedEntry(number, row.position, row.ordinal, entry, chain, after, offset, term, epoch, voters)
         )

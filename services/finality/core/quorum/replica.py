@@ -35,8 +35,10 @@ from finality.core.log.accept_blocks import (
     LogTip,
     OwnEntry,
     VoterRow,
+    accept_decoded,
     accept_record,
     decode_log_record,
+    encode_log_record,
     first_tip,
 )
 from finality.core.log.accept_input import Home, InputTip, accept_input
@@ -44,7 +46,7 @@ from finality.core.log.genesis import FOLD_VERSIONS, Genesis, decode_genesis
 from finality.core.quorum.block_end import BlockEnd
 from finality.core.quorum.state_topic import CommitRecord
 from finality.core.quorum.votes import HashAtIndex
-from finality.core.records import Record
+from finality.core.records import COPY, Record
 
 __all__ = ["AcceptedBlock", "OwnEntry", "Quarantine", "Replica", "Start", "accepted_block"]
 
@@ -106,6 +108,7 @@ class Replica:
         self._inputs_from = 1
         self.marker: CommitRecord | None = None
         self._uncertified: deque[CommitRecord] = deque()
+        self._offered: tuple[bytes, Block] | None = None  # until the next record of the log is read
 
     @classmethod
     def restore(cls, genesis_value: bytes, partition: int, home: Home, start: Start) -> Replica:
@@ -181,7 +184,11 @@ class Replica:
 
     def read_log(self, record: Record) -> bool:
         """Take one record of the certified log. True when it was accepted."""
-        answer = accept_record(record, self.tip, self.home, self.log_records, self.window)
+        offered, self._offered = self._offered, None
+        if offered is not None and offered[0] == record.value and all(name != COPY for name, _ in record.headers):
+            answer = accept_decoded(offered[1], self.tip, self.home, False, [], self.window)
+        else:
+            answer = accept_record(record, self.tip, self.home, self.log_records, self.window)
         if isinstance(answer, str):
             self.counts["log." + answer] += 1
             return False
@@ -217,7 +224,7 @@ class Replica:
         own = self._row(tip.index)
         if own is None or own.chain != tip.chain or self._input_mark(tip.position) != tip.input_chain[:_MARK]:
             return False
-        while self.window and self.window[0].number <= tip.index:
+        for _ in range(tip.index - self.window[0].number + 1):
             self.window.popleft()
         del self._inputs[: (tip.position - self._inputs_from) * _MARK]
         self._inputs_from = tip.position
@@ -304,6 +311,11 @@ class Replica:
             term=tip.term,
             voters=list(voters),
         )
+
+    def offer(self, block: Block) -> bytes:
+        """The value of a block's record. Read back, it is known by these bytes: judged as any other, but not parsed."""
+        self._offered = encode_log_record(block), block
+        return self._offered[0]
 
     def certifiable(self, last: int) -> int:
         """The greatest index <= `last` at which a block may end now: see `BlockEnd`. 0 when none."""

@@ -250,7 +250,7 @@ class Leadership:
         block = replica.block(last, tuple([VoterRow(vote.replica, vote.boot, vote.signature.hex()) for vote in votes]))
         if block is None or block.last != last:
             return False
-        self._append(encode_log_record(block), BLOCK, now, block.term, block.last)
+        self._append(replica.offer(block), BLOCK, now, block.term, block.last)
         return True
 
     def votes_for(self, view: PartitionView, index: int) -> tuple[Vote, ...]:

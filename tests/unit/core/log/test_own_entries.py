@@ -10,7 +10,7 @@ import pytest
 from finality.core.log import accept_blocks
 from finality.core.log.accept_blocks import Block, Leader, VoterRow, accept_log, encode_log_record
 from finality.core.quorum.replica import Replica
-from finality.core.records import BLOCK, KIND, LEADER, Record
+from finality.core.records import BLOCK, COPY, KIND, LEADER, Record
 from support.histories.borg_history import HOME, event_records, genesis, head, sample_events
 
 
@@ -56,3 +56,21 @@ def test_what_was_changed_is_refused_all_the_same(replica: Replica, place: int, 
     answer = accept_log(value, replica.tip, HOME)
     assert isinstance(answer, str)
     assert accept_log(value, replica.tip, HOME, own=replica.window) == answer
+
+
+def test_a_block_that_was_offered_is_not_parsed_again(replica: Replica, monkeypatch: pytest.MonkeyPatch) -> None:
+    value = replica.offer(replica.block(replica.number, (VoterRow("r1", "boot"),)))
+    right = accept_log(value, replica.tip, HOME)
+    monkeypatch.delattr(accept_blocks, "decode_log_record")
+    assert replica.read_log(Record(0, 1, None, value, [(KIND, BLOCK)]))
+    assert replica.tip == right
+
+
+@pytest.mark.parametrize("reason", ["QUORUM", "NOT_ACTIVE", "CHAIN"])
+def test_an_offer_makes_nothing_count_that_others_refuse(replica: Replica, reason: str) -> None:
+    voter = "stranger" if reason == "QUORUM" else "r1"
+    value = replica.offer(replica.block(replica.number, (VoterRow(voter, "boot"),)))
+    value = value.replace(b"PENDING", b"RUNNING", 1) if reason == "CHAIN" else value
+    copy = [(COPY, b"2 1")] if reason == "NOT_ACTIVE" else []
+    assert not replica.read_log(Record(0, 1, None, value, [(KIND, BLOCK), *copy]))
+    assert replica.counts == {"log." + reason: 1}
