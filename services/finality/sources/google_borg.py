@@ -67,6 +67,7 @@ _SAVED = re.compile(rb"([0-9]+)\.0*")
 _EMPTY = frozenset((b"nan", b"na", b"n/a", b"null", b"none", b"\\n"))
 _COUNTING = frozenset(b",".join(b"%d" % n for n in range(columns)) for columns in (5, 8, 13))  # titles of pandas
 _AFTER = 2**58  # microseconds, beyond any of the trace
+_LATEST = MAX_TIME // 1000  # microseconds
 _LONGEST = 4096  # bytes of a row
 
 
@@ -141,9 +142,9 @@ class GoogleBorg:
             flag = _MISSING.get(missing) or f"MISSING_{_digits(missing)}"
             word = f"{word} missing-info {_digits(missing)}"
             reason = reason or flag
-        micros = int(_digits(time))
-        at = "" if micros in _UNKNOWN else str(micros * 1000)
-        if len(at) > 18 and int(at) > MAX_TIME:
+        micros = int(digits := _digits(time))
+        at = "" if micros in _UNKNOWN else digits + "000"
+        if at and micros > _LATEST:
             raise Rejected("BAD_ROW", f"time {micros} is out of range")
         event = Event(
             at=at,
@@ -155,7 +156,7 @@ class GoogleBorg:
             phase=phase,
             precision="us" if at else "none",
             reason=reason,
-            revision=str(min(micros, _AFTER) * 16 + rank) if phase else "",
+            revision=f"{(micros if micros < _AFTER else _AFTER) * 16 + rank}" if phase else "",
             root=parent,
             start=at if code == b"1" else "",
             word=word,
@@ -182,7 +183,7 @@ def _as_meant(value: bytes) -> list[bytes]:
 def _digits(column: bytes) -> str:
     if not column.isdigit() or len(column) > 20 or (column[0] == _ZERO and len(column) > 1):
         raise Rejected("BAD_ROW", f"{clip(repr(column), 40)} must be a whole number")
-    return column.decode("ascii")
+    return column.decode()
 
 
 def _text(column: bytes) -> str:

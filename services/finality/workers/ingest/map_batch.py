@@ -15,7 +15,9 @@ that the fold drops repeats and refuses what came after a hole.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import groupby
+from operator import attrgetter
 from typing import NamedTuple
 
 from finality.core.errors import Rejected
@@ -47,6 +49,7 @@ _FAULT_BYTES = 512  # of each text that says what is wrong with a rejected recor
 _HEADER_BYTES = 32_768  # of a rejected record's own headers, names included
 _PACK_EVENTS = 500  # their entries fit into one block of the certified log
 _PACK_BYTES = 65_536
+_KNOWN_JOBS = 10_000
 
 PartitionKey = Callable[[Event], str]
 
@@ -114,6 +117,7 @@ class BatchMapper:
         self._keys = keys
         self._part = part
         self._counts = counts
+        self._targets: dict[str, int] = {}  # input partitions of the latest jobs, whose keys are sound
 
     def map(
         self, batch: Sequence[RawRecord], sessions: Mapping[SourcePartition, Session], packs: bool
@@ -121,36 +125,57 @@ class BatchMapper:
         """The input records of a batch, each made when the one before it was appended. packs: whether there may be
         any."""
         most = _PACK_EVENTS if packs else 1
-        for raw in batch:
-            session = sessions.get(raw.place)
-            if session is None or raw.record.offset < session.next_offset:
-                continue  # of a partition that went away, or handed out before
-            self._counts["records"] += 1
-            try:
-                events = self._events_of(raw)
-            except Rejected as refusal:
-                self._counts["rejected"] += 1
-                yield from self._refuse(raw, session, refusal)
-            else:
-                self._counts["events"] += len(events)
-                yield from self._take(raw, session, events, most)
-            session.next_offset = raw.record.offset + 1
+        if len(self._targets) > _KNOWN_JOBS:
+            self._targets.clear()
+        for place, run in groupby(batch, attrgetter("place")):
+            session = sessions.get(place)
+            if session is not None:  # else it went away
+                yield from self._map_run(place.topic, run, session, most)
         for place, session in sessions.items():
             for target in list(session.waiting):
                 yield _release(place, session, target)
 
-    def _events_of(self, raw: RawRecord) -> list[tuple[Event, bytes]]:
-        """All events of a record, each checked, or `Rejected` for the whole record: never a part of one."""
+    def _map_run(self, topic: str, run: Iterable[RawRecord], session: Session, most: int) -> Iterator[Out]:
+        """Records that follow each other in one source partition."""
+        key_of = self._keys.get(topic, by_job)
+        records = taken = 0
+        for raw in run:
+            offset = raw.record.offset
+            if offset < session.next_offset:
+                continue  # handed out before
+            records += 1
+            try:
+                events = self._events_of(topic, raw)
+            except Rejected as refusal:
+                self._counts["rejected"] += 1
+                yield from self._refuse(raw, session, refusal)
+            else:
+                taken += len(events)
+                if full := self._take(raw, session, events, most, key_of):
+                    yield from full
+            session.next_offset = offset + 1
+        self._counts["records"] += records
+        self._counts["events"] += taken
+
+    def _events_of(self, topic: str, raw: RawRecord) -> list[tuple[Event, bytes]]:
+        """All events of a record with their values in the input; or `Rejected` for the whole record, never a part of
+        one, where the fold would refuse any."""
         record = raw.record
         if raw.is_unreadable:
             raise Rejected("UNREADABLE")
         value = record.value if record.value is not None else b""
-        source = self._choose(raw.place.topic, value, record.headers)
+        source = self._choose(topic, value, record.headers)
         if source is None:
             raise Rejected("UNKNOWN_FORMAT")
+        events = []
         try:
             mapped = source.map(value, record.headers)
-            events = [(event, _encoded(event)) for event in mapped.events]
+            for event in mapped.events:
+                check_event(event, event.job in self._targets)
+                encoded = encode_event(event)
+                if len(encoded) > MAX_EVENT_BYTES:
+                    raise Rejected("EVENT_TOO_LARGE")
+                events.append((event, encoded))
         except (Rejected, MemoryError):
             raise
         except Exception as error:  # a mistake of ours in one source must not stop all the others
@@ -159,23 +184,28 @@ class BatchMapper:
             self._counts["unknown"] += len(mapped.unknown)
         return events
 
-    def _take(self, raw: RawRecord, session: Session, events: Sequence[tuple[Event, bytes]], most: int) -> list[Out]:
+    def _take(
+        self, raw: RawRecord, session: Session, events: Sequence[tuple[Event, bytes]], most: int, key_of: PartitionKey
+    ) -> list[Out]:
         """Add the events of a record to the packs; those that are full."""
         place, record = raw.place, raw.record
-        key_of = self._keys.get(place.topic, by_job)
         trace = _trace_of(record.headers) if record.headers else b""
-        is_alone = most == 1 or (trace != b"" and not is_packable_trace(trace))
+        is_alone = most == 1 or (trace and not is_packable_trace(trace))
         waiting, offset = session.waiting, record.offset
         full = []
         for ordinal, (event, value) in enumerate(events):
-            key = key_of(event).encode()
-            target = partition_of(key, self._partitions)
+            key = key_of(event)
+            target = self._targets.get(key)
+            if target is None:
+                target = partition_of(key.encode(), self._partitions)
+                if key == event.job:
+                    self._targets[key] = target
             into = waiting.get(target)
             if is_alone and into is not None:
                 full.append(_release(place, session, target))
                 into = None
             if into is None:
-                into = waiting[target] = _Waiting(key, record.leader_epoch)
+                into = waiting[target] = _Waiting(key.encode(), record.leader_epoch)
             into.places.append((offset, ordinal))
             into.values.append(value)
             into.traces.append(trace)
@@ -223,15 +253,6 @@ def _release(place: SourcePartition, session: Session, target: int) -> Out:
 
 def _mark(place: SourcePartition, session: Session, target: int, at: Coordinate, leader_epoch: int) -> SourceMark:
     return SourceMark(place.topic_id, place.partition, leader_epoch, at, session.before.get(target), session.base)
-
-
-def _encoded(event: Event) -> bytes:
-    """The event's value in the input. Raises `Rejected` for one that the fold would refuse."""
-    check_event(event)
-    encoded = encode_event(event)
-    if len(encoded) > MAX_EVENT_BYTES:
-        raise Rejected("EVENT_TOO_LARGE")
-    return encoded
 
 
 def _trace_of(headers: Headers) -> bytes:
