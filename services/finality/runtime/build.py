@@ -197,7 +197,7 @@ def copier_of(source: OpenSite, target: OpenSite, slot: str, probe: StepHook | N
     for partition, row in accepted_of(
         target.kafka, target.names, target.genesis_value, target.home, partitions
     ).items():
-        copied = Tails(InputTail(target.home, row.input), LogTail(target.home, row.log, row.log_records))
+        copied = Tails(InputTail(target.home, row.input, chained=False), LogTail(target.home, row.log, row.log_records))
         tails[partition] = copied
         for kind, found, tail, first in (
             ("input", inputs, copied.input, row.input_offset),

@@ -38,10 +38,10 @@ class Producer:
         self.dies = False
         self.is_full = False
 
-    def produce(self, topic: str, value: bytes, key: bytes, partition: int, **more: Any) -> None:
+    def produce(self, topic, value, key, partition, callback, on_delivery, timestamp, headers) -> None:
         if self.is_full:
             raise BufferError
-        self.open.append((partition, more["on_delivery"]))
+        self.open.append((partition, callback))
 
     def poll(self, timeout: float) -> int:
         if self.dies:

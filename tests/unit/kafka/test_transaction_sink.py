@@ -42,7 +42,7 @@ class Producer:
     def begin_transaction(self) -> None:
         self._batch = []
 
-    def produce(self, topic: str, value: bytes, key: bytes | None, partition: int, headers: object) -> None:
+    def produce(self, topic, value, key, partition, callback, on_delivery, timestamp, headers) -> None:
         assert isinstance(headers, list), "the client takes nothing else"
         self._batch.append(int(value))
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 
 import pytest
 from msgspec.structs import replace
@@ -163,3 +164,22 @@ def test_a_copy_keeps_headers_with_their_order_their_doubles_and_their_nulls(his
     out = copy.read(replace(history.input[1], headers=headers[:-1], value=None, key=b""))
     assert out is not None
     assert (out.key, out.value, list(out.headers)) == (b"", None, [*headers[:-1], (COPY, b"2 1")])
+
+
+@pytest.mark.parametrize("ahead", [False, True])
+@pytest.mark.parametrize("part", ["key", "value", "headers", "offset"])
+def test_a_copier_without_a_chain_sees_every_difference(history: History, part: str, ahead: bool) -> None:
+    sound = copied("input", history.input[:6])
+    last, own = sound[5], list(sound[5].headers[:-1])
+    changed = {
+        "key": replace(last, key=b"another"),
+        "value": replace(last, value=b"{}"),
+        "headers": replace(last, headers=[("more", b"1"), *last.headers]),
+        "offset": replace(last, headers=[*own, (COPY, b"6 99")]),  # where another source has it: no difference
+    }
+    copy = Copy("input", InputTail(HOME, chained=False), InputTail(DR, chained=False))
+    reads, lands = map(copy.read, history.input[:6]), map(copy.landed, [*sound[:5], changed[part]])
+    list(lands if ahead else reads)
+    with nullcontext() if part == "offset" else pytest.raises(IntegrityFault, match=r"COPY_DIFFERS.* record 6 "):
+        list(reads if ahead else lands)
+    assert (copy.source.place, copy.target.place) == (6, 6)

@@ -83,11 +83,14 @@ def read_epoch_command(value: bytes | None) -> EpochCommand | None:
     return command if sound else None
 
 
-def accept_input(key: bytes | None, value: bytes | None, headers: Headers, tip: InputTip, home: Home) -> Accepted | str:
+def accept_input(
+    key: bytes | None, value: bytes | None, headers: Headers, tip: InputTip, home: Home, chained: bool = True
+) -> Accepted | str:
     """The accepted record, or the reason why it does not count.
 
     Reasons: NO_KIND, NO_GENESIS, SECOND_GENESIS, COPY_MALFORMED, COPIED_INTO_ACTIVE, LOCAL_INTO_STANDBY, COPY_REPEAT,
-    COPY_GAP. home: where the topic that is read lies.
+    COPY_GAP. home: where the topic that is read lies. chained: False for who needs positions and epochs only; no
+    decision rests on the chain, and the tip's is then `ZERO_HASH` behind genesis.
     """
     kind = b""
     copy: CopyMark | None = None
@@ -109,8 +112,7 @@ def accept_input(key: bytes | None, value: bytes | None, headers: Headers, tip: 
         return _accept_genesis(kind, key, value, headers, copy, home)
     if kind == GENESIS:
         return "COPY_REPEAT" if copied else "SECOND_GENESIS"
-    command = read_epoch_command(value) if kind == COMMAND else None
-    change = _change_of_epoch(command, tip)
+    change = _change_of_epoch(read_epoch_command(value), tip) if kind == COMMAND else None
     if tip.active == home:
         if copied:
             return "COPIED_INTO_ACTIVE"
@@ -120,7 +122,7 @@ def accept_input(key: bytes | None, value: bytes | None, headers: Headers, tip: 
             return "COPY_REPEAT" if copy.position < position else "COPY_GAP"
     elif change is None or change[1] != home:
         return "LOCAL_INTO_STANDBY"
-    chain = input_next(tip.chain, position, key, value, headers)
+    chain = input_next(tip.chain, position, key, value, headers) if chained else ZERO_HASH
     if change is None:
         return Accepted(InputTip(position, chain, tip.epoch, tip.active), kind, headers)
     return Accepted(InputTip(position, chain, *change), kind, headers)

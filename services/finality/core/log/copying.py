@@ -5,7 +5,8 @@ counts there, is copied. So copiers that overlap can do no more than repeat the 
 
 What comes back is held against what was read at the source. The very same bytes need no second computation: they lead
 to the same tip. Anything else goes through acceptance; if it counts there and is not what the source says, somebody
-else has written into the copy, and the copier stops with the place.
+else has written into the copy, and the copier stops with the place. Since records are compared themselves, a copier
+needs no input chain, and hashes nothing that comes back as it was sent.
 
 Invariant held here: I10 logs of two sites share the prefix.
 """
@@ -16,6 +17,7 @@ from collections import Counter, deque
 from typing import Protocol
 
 from finality.core.errors import IntegrityFault
+from finality.core.hashing import ZERO_HASH, input_next
 from finality.core.log.accept_blocks import LogTip, accept_record
 from finality.core.log.accept_input import Home, InputTip, accept_input
 from finality.core.records import COPY, Headers, Out, Record
@@ -43,16 +45,17 @@ class Tail(Protocol):
 
 
 class InputTail:
-    """A `Tail` of `input`: the place is the position."""
+    """A `Tail` of `input`: the place is the position. chained: see `accept_input`."""
 
-    def __init__(self, home: Home, tip: InputTip | None = None) -> None:
+    def __init__(self, home: Home, tip: InputTip | None = None, chained: bool = True) -> None:
         self.home = home
+        self.chained = chained
         self.tip = tip if tip is not None else InputTip()
         self.place = self.tip.position
 
     def take(self, record: Record) -> str:
         """See `Tail`."""
-        answer = accept_input(record.key, record.value, record.headers, self.tip, self.home)
+        answer = accept_input(record.key, record.value, record.headers, self.tip, self.home, self.chained)
         if isinstance(answer, str):
             return answer
         self.tip = answer.tip
@@ -104,7 +107,7 @@ class Copy:
         self.ignored: Counter[str] = Counter()
         self.taken_over = False
         self._wanted: deque[tuple[Out, Tip]] = deque()  # read at the source, not yet at the target; the tip after it
-        self._ahead: deque[Tip] = deque()  # tips that another copier has led the target to, before we read as far
+        self._ahead: deque[tuple[Tip, bytes]] = deque()  # what another copier has written, before we read as far
 
     def read(self, record: Record) -> Out | None:
         """Take a record of the source; the record for the target, None when there is nothing to copy."""
@@ -114,7 +117,7 @@ class Copy:
             return None
         place = self.source.place
         if self._ahead:
-            if self._ahead.popleft() != self.source.tip:
+            if self._ahead.popleft() != _said(self.source.tip, record):
                 raise self._differs(place)
             return None
         if record.timestamp == 0:
@@ -155,10 +158,10 @@ class Copy:
             self.taken_over = True
         elif self._wanted:
             out, tip = self._wanted.popleft()
-            if record.value != out.value or self.target.tip != tip:
+            if record.value != out.value or _said(self.target.tip, record) != _said(tip, out):
                 raise self._differs(self.target.place)
         else:
-            self._ahead.append(self.target.tip)
+            self._ahead.append(_said(self.target.tip, record))
 
     def _differs(self, place: int) -> IntegrityFault:
         return IntegrityFault(
@@ -166,6 +169,13 @@ class Copy:
             f"{self.name}: record {place} is not the one that the source has there; somebody else wrote into the copy: "
             "take write access away from him, and fill a new generation",
         )
+
+
+def _said(tip: Tip, record: Record | Out) -> tuple[Tip, bytes]:
+    """What is equal at both ends when a record is the same: the tip after it, and of input its content."""
+    if isinstance(tip, LogTip):
+        return tip, b""
+    return tip, input_next(ZERO_HASH, tip.position, record.key, record.value, carried(record.headers))
 
 
 def carried(headers: Headers) -> list[tuple[str, bytes | None]]:

@@ -115,15 +115,10 @@ class KafkaAppender:
         producer = self._producer or self._open()
         self._ticket = ticket = self._ticket + 1
         try:
-            producer.produce(
-                self._topic,
-                value,
-                key,
-                partition,
-                on_delivery=self._next if self._shares else partial(self._note, ticket),
-                timestamp=timestamp,
-                headers=(headers if type(headers) is list else list(headers)) or None,
-            )
+            report = self._next if self._shares else partial(self._note, ticket)
+            pairs = (headers if type(headers) is list else list(headers)) or None
+            # By place: for one argument given by name, the client looks up the names of all others.
+            producer.produce(self._topic, value, key, partition, report, None, timestamp, pairs)
         except BufferError:
             raise Retry(f"topic {self._topic}: the producer's queue is full; it is tried again") from None
         except KafkaException as error:
@@ -189,8 +184,10 @@ class KafkaAppender:
         def note(ticket: int, error: KafkaError | None, message: Message) -> None:
             take((ticket, error, message))
 
-        self._notes, self._note = notes, note
-        self._next = partial(note, 0)
+        def note_next(error: KafkaError | None, message: Message) -> None:
+            take((0, error, message))
+
+        self._notes, self._note, self._next = notes, note, note_next
         self._failure = ""  # name of the error that ended the producer, until all tickets are answered
         self._unanswered: dict[int, int] = {}  # ticket -> partition
         self._in_order: defaultdict[int, deque[int]] = defaultdict(deque)  # partition -> tickets of the shared callback

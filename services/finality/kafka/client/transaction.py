@@ -222,7 +222,7 @@ class KafkaTransactionSink:
             headers = record.headers if type(record.headers) is list else list(record.headers)
             while True:
                 try:
-                    produce(topic, record.value, record.key, partition, headers=headers)
+                    produce(topic, record.value, record.key, partition, None, None, 0, headers)  # quicker than by name
                     break
                 except BufferError:
                     producer.poll(0.05)

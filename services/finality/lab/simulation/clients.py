@@ -69,7 +69,7 @@ def copier_of(
         process.world.sleep(100 * MS)
     for partition in range(len(near.topics["input"])):
         tip = first_tip(genesis, decode_genesis(genesis), partition)
-        tails[partition] = Tails(InputTail(there), LogTail(there, tip))
+        tails[partition] = Tails(InputTail(there, chained=False), LogTail(there, tip))
         for topic, tail in (("input", tails[partition].input), ("log", tails[partition].log)):
             starts[topic][partition], ends[topic][partition] = _resume(far, topic, partition, tail)
     ports = CopierInterfaces(

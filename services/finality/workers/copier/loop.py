@@ -191,7 +191,7 @@ class Copier:
     def _lane(self, partition: int, source: Home, tails: Tails) -> _Lane:
         where, batch = f"partition {partition} at {tails.input.home.site}", self._options.batch
         now = self._ports.clock.monotonic_ns()
-        copied_input = Copy(f"input {where}", InputTail(source, tails.input.tip), tails.input)
+        copied_input = Copy(f"input {where}", InputTail(source, tails.input.tip, tails.input.chained), tails.input)
         copied_log = Copy(f"log {where}", LogTail(source, tails.log.tip, tails.log.place), tails.log)
         return _Lane(
             tails,
