@@ -31,6 +31,7 @@ from finality.core.interfaces import Clock, RecordReader, Sink, StepHook, unread
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.log.read_entries import CertifiedEntry, LogView
 from finality.core.names import PLAIN_TOPICS
+from finality.core.portion import Portion
 from finality.core.records import Record
 from finality.core.results.plain_record import TOPICS, PlainRecords, Said, read_said
 from finality.core.transfer import Transfer
@@ -101,6 +102,7 @@ class Projector:
             }
             for partition in views
         }
+        self._portion = Portion(_BLOCKS, least=1)
         self._heard_at = self._round_at = 0
         self._ways = {partition: _ways(targets) for partition, targets in self._targets.items()}
         self._records = {partition: PlainRecords(view.tip.stream, partition) for partition, view in views.items()}
@@ -177,7 +179,8 @@ class Projector:
     def _read_log(self) -> int:
         options = self._options
         is_quiet = self._clock.monotonic_ns() - self._heard_at > options.quiet_s * 1e9
-        records = self._log.poll(_BLOCKS, options.quiet_s if is_quiet else options.poll_s)
+        records = self._log.poll(self._portion.count, options.quiet_s if is_quiet else options.poll_s)
+        self._portion.learn(records)
         for record in records:
             ways = self._ways[record.partition]
             for attested in self._views[record.partition].read(record):

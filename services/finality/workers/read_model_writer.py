@@ -24,6 +24,7 @@ from finality.core.figures import Figure
 from finality.core.interfaces import Clock, RecordReader
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import LogView
+from finality.core.portion import Portion
 from finality.core.records import Record
 from finality.core.results.read_model import (
     Checkpoint,
@@ -107,6 +108,7 @@ class ReadModelWriter:
         self._origin = origin
         self._parts = {partition: _Partition(view) for partition, view in views.items()}
         self._log = log
+        self._portion = Portion(100, least=1)  # the plain topics have their turn between two steps
         self._store = store
         self._clock = clock
         self._build = build
@@ -213,7 +215,8 @@ class ReadModelWriter:
             written, some = written + len(some), more
 
     def _read(self) -> int:
-        records = self._log.poll(100, 0)
+        records = self._log.poll(self._portion.count, 0)
+        self._portion.learn(records)
         ends: dict[int, Record] = {}
         for record in records:
             part = self._parts[record.partition]
