@@ -21,7 +21,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from bench.bench_ratios import Ratio, ratio_of
-from bench.bench_rows import Row, Table
+from bench.bench_rows import Row, Table, cpu_s_of
 from bench.bench_site import PARTITIONS, Clock, new_site
 from finality.core.errors import Failed, Retry
 from finality.core.records import EVENT, KIND
@@ -98,8 +98,7 @@ class _Copying:
 
     def cpu_s(self) -> float:
         """User and system time of the process so far."""
-        fields = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        return cpu_s_of(self.process.pid)
 
     def memory_mb(self) -> float:
         """The most that the process has held."""

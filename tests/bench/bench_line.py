@@ -27,12 +27,12 @@ from pathlib import Path
 import msgspec
 from confluent_kafka import Message, TopicPartition
 
-from bench.bench_bare import BareLoop
 from bench.bench_latency import latency
 from bench.bench_rounds import BARE, INGEST, MINIMAL, RECONCILER, SAME, TABLE, TOPICS, WARM_ROUNDS, Rounds
 from bench.bench_rows import Table
 from bench.bench_site import PARTITIONS, Follower, Spent, drive, new_site
-from bench.bench_streams import StreamsPeer, compile_peers, new_topic
+from bench.peer.bench_bare import BareLoop
+from bench.peer.bench_streams import StreamsPeer, compile_peers, new_topic
 from finality.core.job_key import partition_of
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings, open_consumer, open_producer
@@ -46,7 +46,7 @@ from finality.site.open_site import OpenSite
 from finality.site.replay import send_files
 from support.histories.borg_history import SAMPLE, event_records, sample_events
 
-__all__ = ["OUTCOMES", "line"]
+__all__ = ["OUTCOMES", "fold_line", "line"]
 
 OUTCOMES = {"SATISFIED": 29_782, "CANCELLED": 19_570, "VIOLATED": 682}
 _ROUNDS = 5
@@ -61,13 +61,13 @@ class _Said(msgspec.Struct):
     outcome: str = ""
 
 
-def _fold_line(site: OpenSite, rounds: Rounds) -> None:
+def fold_line(site: OpenSite, rounds: Rounds) -> None:
     """One round of our own services on filled raw topics."""
     ingest = ingest_of(site)
     rounds.add(INGEST, drive(ingest.step, lambda: ingest.counts["events"] >= rounds.events, "ingest"))
     ingest.close()
     assert ingest.counts["rejected"] == 0
-    ends = end_offsets(site.kafka, site.names.topic("input"), list(range(PARTITIONS)))
+    ends = end_offsets(site.kafka, site.names.topic("input"), list(range(site.genesis.partitions)))
     loop = reconciler_of(site, "r1", "0/1")
     replicas = [seat.replica for seat in loop.seats.values()]
 
@@ -228,11 +228,12 @@ def line() -> list[Table]:
             classes = compile_peers(Path(folder))
             peers = opened.enter_context(closing(_Peers(classes, kafka, events, rounds))) if classes else None
             for number in range(_ROUNDS):
+                print(f"line: round {number + 1} of {_ROUNDS}", flush=True)
                 site, _ = new_site(stack, f"line{number}")
                 *_, sent = send_files(site, "google-borg", [SAMPLE])
                 assert sent == rounds.events
                 log = site.names.topic("input")
-                _fold_line(site, rounds)
+                fold_line(site, rounds)
                 rounds.add(BARE, _fold_bare(kafka, events, new_topic(kafka, f"bare{number}"), sent))
                 if peers and not number:
                     peers.warm_up(log)

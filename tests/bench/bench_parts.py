@@ -12,10 +12,10 @@ from collections import Counter
 
 import msgspec
 
-from bench.bench_bare import BareLoop, pairs_of
 from bench.bench_derived import derived
 from bench.bench_rows import Row, Table, cpu_us
 from bench.bench_watching import watching
+from bench.peer.bench_bare import BareLoop, pairs_of
 from finality.core.event import check_event, decode_event
 from finality.core.hashing import chain_next, input_next
 from finality.core.jobs.entries import OutcomeEntry, encode_entry

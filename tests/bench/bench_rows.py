@@ -8,14 +8,16 @@ figures of two days or two machines cannot be compared.
 from __future__ import annotations
 
 import gc
+import os
 import statistics
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import NamedTuple
 
 from bench.bench_ratios import Ratio
 
-__all__ = ["Row", "Table", "cpu_us"]
+__all__ = ["Row", "Table", "cpu_s_of", "cpu_us"]
 
 
 class Row(NamedTuple):
@@ -43,6 +45,12 @@ class Table(NamedTuple):
             times = "" if row.bare is None else f"{row.bare:.2f}"
             lines.append(f"| {row.name} | {figure} {row.unit} | {times} | {row.note} |")
         return [*lines, ""]
+
+
+def cpu_s_of(pid: int) -> float:
+    """User and system time of another process so far."""
+    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 def cpu_us(work: Callable[[], int], rounds: int = 5) -> float:

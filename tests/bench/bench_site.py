@@ -67,14 +67,20 @@ def drive(step: Callable[[], object], done: Callable[[], bool], what: str) -> Sp
     return Spent(time.process_time() - cpu, time.monotonic() - wall)
 
 
-def new_site(stack: Stack, namespace: str, voters: Sequence[str] = ("r1",)) -> tuple[OpenSite, Path]:
-    """A namespace of its own, set up in events mode, and the path of its context file."""
+def new_site(
+    stack: Stack,
+    namespace: str,
+    voters: Sequence[str] = ("r1",),
+    partitions: int = PARTITIONS,
+    log_time: str = "events",
+) -> tuple[OpenSite, Path]:
+    """A namespace of its own, and the path of its context file."""
     path = stack.home / f"{namespace}.toml"
     lines = [line for line in stack.context_path.read_text().splitlines() if not line.startswith("namespace")]
     lines = [f"voters = {json.dumps(list(voters))}" if line.startswith("voters") else line for line in lines]
     path.write_text("\n".join([f'namespace = "{namespace}"', *lines]) + "\n")
     context = load_context(str(path))
-    apply_setup(context, PARTITIONS, "events", "primary", memory_days=3650)
+    apply_setup(context, partitions, log_time, "primary", memory_days=3650)
     return open_site(context, "primary"), path
 
 

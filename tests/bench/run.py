@@ -1,11 +1,11 @@
 """Runs benches, each in a process of its own, and prints their tables. docs/EVIDENCE.md holds what counts of them.
 
     .venv/bin/python tests/bench/run.py [--json FILE] [line] [copy] [parts] [sources]
-                                        [state] [recovery] [quorum] [backlog] [distance] [api]
+                                        [state] [recovery] [quorum] [backlog] [distance] [api] [quiet] [growth]
 
 Without a name it runs those of the first row, which takes about twelve minutes on two cores: what a record costs us,
-and others. The second row is about much to remember, outages, several voters, far sites and the HTTP API. A figure of
-one day says little; ratios of one run say more, since both sides of them were measured in turn.
+and others. The second row is about much to remember, outages, several voters, far sites, the HTTP API, little to do,
+and many partitions. A figure of one day says little; ratios of one run say more: both sides were measured in turn.
 """
 
 from __future__ import annotations
@@ -41,9 +41,11 @@ BENCHES = {
     "backlog": "bench_backlog:backlog",
     "distance": "bench_copy:distance",
     "api": "bench_api:api",
+    "quiet": "bench_quiet:quiet",
+    "growth": "bench_growth:growth",
 }
 USUAL = ("line", "copy", "parts", "sources")
-LIMIT_S = 600.0
+LIMIT_S = 1_800.0  # of one bench: it ends what hangs, and leaves time for slow machines
 
 
 def state() -> list[Table]:

@@ -25,7 +25,7 @@ from support.servers.kafka_programs import jars_of, java_command
 
 __all__ = ["Folded", "StreamsPeer", "compile_peers", "new_topic"]
 
-_SOURCES = Path(__file__).with_name("peer")
+_SOURCES = Path(__file__).parent
 _JVM = ("-Xmx1g", "-XX:+UseG1GC")
 
 
