@@ -55,6 +55,7 @@ def test_a_drill_meets_its_goals_and_a_stranger_can_prove_it(name: str, tmp_path
     assert list((tmp_path / ".finality" / "drills" / "runs").iterdir()) == []
     is_proved(folder, report["key"], tmp_path)
     if name == IN_CI:
+        assert finality("drills", "key", folder=tmp_path).out.strip() == report["key"]
         changes_are_found(folder, report, tmp_path)
 
 
@@ -124,18 +125,20 @@ def test_the_next_drill_removes_what_a_killed_one_left(sites: Callable[..., Site
 
 
 @pytest.mark.chaos
-def test_a_drill_whose_broker_dies_says_so_in_its_report(
-    sites: Callable[..., SiteCase], stack1: Stack, tmp_path: Path
+@pytest.mark.parametrize("what", ["broker", "redis"])
+def test_a_drill_whose_server_dies_says_so_in_its_report(
+    what: str, sites: Callable[..., SiteCase], stack1: Stack, tmp_path: Path
 ) -> None:
     here = sites()
     drill = here.finality("drills", "run", str(small("planned", here.folder)), "--out", str(tmp_path))
     drill.says("dr follows and could take over")
-    broker = stack1.brokers("dr")[0]
-    broker.kill()
+    server = stack1.brokers("dr")[0] if what == "broker" else stack1.redis
+    assert server is not None
+    server.kill()
     try:
         until(lambda: drill.code is not None, lambda: f"the end of {drill}", patience_s=LONG_S)
     finally:
-        broker.start(deadline_s=120)
+        server.start(deadline_s=120)
     (report,) = tmp_path.glob("*/report.json")
     document = json.loads(report.read_bytes())
     assert document["verdict"] == "broken"

@@ -23,6 +23,16 @@ FLEETS = """
 [fleets.far]
 most = 5
 contracts = ["default"]
+[fleets.advised]
+most = 2
+advise = true
+command = ["{python}", "-c", "open('began', 'w')"]
+contracts = ["default"]
+[fleets.own]
+service = "ingest"
+records = 10
+least = 2
+most = 4
 [fleets.near]
 most = 3
 command = ["{python}", "-c", "import time; time.sleep(600)"]
@@ -44,14 +54,16 @@ def workers_of(site: ServedSite) -> list[object]:
 
 
 def events(site: ServedSite, phase: str, numbers: range) -> None:
-    lines = [{"job": f"acme/canonical/here/run/{n}", "phase": phase, "at": f"2026-03-12T00:00:0{n}Z"} for n in numbers]
+    lines = [
+        {"job": f"acme/canonical/here/run/{n}", "phase": phase, "at": f"2026-03-12T00:00:{n:02}Z"} for n in numbers
+    ]
     file = site.folder / f"{phase}.ndjson"
     file.write_text("".join(json.dumps(line) + "\n" for line in lines))
     site.command("replay", "--source", "canonical", str(file))
 
 
-def told(address: str) -> float:
-    """What KEDA is told of the far fleet."""
+def told(address: str, fleet: str = "far") -> float:
+    """What KEDA is told of a fleet."""
     asked = message("GetMetricsRequest")
     with grpc.insecure_channel(address) as channel:
         ask = channel.unary_unary(
@@ -59,7 +71,7 @@ def told(address: str) -> float:
             asked.SerializeToString,
             message("GetMetricsResponse").FromString,
         )
-        trigger = message("ScaledObjectRef")(scalerMetadata={"fleet": "far"})
+        trigger = message("ScaledObjectRef")(scalerMetadata={"fleet": fleet})
         answer = ask(asked(scaledObjectRef=trigger), timeout=120, wait_for_ready=True)
     return float(answer.metricValues[0].metricValueFloat)
 
@@ -74,6 +86,9 @@ def test_jobs_that_wait_bring_workers_and_decisions_say_why(site: ServedSite, st
     events(site, "PENDING", range(4))
     until(lambda: len(workers_of(site)) == 3, lambda: f"its most; {fleet}")
     until(lambda: told(f"127.0.0.1:{port}") == 5, lambda: f"all that may be; {scaler}")
+    sizes = {"primary/far": 5, "primary/near": 3, "primary/advised": 2, "primary/own": 2}
+    until(lambda: {row["name"]: row["workers"] for row in site.ask("fleets") or []} == sizes, "the API to know them")
+    assert not (site.folder / "began").exists(), "advice starts nobody"
 
     shown = finality("--config", site.config, "decisions", "show", "primary/far", "--json", folder=site.folder).document
     assert faults_of("decisions-show", shown) == []
@@ -82,8 +97,11 @@ def test_jobs_that_wait_bring_workers_and_decisions_say_why(site: ServedSite, st
     assert [rule["name"] for rule in grown["rules"] if rule["says"] == "yes"] == ["load"]
     listed = finality("--config", site.config, "fleets", "list", "--json", folder=site.folder).document
     assert faults_of("fleets-list", listed) == []
-    assert {row["fleet"]: row["workers"] for row in listed["fleets"]} == {"primary/far": 5, "primary/near": 3}
-    until(lambda: len(site.ask("fleets") or []) == 2, "the API to know them")
+    assert {row["fleet"]: row["workers"] for row in listed["fleets"]} == sizes
+
+    site.services[1].stop()  # ingest
+    events(site, "PENDING", range(4, 60))
+    until(lambda: told(f"127.0.0.1:{port}", "own") == 4, lambda: f"workers for what is unread; {scaler}")
 
     (broker,) = stack1.brokers()
     broker.pause()
