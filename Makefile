@@ -13,6 +13,7 @@ $(STAMP): deploy/locks/dev.txt pyproject.toml
 	@echo "installing packages into .venv (about 60 MB the first time)"
 	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes -r deploy/locks/dev.txt
 	@$(BIN)/pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e .
+	@$(BIN)/python -m compileall -q services tests/support
 	@touch $(STAMP)
 
 demo: $(STAMP)
