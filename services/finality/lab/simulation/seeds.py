@@ -11,6 +11,8 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import Value
+from multiprocessing.sharedctypes import Synchronized
 from pathlib import Path
 from typing import NamedTuple
 
@@ -87,12 +89,22 @@ def run_cases(cases: Sequence[Case], processes: int = 0, until_broken: bool = Fa
             if until_broken and report.outcome.findings:
                 return
         return
-    with ProcessPoolExecutor(count) as pool:
+    with ProcessPoolExecutor(count, initializer=_keep_to_a_core, initargs=(count, Value("i", 0))) as pool:
         for report in pool.map(work, cases):
             yield report
             if until_broken and report.outcome.findings:
                 pool.shutdown(wait=True, cancel_futures=True)
                 return
+
+
+def _keep_to_a_core(processes: int, begun: Synchronized[int]) -> None:
+    """The threads of a simulation run one at a time, and waking one on another core costs more than its turn. So where
+    the processes take all cores anyway, each stays on its own."""
+    if not hasattr(os, "sched_setaffinity") or len(cores := sorted(os.sched_getaffinity(0))) != processes:
+        return
+    with begun.get_lock():
+        os.sched_setaffinity(0, {cores[begun.value % processes]})
+        begun.value += 1
 
 
 def read_corpus(path: Path) -> list[Case]:
