@@ -9,8 +9,10 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 
+import msgspec
 import pytest
 
+from finality.core.hashing import encode
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.state import State
 from finality.core.quorum.replica import Replica
@@ -23,6 +25,7 @@ from support.histories.borg_history import (
     event_records,
     genesis,
     head,
+    pack_records,
     sample_events,
     tell,
 )
@@ -32,6 +35,7 @@ from support.tree import ROOT
 GOLDEN = ROOT / "tests" / "golden" / "borg_chain.txt"
 VARIED = {"log_time": "ticks", "digest_every": 500, "memory": str(3600 * 10**9), "hold_for": str(15 * 10**9)}
 CONTRACTS = {"borg-contract": CONTRACT, "borg-default": None}
+VERSION_2 = ("varied-2", "borg-packs-2")
 
 
 def fold(first: bytes, records: list[Record]) -> Told:
@@ -55,6 +59,14 @@ def varied() -> tuple[bytes, list[Record]]:
     """The crooked history and its genesis."""
     first = genesis(**VARIED)
     return first, head(first) + varied_records(7, 6_000)
+
+
+def of_version_2(name: str) -> Told:
+    """The crooked history, or the sample's beginning in packs, at a site that began with fold version 2."""
+    first = encode(msgspec.json.decode(genesis(**VARIED) if name == "varied-2" else genesis()) | {"fold_version": 2})
+    if name == "varied-2":
+        return fold(first, head(first) + varied_records(7, 6_000))
+    return fold(first, head(first, CONTRACT) + pack_records(sample_events()[:40_000]))
 
 
 def lines(name: str, told: Told) -> Iterator[str]:
@@ -106,6 +118,11 @@ def test_the_crooked_history_gives_the_chain_that_was_written_down(every: int) -
     assert list(lines("varied", fold_restored(first, records, every))) == expected("varied")
 
 
+@pytest.mark.parametrize("name", VERSION_2)
+def test_fold_version_2_gives_the_chains_that_were_written_down(name: str) -> None:
+    assert list(lines(name, of_version_2(name))) == expected(name)
+
+
 def test_records_handed_out_twice_give_the_entries_of_one(events: list[Written]) -> None:
     first = genesis(digest_every=10**9)
     records = event_records(events[:20_000])
@@ -124,6 +141,8 @@ def write() -> None:
     first = genesis()
     for name, contract in CONTRACTS.items():
         made += lines(name, fold(first, head(first, contract) + event_records(sample_events(revisions=False))))
+    for name in VERSION_2:
+        made += lines(name, of_version_2(name))
     GOLDEN.write_text("\n".join(sorted(made)) + "\n")
 
 
