@@ -7,6 +7,7 @@ fault, never restart automatically; 5 fenced.
 from __future__ import annotations
 
 import codecs
+import gc
 import os
 import sys
 import traceback
@@ -107,7 +108,7 @@ def run() -> None:
     if isinstance(sys.stdout, TextIOWrapper):
         sys.stdout.reconfigure(errors=_escaped.__name__)
     try:
-        code = command_line(_first_word(sys.argv[1:]))(standalone_mode=False, prog_name="finality") or 0
+        code = _loaded(_first_word(sys.argv[1:]))(standalone_mode=False, prog_name="finality") or 0
         sys.stdout.flush()
     except FinalityError as error:
         code = _say(str(error), error.exit_code)
@@ -129,6 +130,17 @@ def run() -> None:
     sys.exit(code)
 
 
+def _loaded(only: str) -> typer.Typer:
+    """The command line. What is imported stays to the end, so nobody searches it for garbage: not while it is loaded,
+    and not at the exit. That is a fifth of a short command's time."""
+    gc.disable()
+    try:
+        return command_line(only)
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
 def _escaped(error: UnicodeError) -> tuple[str, int]:
     """What a terminal or pipe cannot hold, as JSON escapes it: so a document stays the same document."""
     if not isinstance(error, UnicodeEncodeError):
@@ -138,9 +150,14 @@ def _escaped(error: UnicodeError) -> tuple[str, int]:
 
 
 def _first_word(words: Sequence[str]) -> str:
-    """The command's name, "" where it may be the value of an option."""
-    known = [word for word in words[:1] if not word.startswith("-")]
-    return known[0] if known else ""
+    """The command's name behind the global options, "" where help or an unknown option comes first."""
+    rest = iter(words)
+    for word in rest:
+        if word == "--config":
+            next(rest, "")
+        elif word not in ("--debug", "--no-color") and not word.startswith("--config="):
+            return "" if word.startswith("-") else word
+    return ""
 
 
 def _say(line: str, code: int) -> int:
