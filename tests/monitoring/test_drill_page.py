@@ -6,18 +6,22 @@ import json
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from finality.drills.page import page_of
 from support.cases.drill_reports import REPORTS
 from support.servers.environments import clean_variables, programs_of
 from support.web.chromium import chromium
 
 OPEN = Path(__file__).with_name("open_pages.py")
+USUAL = ["missed", "hostile"]  # each page takes ten seconds
 BAD = """<!DOCTYPE html><html><title>Bad</title><body><img src="https://nowhere.invalid/x.png">
 <p style="width: 2000px">wide</p><script>console.error("said")</script></body></html>"""
 
 
-def test_a_browser_has_nothing_to_say_against_the_page(tmp_path: Path) -> None:
-    pages = {name.replace(" ", "-"): page_of(report) for name, report in REPORTS.items()} | {"bad": BAD}
+@pytest.mark.parametrize("names", [USUAL, pytest.param(sorted(REPORTS.keys() - USUAL), marks=pytest.mark.chaos)])
+def test_a_browser_has_nothing_to_say_against_the_page(tmp_path: Path, names: list[str]) -> None:
+    pages = {name.replace(" ", "-"): page_of(REPORTS[name]) for name in names} | {"bad": BAD}
     for name, text in pages.items():
         (tmp_path / f"{name}.html").write_text(text)
     command = [programs_of("browser") / "python", OPEN, chromium(), *sorted(tmp_path.glob("*.html"))]
