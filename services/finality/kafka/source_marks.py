@@ -8,15 +8,12 @@ leave no trace, so ingest may have stood further on than this tells.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 import msgspec
 
-from finality.core.errors import Rejected
-from finality.core.log.packs import single_records
+from finality.core.log.source_places import folded_marks
 from finality.core.names import Names
 from finality.core.quorum.state_topic import MARKER, decode_commit
-from finality.core.records import SOURCE, Record, decode_place
+from finality.core.records import Coordinate
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import end_offsets, read_to_end, start_offsets
 
@@ -24,7 +21,7 @@ __all__ = ["offset_behind"]
 
 
 def offset_behind(settings: KafkaSettings, names: Names, source: str, partition: int) -> int | None:
-    """The offset behind the last record of a source partition that is in the input log; None: there never was one.
+    """The offset behind the last record of a source partition that the fold has taken; None: there never was one.
 
     source: what the topic is known by, see `describe`. Reads state and input once; for the rare start without offsets.
     """
@@ -34,30 +31,17 @@ def offset_behind(settings: KafkaSettings, names: Names, source: str, partition:
     for number in end_offsets(settings, names.topic("input")):
         flushed, behind = _flushed(settings, names, number, f"m/{source}/{partition}".encode())
         rest = read_to_end(settings, names.topic("input"), number, max(behind, starts[number]))
-        found = max(found, flushed, _last(rest, place))
+        if (mark := folded_marks(rest, {} if flushed is None else {place: flushed}).get(place)) is not None:
+            found = max(found, mark.offset)
     return found + 1 if found >= 0 else None
 
 
-def _flushed(settings: KafkaSettings, names: Names, partition: int, key: bytes) -> tuple[int, int]:
-    """The source offset in the last flushed state, -1 none, and the input offset behind that state."""
-    offset, behind = -1, 0
+def _flushed(settings: KafkaSettings, names: Names, partition: int, key: bytes) -> tuple[Coordinate | None, int]:
+    """The source mark in the last flushed state, and the input offset behind that state."""
+    mark, behind = None, 0
     for record in read_to_end(settings, names.topic("state"), partition, isolation="read_committed"):
         if record.key == key and record.value is not None:
-            offset = int(msgspec.json.decode(record.value.partition(b" ")[2])[0])
+            mark = Coordinate(*map(int, msgspec.json.decode(record.value.partition(b" ")[2])))
         elif record.key == MARKER and (marker := decode_commit(record.value or b"")) is not None:
             behind = marker.offset + 1
-    return offset, behind
-
-
-def _last(records: Iterable[Record], place: tuple[str, int]) -> int:
-    found = -1
-    for record in single_records(records):
-        for name, content in record.headers:
-            if name == SOURCE:
-                try:
-                    source, at, _ = decode_place(content or b"")
-                except Rejected:
-                    continue  # as the fold does
-                if source == place:
-                    found = max(found, at.offset)
-    return found
+    return mark, behind

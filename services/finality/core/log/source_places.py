@@ -6,19 +6,43 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from finality.core.errors import Rejected
 from finality.core.log.packs import single_records
-from finality.core.records import SOURCE, Coordinate, Record, decode_place
+from finality.core.records import SOURCE, Coordinate, Headers, Record, decode_place
 
-__all__ = ["Marks", "least_offsets", "marks_of", "places_of"]
+__all__ = ["Marks", "folded_marks", "least_offsets", "marks_of", "move_mark", "places_of"]
 
 Marks = dict[tuple[str, int], Coordinate]
 
 
 def marks_of(records: Iterable[Record]) -> Marks:
-    """The last coordinate from each source partition."""
+    """The last coordinate from each source partition, whether the fold takes its record or not."""
     found: Marks = {}
     for place, at in places_of(records):
         found[place] = max(found.get(place, at), at)
     return found
+
+
+def move_mark(headers: Headers, marks: Marks) -> tuple[tuple[str, int], Coordinate] | None:
+    """The source place of a record that the fold takes as new, whose mark then moves; None for any other one."""
+    for name, content in headers:
+        if name == SOURCE:
+            try:
+                place, at, before = decode_place(content or b"")
+            except Rejected:
+                return None
+            known = marks.get(place)
+            if (known is not None and at <= known) or (before is not None and (known is None or before > known)):
+                return None
+            marks[place] = at
+            return place, at
+    return None
+
+
+def folded_marks(records: Iterable[Record], before: Marks) -> Marks:
+    """The fold's marks after these records: one that lies behind a gap is there, but does not count."""
+    marks = dict(before)
+    for record in single_records(records):
+        move_mark(record.headers, marks)
+    return marks
 
 
 def least_offsets(records: Iterable[Record], known: Mapping[tuple[str, int], Coordinate]) -> dict[tuple[str, int], int]:

@@ -41,6 +41,7 @@ class Process:
         self.redis = NetworkLink(world, f"{name}/redis", 150)
         self.skew = 0
         self.trap: tuple[str, Callable[[], None]] | None = None
+        self.wakes_at = 0  # from a pause at a step, which outlasts the other faults
         self.lies = 0
         self.has_lied = False
         self.lives = 0

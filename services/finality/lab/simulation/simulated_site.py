@@ -22,7 +22,7 @@ from finality.core.log.copying import InputTail
 from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters, encode_genesis
 from finality.core.log.packs import single_records
 from finality.core.log.read_entries import LogView
-from finality.core.log.source_places import least_offsets, marks_of
+from finality.core.log.source_places import folded_marks, least_offsets
 from finality.core.names import PLAIN_TOPICS
 from finality.core.records import COPY, GENESIS, KIND, Headers, Record, decode_copy
 from finality.core.results.plain_record import index_of
@@ -319,7 +319,7 @@ def owed_sources(site: SimulatedSite) -> dict[tuple[str, int], int]:
         counted = [record for record in new.records if not tail.take(record) and COPY in dict(record.headers)]
         marks = [mark for record in counted if (mark := decode_copy(dict(record.headers).get(COPY))) is not None]
         behind = marks[-1].offset + 1 if marks else 0
-        known = marks_of(counted)
+        known = folded_marks(counted, {})
         for place, offset in least_offsets(old.held(behind), known).items():
             found[place] = min(found.get(place, offset), offset)
     return found

@@ -168,6 +168,12 @@ def accepted_input(place: Place, partition: int) -> list[Record]:
     return found
 
 
+def _has_just_woken(site: SimulatedSite, author: str, at: int) -> bool:
+    """Who stood still in the middle of an append ends it before he can hear of anything."""
+    process = site.processes.get(author.partition(".")[0])
+    return process is not None and 0 <= at - process.wakes_at < SECOND
+
+
 def check_passed_on(site: SimulatedSite, partition: int, new: LogReport) -> list[Finding]:
     """The old site's log is sound in itself; after a planned takeover it is a prefix of the new one's, and its input
     has no place for anything more."""
@@ -180,7 +186,11 @@ def check_passed_on(site: SimulatedSite, partition: int, new: LogReport) -> list
     findings = [row for row in findings if row.name != "BEHIND"]  # what follows its end is another site's to certify
     if site.takeover != "planned":
         place = topics["log"][partition]
-        late = [at for at, author in zip(place.landed, place.authors, strict=True) if at > site.met_at + _ENDS_WITHIN]
+        late = [
+            at
+            for at, author in zip(place.landed, place.authors, strict=True)
+            if at > site.met_at + _ENDS_WITHIN and not _has_just_woken(site, author, at)
+        ]
         lasts = late and site.met_at and late[0] < site.met_at + _UNTOLD
         return findings + ([Finding("GOES_ON", f"partition {partition}", "the old site writes on")] if lasts else [])
     rows, others = ([(row.number, row.chain) for row in found.attested] for found in (report, new))

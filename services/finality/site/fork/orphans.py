@@ -27,7 +27,7 @@ import msgspec
 from finality.core.errors import Rejected
 from finality.core.log.copying import InputTail
 from finality.core.log.packs import single_records
-from finality.core.log.source_places import Marks
+from finality.core.log.source_places import Marks, move_mark
 from finality.core.records import (
     COMMAND,
     COPY,
@@ -187,7 +187,7 @@ class Beyond:
         now = dict(marks)
         for whole in inputs.read(start, inputs.end) if wanted or late else ():
             for record in () if tail.take(whole) else single_records((whole,)):
-                source = _taken(record.headers, now)
+                source = move_mark(record.headers, now)
                 if source is None:
                     continue
                 for orphan in wanted.pop(source, ()):
@@ -216,22 +216,6 @@ class Beyond:
     def settle(self) -> None:
         """Count the listed ones, too."""
         self.fates.update([orphan.fate for orphan in self.listed])
-
-
-def _taken(headers: Headers, marks: Marks) -> Source | None:
-    """The source place of a record that the fold takes as new, whose mark then moves; None for any other one."""
-    for name, content in headers:
-        if name == SOURCE:
-            try:
-                place, at, before = decode_place(content or b"")
-            except Rejected:
-                return None
-            known = marks.get(place)
-            if (known is not None and at <= known) or (before is not None and (known is None or before > known)):
-                return None
-            marks[place] = at
-            return place, at
-    return None
 
 
 def find_earlier(orphans: Iterable[Orphan], inputs: Partition, before: int) -> None:

@@ -60,6 +60,7 @@ def _lay_trap(site: SimulatedSite, fault: Fault, span: int) -> None:
         if fault.kind == "crash-at":
             _crash(site, fault.target, span)
         else:
+            process.wakes_at = site.world.now + span
             site.world.pause(span)
 
     process.trap = (fault.step, fall)
