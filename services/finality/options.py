@@ -77,13 +77,16 @@ class AlertOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 class ActionOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """What orders may do. folder: of the action files, seen from this file. targets: how addresses may begin. commands:
-    programs that may run, as actions name them. at_once: orders under way; a_minute: of a tenant, for one action."""
+    programs that may run, as actions name them. at_once: orders under way; a_minute: of a tenant, for one action;
+    tenant_a_minute: for all of its actions; target_a_minute: at one host or program, whoever asks."""
 
     folder: str = "actions"
     targets: tuple[str, ...] = ()
     commands: tuple[str, ...] = ()
     at_once: Annotated[int, msgspec.Meta(ge=1, le=100)] = 8
     a_minute: Annotated[int, msgspec.Meta(ge=1, le=10_000)] = 60
+    tenant_a_minute: Annotated[int, msgspec.Meta(ge=1, le=100_000)] = 300
+    target_a_minute: Annotated[int, msgspec.Meta(ge=1, le=100_000)] = 600
 
 
 class FleetOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

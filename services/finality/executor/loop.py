@@ -18,7 +18,7 @@ more. Only the site that leads acts.
 from __future__ import annotations
 
 import time
-from collections import Counter, defaultdict, deque
+from collections import Counter
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
@@ -31,6 +31,7 @@ from finality.core.figures import Figure, by_label
 from finality.core.interfaces import Clock, GroupReader, Level, Log, SourcePartition, StepHook
 from finality.executor.action import Action
 from finality.executor.http_client import Away
+from finality.executor.limits import Limits
 from finality.executor.memory import Memory
 from finality.executor.order import Order, read_order
 from finality.executor.targets import Result, may_repeat
@@ -40,7 +41,6 @@ __all__ = ["Answers", "CarryOut", "Executor"]
 
 _BATCH = 500
 _PAUSES_S = (1, 2, 5, 10, 20, 30)
-_MINUTE_NS = 60 * 10**9
 _MOST_WAITING = 10_000
 _GRACE_S = 20.0
 _CALM_S = 300.0  # a target that nobody has asked for so long hinders nobody
@@ -82,8 +82,7 @@ class Executor:
         clock: Clock,
         log: Log,
         hook: StepHook,
-        at_once: int = 8,
-        a_minute: int = 60,
+        limits: Limits,
     ) -> None:
         self._reader = reader
         self._memory = memory
@@ -94,13 +93,11 @@ class Executor:
         self._clock = clock
         self._log = log
         self._hook = hook
-        self._at_once = at_once
-        self._a_minute = a_minute
-        self._pool = ThreadPoolExecutor(at_once, "order")
+        self._limits = limits
+        self._pool = ThreadPoolExecutor(limits.at_once, "order")
         self._tasks: dict[str, _Task] = {}
         self._read: dict[SourcePartition, int] = {}  # offset behind the last record
         self._stored: dict[SourcePartition, int] = {}
-        self._begun: dict[tuple[str, str], deque[int]] = defaultdict(deque)
         self._counts: Counter[str] = Counter()
 
     def step(self) -> int:
@@ -172,7 +169,7 @@ class Executor:
     def _begin(self) -> None:
         """Send what is due, within the limits."""
         now = self._clock.monotonic_ns()
-        free = self._at_once - sum(task.running is not None for task in self._tasks.values())
+        free = self._limits.at_once - sum(task.running is not None for task in self._tasks.values())
         chosen: list[tuple[_Task, Action]] = []
         for ident, task in list(self._tasks.items()):
             order = task.order
@@ -192,7 +189,7 @@ class Executor:
             if action is None:
                 self._end(task, "failed", f"tenant {order.tenant} has no action {order.action!r}")
                 continue
-            if len(chosen) < free and self._is_in_bounds(order, now):
+            if len(chosen) < free and self._limits.admit(action, now):
                 task.is_ours = True
                 chosen.append((task, action))
         self._memory.keep({task.order.id: self._note(task, "begun") for task, _ in chosen})
@@ -201,16 +198,6 @@ class Executor:
             task.tries += 1
             task.running = self._pool.submit(self._carry_out, action, task.order, task.is_again)
             task.is_again = True
-
-    def _is_in_bounds(self, order: Order, now: int) -> bool:
-        """One action of a tenant is begun so often a minute at most."""
-        begun = self._begun[order.tenant, order.action]
-        while begun and begun[0] <= now - _MINUTE_NS:
-            begun.popleft()
-        if len(begun) >= self._a_minute:
-            return False
-        begun.append(now)
-        return True
 
     def _collect(self) -> int:
         """Remember what targets have answered."""

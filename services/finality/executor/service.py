@@ -12,6 +12,7 @@ from finality.core.errors import FinalityError, UsageError
 from finality.core.interfaces import NoStepHook, StepHook
 from finality.core.names import Names
 from finality.executor.action import Action, read_actions
+from finality.executor.limits import Limits
 from finality.executor.loop import Executor
 from finality.executor.memory import Memory
 from finality.executor.order import Order
@@ -73,8 +74,7 @@ def executor_of(site: OpenSite, hook: StepHook | None = None) -> Executor:
         clock,
         SERVICE_LOG,
         hook or NoStepHook(),
-        context.actions.at_once,
-        context.actions.a_minute,
+        Limits(context.actions),
     )
 
 

@@ -8,6 +8,7 @@ from typing import Any
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.records import Record
 from finality.executor.action import Action, read_action
+from finality.executor.limits import Limits
 from finality.executor.loop import Executor
 from finality.executor.memory import Memory
 from finality.executor.order import Order
@@ -115,8 +116,7 @@ class OrderCase:
             self,
             self.log,
             self,
-            self.options.at_once,
-            self.options.a_minute,
+            Limits(self.options),
         )
         self._all.append(made)
         return made
