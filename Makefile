@@ -11,9 +11,9 @@ $(STAMP): deploy/locks/dev.txt pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(0 if sys.version_info >= (3, 11) else "Finality needs Python 3.11 or newer; this is " + sys.version.split()[0] + ". Name another with: make PYTHON=python3.12")'
 	@test -x $(BIN)/python || $(PYTHON) -m venv .venv || { echo "the venv module is missing: install it (Debian: python3-venv)"; exit 1; }
 	@echo "installing packages into .venv (about 60 MB the first time)"
-	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes -r deploy/locks/dev.txt
+	@$(BIN)/pip install --quiet --disable-pip-version-check --no-compile --require-hashes -r deploy/locks/dev.txt
 	@$(BIN)/pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e .
-	@$(BIN)/python -m compileall -q services tests/support
+	@$(BIN)/python -m compileall -qq -j 0 .venv/lib services tests/support || true  # only saves time later
 	@touch $(STAMP)
 
 demo: $(STAMP)

@@ -1,7 +1,7 @@
 """Runs test groups, each under its own time-out, and prints the minutes that they took.
 
 `fast` is what `make test` runs: lint, unit, property and golden tests, and one end-to-end run. `ci` adds everything
-that needs servers. `chaos` runs the long versions. Two groups run side by side, since tests wait more than they work.
+that needs servers. `chaos` runs the long versions. Two groups run side by side; on two cores a third gains nothing.
 One that fails does not stop the others; the exit code tells.
 """
 
@@ -56,33 +56,34 @@ LINT = [
     Group("mypy", [str(BIN / "mypy")], 4),
     Group("imports", [str(BIN / "lint-imports")], 2),
 ]
-SOURCES = ["tests/unit/sources", "tests/unit/core/contracts"]
+LARGE = ("cli", "core", "sources")
 PURE = [
-    Group(
-        "core, property",
-        pytest("tests/unit", "tests/property", *[f"--ignore={path}" for path in SOURCES]),
-        15,
-        again=True,
-    ),
-    Group("sources, contracts", pytest(*SOURCES), 15),
+    Group("command line", pytest("tests/unit/cli"), 15, again=True),
+    Group("core", pytest("tests/unit/core"), 15, again=True),
+    Group("other units", pytest("tests/unit", *[f"--ignore=tests/unit/{room}" for room in LARGE]), 15, again=True),
+    Group("sources", pytest("tests/unit/sources"), 15),
+    Group("property", pytest("tests/property"), 15),
 ]
 DEMO = [Group("end to end", pytest("tests/stack/test_demo.py"), 15, alone=True, again=True)]
 COMPOSE = "tests/containers/compose"
+ONE, THREE = ("-m", "not chaos and not three_brokers"), ("-m", "not chaos and three_brokers")
 SERVERS = [  # the longest first
-    Group("servers", pytest("tests/stack", "--ignore=tests/stack/test_demo.py"), 25, again=True),
-    Group("two sites", pytest("tests/sites"), 25, again=True),
-    Group("faults", pytest("tests/faults"), 25, again=True),
-    Group("agreement", pytest("tests/agreement"), 15, again=True),
-    Group("monitoring, chart", pytest("tests/monitoring", "tests/containers", f"--ignore={COMPOSE}"), 14, again=True),
-    Group("simulation", pytest("tests/simulation"), 12),
-    Group("clusters", pytest("tests/clusters"), 12, again=True),
-    Group("drills", pytest("tests/drills"), 12, again=True),
-    Group("producers", pytest("tests/producers"), 12, again=True),
+    Group("servers", pytest("tests/stack", "--ignore=tests/stack/test_demo.py", *ONE), 35, again=True),
+    Group("two sites", pytest("tests/sites", *ONE), 30, again=True),
+    Group("faults", pytest("tests/faults", "tests/agreement", *ONE), 30, again=True),
+    Group(
+        "three brokers", pytest("tests/agreement", "tests/faults", "tests/sites", "tests/stack", *THREE), 25, again=True
+    ),
+    Group("monitoring, chart", pytest("tests/monitoring", "tests/containers", f"--ignore={COMPOSE}"), 25, again=True),
+    Group("simulation", pytest("tests/simulation"), 20),
+    Group("clusters", pytest("tests/clusters"), 15, again=True),
+    Group("drills", pytest("tests/drills"), 15, again=True),
+    Group("producers", pytest("tests/producers"), 15, again=True),
     Group("containers", pytest(COMPOSE), 20, alone=True, again=True),
 ]
 SEEDS = [str(BIN / "finality"), "simulate", "--first", "1000", "--seeds", "20000"]  # some four hours of CPU time
 CHAOS = [
-    Group("chaos", pytest("tests", "-m", "chaos"), 120, alone=True),
+    Group("chaos", pytest("tests", "-m", "chaos"), 300, alone=True),
     Group("seeds", SEEDS, 300, alone=True),
 ]
 PLANS = {

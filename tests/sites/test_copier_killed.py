@@ -79,6 +79,7 @@ def test_a_cluster_that_goes_and_comes_back_costs_nothing_but_time(
     print(f"{site} away for {away_s:g} s: copies that lie there twice {here.await_copy()}")
 
 
+@pytest.mark.chaos
 def test_each_of_three_brokers_dies_while_it_is_copied_from(
     large_sites: Callable[..., SiteCase], stack3: Stack
 ) -> None:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+import pytest
+
 from finality.site.jobs import latest_entries
 from support.cases.site_case import SiteCase
 from support.cases.workload import Workload, borg_rows
@@ -12,6 +14,7 @@ from support.servers.mirror_maker import mirror_maker
 from support.waiting import until
 
 
+@pytest.mark.chaos
 def test_what_mirror_maker_copies_is_proved_all_the_same(sites: Callable[..., SiteCase]) -> None:
     here = sites(fed_by="mirror")
     work = Workload(borg_rows(300))

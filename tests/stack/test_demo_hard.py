@@ -49,6 +49,7 @@ def one_event_short(folder: Path) -> Path:
     return short
 
 
+@pytest.mark.chaos
 def test_two_at_once_do_not_meet_and_one_with_an_event_missing_fails(tmp_path: Path) -> None:
     folder = tmp_path / "my projects"
     (folder / ".finality").mkdir(parents=True)

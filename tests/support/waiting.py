@@ -13,7 +13,7 @@ PATIENCE_S = 90.0
 def until(
     condition: Callable[[], T],
     what: str | Callable[[], str],
-    meanwhile: Callable[[], object] = lambda: None,
+    meanwhile: Callable[[], object] | None = None,
     patience_s: float = PATIENCE_S,
 ) -> T:
     """The first true value of `condition`. meanwhile: done between two questions. Fails when the time is over.
@@ -22,12 +22,16 @@ def until(
     """
     spent_s, asked_at = 0.0, time.monotonic()
     while True:
+        began = time.monotonic()
         value = condition()
         if value:
             return value
         if spent_s >= patience_s:
             raise AssertionError(f"waited {patience_s:g} s for {what() if callable(what) else what}")
-        meanwhile()
+        if meanwhile is None:  # a costly question, such as a command, leaves the processor to what it waits for
+            time.sleep(min(time.monotonic() - began, 1.0))
+        else:
+            meanwhile()
         time.sleep(0.02)
         now = time.monotonic()
         spent_s, asked_at = spent_s + min(now - asked_at, 2.0), now

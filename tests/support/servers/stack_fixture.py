@@ -49,6 +49,12 @@ def running_stack(name: str, brokers: int) -> Iterator[Stack]:
             shutil.rmtree(folder, ignore_errors=True)
 
 
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Mark who needs `stack3`, so that they can run as one group: its brokers take a fifth of a core when idle."""
+    if "stack3" in getattr(item, "fixturenames", ()):
+        item.add_marker("three_brokers")
+
+
 @pytest.fixture(scope="session")
 def stack1() -> Iterator[Stack]:
     """One broker per site, and Redis."""
