@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from redis import Redis
 
 from finality.drills.scenario import shipped
 from finality.kafka.client.read_to_end import end_offsets
@@ -31,6 +32,12 @@ def small(name: str, folder: Path) -> Path:
     path = folder / f"{name}.yaml"
     path.write_text("\n".join([*rows[:1], "partitions: 2", "rate: 200", *rows[1:]]) + "\n")
     return path
+
+
+def redis_keys(here: SiteCase, prefix: str) -> set[bytes]:
+    """Those of namespaces that begin so, at both sites."""
+    urls = [url for site in (here.site, here.dr) for url in site.redis.all]
+    return {key for url in urls for key in Redis.from_url(url).keys(f"{{{prefix}*")}
 
 
 def drilled(folder: Path, *words: object) -> tuple[dict[str, Any], Path]:
@@ -84,6 +91,8 @@ def test_a_drill_leaves_the_real_namespace_alone(sites: Callable[..., SiteCase])
     load = here.raw_load(work, each=2)
     until(lambda: here.watch.read() or here.watch.blocks, "a first block", load.step)
     known = {site.name: topic_names(site.kafka, f"{here.namespace}.") for site in (here.site, here.dr)}
+    votes = {key for key in redis_keys(here, f"{here.namespace}.") if b":vote:" in key}
+    assert votes
 
     planned = str(small("planned", here.folder))
     drill = here.finality("drills", "run", planned, "--out", str(here.folder / "drills"))
@@ -95,12 +104,15 @@ def test_a_drill_leaves_the_real_namespace_alone(sites: Callable[..., SiteCase])
         assert topic_names(site.kafka, f"{here.namespace}.") == known[site.name]
         assert topic_names(site.kafka, f"{here.namespace}-drill-") == []
         assert group_names(site.kafka, f"{here.namespace}-drill-") == []
+    assert redis_keys(here, f"{here.namespace}-drill-") == set()
+    assert redis_keys(here, f"{here.namespace}.") >= votes
     (report,) = (here.folder / "drills").glob("*/report.json")
     document = json.loads(report.read_bytes())
     assert document["trouble"] == ""
     assert (document["untouched"], document["clean"], document["ground"]["killed"]) == (True, True, "services")
     here.await_outcomes(work)  # each event counts once, no other one does
     here.stop()
+    is_proved(report.parent, document["key"], here.folder)
     counted = sum(here.watch.views[partition].tip.index > 0 for partition in here.watch.views)
     assert counted == len(here.watch.views)
     assert sum(end_offsets(here.kafka, here.site.names.raw("google-borg")).values()) == len(work.rows)
@@ -113,15 +125,16 @@ def test_the_next_drill_removes_what_a_killed_one_left(sites: Callable[..., Site
     planned = str(small("planned", here.folder))
     killed = here.finality("drills", "run", planned, "--out", out)
     killed.says("200 events a second")
-    killed.kill()
     left = f"{here.namespace}-drill-"
+    until(lambda: any(b":vote:" in key for key in redis_keys(here, left)), "a vote")
+    killed.kill()
     assert topic_names(here.kafka, left)
     until(lambda: not list((here.folder / "drills" / "runs").glob("*/")), "the end of its services")
     again = here.finality("drills", "run", planned, "--out", out)
     again.says(left)
     assert "was left by a drill that was killed: removed" in again.said
     until(lambda: again.code is not None, lambda: f"the end of {again}", patience_s=LONG_S)
-    assert topic_names(here.kafka, left) == []
+    assert (topic_names(here.kafka, left), redis_keys(here, left)) == ([], set())
 
 
 @pytest.mark.chaos

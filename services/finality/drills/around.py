@@ -11,6 +11,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
+from msgspec.structs import replace
+
 from finality.core.errors import Failed, FinalityError
 from finality.core.log.packs import single_records
 from finality.core.names import Names
@@ -21,12 +23,13 @@ from finality.kafka.setup.whole_namespace import busy_groups, group_names, names
 from finality.lab.stack.home import alone
 from finality.redis.remove_keys import remove_keys
 from finality.settings import Context
-from finality.site.open_site import redis_options
+from finality.site.open_site import open_site, redis_options, vote_store_names
 
 __all__ = ["Around", "new_namespace", "remove_dead", "remove_drill", "remove_votes"]
 
 _INFIX, _TIME = "-drill-", "%y%m%d%H%M%S%f"
 _SURELY = timedelta(hours=1)
+_VOTERS = tuple(f"r{number}" for number in range(1, 6))  # all that a scenario can have
 _LOOKED_AT = 100_000  # records of an input partition, the newest ones
 
 
@@ -36,20 +39,20 @@ class Around:
     def __init__(self, context: Context, site: str) -> None:
         self._settings = KafkaSettings.of(context.site(site).kafka)
         self._names = Names.of(context.namespace)
-        self._ends: dict[int, int] = {}
+        self._ends: dict[tuple[str, int], int] = {}
 
     def look(self) -> dict[str, Any]:
         """Its topics with their ids, its groups, and how many events of drills came into its input meanwhile."""
         prefix = f"{self._names.namespace}."
         topics = {name: describe(self._settings, name)[0] for name in topic_names(self._settings, prefix)}
-        topic = self._names.topic("input")
-        ends = end_offsets(self._settings, topic) if topic in topics else {}
+        inputs = [name for name in topics if name.removeprefix(prefix).partition(".")[0] == "input"]  # any generation
+        ends = {(topic, number): end for topic in inputs for number, end in end_offsets(self._settings, topic).items()}
         strange = sum(
             f'"job":"{TENANT}/'.encode() in (record.value or b"")
-            for partition, end in ends.items()
-            if self._ends.get(partition, end) < end
+            for place, end in ends.items()
+            if self._ends.get(place, end) < end
             for record in single_records(
-                read_to_end(self._settings, topic, partition, max(self._ends[partition], end - _LOOKED_AT), upto=end)
+                read_to_end(self._settings, *place, max(self._ends[place], end - _LOOKED_AT), upto=end)
             )
         )
         self._ends = self._ends or ends
@@ -68,19 +71,19 @@ def remove_drill(context: Context) -> dict[str, list[str]]:
     return left
 
 
-def remove_votes(
-    context: Context, genesis_nonce: str, partitions: int, voters: tuple[str, ...]
-) -> dict[str, list[str]]:
-    """The same for what lies in Redis."""
-    names = Names.of(f"{context.namespace}.{genesis_nonce[:8]}")
-    return {
-        site: [
-            key
-            for url in row.redis.all
-            for key in remove_keys(url, redis_options(context, site), names, site, partitions, voters)
-        ]
-        for site, row in context.sites.items()
-    }
+def remove_votes(context: Context, name: str) -> list[str]:
+    """The same for what lies in a site's Redis; before its topics go, which tell the names."""
+    try:
+        site = open_site(context, name)
+    except FinalityError as error:
+        return [str(error)]
+    newest, options = vote_store_names(site), redis_options(context, name)
+    return [
+        key
+        for names in (newest._replace(generation=number + 1) for number in range(newest.generation))
+        for url in site.redis.all
+        for key in remove_keys(url, options, names, name, site.genesis.partitions, _VOTERS)
+    ]
 
 
 def new_namespace(real: Context) -> str:
@@ -92,11 +95,12 @@ def remove_dead(real: Context, runs: Path) -> list[str]:
     """Remove what drills left that were killed; their namespaces. runs: where drills of this machine have their
     folders."""
     found: set[str] = set()
-    for row in real.sites.values():
+    for site, row in real.sites.items():
         settings = KafkaSettings.of(row.kafka)
         for namespace in namespaces(settings, real.namespace + _INFIX):
             if _is_dead(settings, namespace, runs):
                 found.add(namespace)
+                remove_votes(replace(real, namespace=namespace), site)
                 remove_namespace(settings, namespace)
     for namespace in found:
         (runs / f"{namespace}.lock").unlink(missing_ok=True)

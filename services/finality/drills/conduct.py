@@ -16,7 +16,6 @@ from finality.drills.report import KEY, new_folder, report_of, signing_key, writ
 from finality.drills.run import Drill, Seen
 from finality.drills.scenario import ScenarioFile, read_scenario
 from finality.settings import Context
-from finality.site.open_site import open_site
 
 __all__ = ["conduct"]
 
@@ -109,10 +108,6 @@ def _clean(ground: Ground, real: Context | None, journal: Journal) -> None:
     if real is None:
         return
     context = ground.place.context
-    try:
-        genesis = open_site(context, ground.place.first).genesis
-        left = remove_votes(context, genesis.nonce, genesis.partitions, context.site(ground.place.first).voters)
-    except FinalityError as error:
-        left = {ground.place.first: [str(error)]}
+    left = {site: remove_votes(context, site) for site in context.sites}
     for site, names in remove_drill(context).items():
-        journal.note("left", site=site, names=[*names, *left.get(site, [])])
+        journal.note("left", site=site, names=[*names, *left[site]])
