@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import signal
 import subprocess
 from collections.abc import Iterator
 from urllib.request import Request, urlopen
@@ -106,6 +107,21 @@ def test_a_python_program_sends_an_event_and_waits_for_what_comes_of_it(site: Se
         assert (state.outcome, state.contract[0]) == ("SATISFIED", "nightly-models")
         assert told.result(PATIENCE_S).outcome == "SATISFIED"
     assert [row.name for row in client.sites() if row.here and row.role == "active"] == ["primary"]
+
+
+def test_an_outcome_is_certified_while_the_api_stands_still(site: ServedSite) -> None:
+    key = "acme/canonical/nightly/training/unseen"
+    event = {"job": key, "phase": "FAILED", "at": "2026-03-12T00:00:00Z", "labels": {"team": "models"}}
+    (site.folder / "unseen.ndjson").write_text(json.dumps(event))
+    site.api.signal(signal.SIGSTOP)
+    try:
+        site.api.stands_still()
+        site.command("replay", "--source", "canonical", str(site.folder / "unseen.ndjson"))
+        words = ("--config", site.config, "jobs", "show", key, "--json")
+        until(lambda: "VIOLATED" in finality(*words, folder=site.folder).out, "its outcome")
+    finally:
+        site.api.signal(signal.SIGCONT)
+    until(lambda: site.outcomes().get(key) == "VIOLATED", "the same in the API")
 
 
 def test_it_listens_for_others_only_once_there_is_a_token(site: ServedSite) -> None:
