@@ -3,8 +3,8 @@
 The service is built by the product's own wiring; only its `StepHook` is ours. So the process dies exactly between two
 steps, which a signal from outside could never hit. Usage:
 
-    launch.py reconciler|ingest|projector|copier|learner --config FILE [--site primary] [--replica r1] [--slot 0/1]
-              [--boot ID] [--lease-ms N] [--flush-ms N] [--stall-ms N] [--session-ms N] [--http PORT]
+    launch.py reconciler|ingest|projector|copier|learner|executor --config FILE [--site primary] [--replica r1]
+              [--slot 0/1] [--boot ID] [--lease-ms N] [--flush-ms N] [--stall-ms N] [--session-ms N] [--http PORT]
               [--at STEP:N:kill|stop|rest]... [--plant FAULT]...
 
 `--at block.append:3:kill` sends SIGKILL to this very process when it stands at that step for the third time; `stop`
@@ -24,6 +24,7 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Callable
+from importlib import import_module
 from pathlib import Path
 from typing import NamedTuple
 
@@ -111,6 +112,8 @@ def build(chosen: argparse.Namespace, probe: StepHook) -> Loop:
         return ingest_of(site, (), probe, chosen.session_ms)
     if chosen.service == "projector":
         return projector_of(site, chosen.slot, probe)
+    if chosen.service == "executor":
+        return import_module("finality.executor.service").executor_of(site, probe)  # the others start without it
     if chosen.service == "learner":
         learner = learner_of(site, chosen.replica, chosen.slot)
         spoil([place.fold for place in learner.places.values()], chosen.plant)
@@ -130,7 +133,7 @@ def build(chosen: argparse.Namespace, probe: StepHook) -> Loop:
 def main(words: list[str]) -> int:
     """Run one service until SIGTERM."""
     parser = argparse.ArgumentParser()
-    parser.add_argument("service", choices=("reconciler", "ingest", "projector", "copier", "learner"))
+    parser.add_argument("service", choices=("reconciler", "ingest", "projector", "copier", "learner", "executor"))
     parser.add_argument("--config", required=True)
     parser.add_argument("--site", default="primary")
     parser.add_argument("--replica", default="r1")
