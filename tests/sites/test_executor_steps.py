@@ -1,0 +1,84 @@
+"""An executor is killed at each of its steps, on real servers; the next one goes on, also at the other site."""
+
+from __future__ import annotations
+
+import json
+import signal
+from collections.abc import Callable
+from contextlib import closing
+
+import pytest
+
+from finality.executor.order import read_order
+from finality.kafka.client.group import progress_of
+from finality.kafka.client.read_to_end import read_to_end
+from finality.site.open_site import OpenSite
+from support.cases.site_case import SiteCase
+from support.command import finality
+from support.waiting import until
+from support.web.order_target import OrderTarget
+
+pytestmark = pytest.mark.chaos
+HEAD = "apiVersion: finality.dev/v1alpha1\nkind: {kind}\nmetadata: {{name: rerun, tenant: acme}}\nspec:\n  "
+RULE = "settle: none\n  compensations: [{on: VIOLATED, action: rerun, backoff: 0s, expires: 30m}]\n"
+FAILED = {"job": "acme/canonical/nightly/load/1", "phase": "FAILED", "attempt": 1, "at": "2026-03-12T01:00:00Z"}
+
+
+def one_order(here: SiteCase, target: OrderTarget, knows_keys: bool) -> None:
+    """Both sites run, and a job has failed."""
+    (here.folder / "actions").mkdir()
+    request = json.dumps({"url": f"{target.url}/run", "idempotent": knows_keys})
+    (here.folder / "actions" / "rerun.yaml").write_text(HEAD.format(kind="Action") + f"http: {request}\n")
+    (here.folder / "contract.yaml").write_text(HEAD.format(kind="StatefulJob") + RULE)
+    (here.folder / "failed.ndjson").write_text(json.dumps(FAILED) + "\n")
+    here.config.write_text(f'{here.config.read_text()}\n[actions]\ntargets = ["{target.url}"]\n')
+    for site in ("primary", "dr"):
+        here.launch("reconciler", "--site", site, "--lease-ms", "1000")
+        here.launch("projector", "--site", site)
+    here.copier()
+    here.launch("ingest")
+    here.finality("contracts", "apply", str(here.folder / "contract.yaml")).ends(0)
+    here.finality("replay", "--source", "canonical", str(here.folder / "failed.ndjson")).ends(0)
+
+
+def has_passed_all(site: OpenSite) -> bool:
+    """The executors of a site have stored that the order needs nothing more."""
+    topic, group = site.names.topic("commands"), site.names.group("executor")
+    ordered = [
+        record
+        for partition in range(site.genesis.partitions)
+        for record in read_to_end(site.kafka, topic, partition, 0, "read_committed")
+        if read_order(record.value) is not None
+    ]
+    return any(progress_of(site.kafka, group, topic, row.partition).committed > row.offset for row in ordered)
+
+
+@pytest.mark.parametrize(
+    ("step", "knows_keys", "goes_on", "state", "requests"),
+    [
+        ("begun", True, "primary", "done", 1),
+        ("begun", False, "primary", "in doubt", 0),
+        ("answered", True, "dr", "done", 2),
+        ("answered", False, "dr", "in doubt", 1),
+        ("told", False, "dr", "done", 1),
+    ],
+)
+def test_an_order_has_its_effect_once_at_most(
+    sites: Callable[..., SiteCase], step: str, knows_keys: bool, goes_on: str, state: str, requests: int
+) -> None:
+    here = sites(sources=("canonical",))
+
+    def ended() -> list[str]:
+        shown = finality("--config", here.config, "actions", "list", "--json", folder=here.folder).document["orders"]
+        return [row["state"] for row in shown if row["state"] != "begun"]
+
+    with closing(OrderTarget()) as target:
+        one_order(here, target, knows_keys)
+        here.launch("executor", "--at", f"order.{step}:1:kill").ends(-signal.SIGKILL)
+        if goes_on == "dr":
+            here.take_over("--planned")
+        following = here.launch("executor", "--site", goes_on)
+        until(lambda: has_passed_all(here.dr if goes_on == "dr" else here.site), lambda: f"the offsets of {following}")
+        assert until(ended, lambda: f"the end of the order; {following}") == [state]
+        following.stop()
+        assert (len(target.seen), len(target.effects)) == (requests, min(requests, 1))
