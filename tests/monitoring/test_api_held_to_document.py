@@ -1,63 +1,76 @@
-"""The API answers as its OpenAPI document says, whatever is asked: schemathesis asks the running server."""
+"""The API answers as the document in `schemas/` says, whatever is asked: schemathesis asks at every address."""
 
 from __future__ import annotations
 
 import json
+import re
 import subprocess
-from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
-from urllib.request import urlopen
-
-import pytest
 
 from finality.api.http.serve import Server
+from finality.lab.stack import Stack
 from finality.runtime.telemetry.serve_pages import Address
 from support.api.api_case import ApiCase, model_events
+from support.api.served_site import ServedSite
+from support.api_document import DOCUMENT
 from support.servers.environments import clean_variables, programs_of
+from support.waiting import until
 
 SECONDS = 600  # far more than it takes: the number of cases bounds it, not the time
-# A contract is a text with a grammar of its own, so not each text that fits the schema is one.
+STREAM = "/api/v1/events/stream"
 RULES = """
 [parameters]
 "path.key" = "acme/canonical/nightly/training/ranking-0309"
+"path.source" = "canonical"
 
-[[operations]]
-include-path-regex = "^/api/v1/contracts"
+[checks]  # 503 is what the document promises when brokers are slow, as on a busy machine
+not_a_server_error.expected-statuses = ["2xx", "3xx", "4xx", "503"]
+
+[[operations]]  # contracts and events have a grammar of their own, so not all that fits the schema is one
+include-path-regex = "^/api/v1/(contracts|events/.source)"
 checks.positive_data_acceptance.enabled = false
 """
 
 
-@pytest.fixture
-def server(tmp_path: Path) -> Iterator[Server]:
-    case = ApiCase(tmp_path, model_events(), 1)
-    case.read()
-    made = Server(case.app, Address("127.0.0.1", 0))
-    yield made
-    case.changes.end()
-    made.close()
-    case.close()
-
-
-def test_every_answer_is_as_the_document_says(server: Server, tmp_path: Path) -> None:
-    rules = tmp_path / "schemathesis.toml"
+def operations_tried(address: str, folder: Path, *words: str) -> int:
+    """How many operations were tried; fails where anything was found."""
+    rules = folder / "schemathesis.toml"
     rules.write_text(RULES, "utf-8")
     command = [
-        str(programs_of("schemathesis") / "schemathesis"),
-        f"--config-file={rules}",
-        "run",
-        f"http://{server.address}/api/v1/openapi.json",
-        "--exclude-path=/api/v1/events/stream",  # it never ends
-        "--phases=examples,coverage,fuzzing",
-        "--max-examples=15",
-        "--seed=7",
-        "--generation-deterministic",
-        "--suppress-health-check=all",
-        "--no-color",
+        *(programs_of("schemathesis") / "schemathesis", f"--config-file={rules}", "run", DOCUMENT, f"--url={address}"),
+        *("--phases=examples,coverage,fuzzing", "--max-examples=15", "--seed=7", "--generation-deterministic"),
+        *("--suppress-health-check=all", "--request-timeout=120", "--no-color", *words),
     ]
     done = subprocess.run(
-        command, cwd=tmp_path, env=clean_variables(), capture_output=True, text=True, timeout=SECONDS, check=False
+        command, cwd=folder, env=clean_variables(), capture_output=True, text=True, timeout=SECONDS, check=False
     )
-    assert done.returncode == 0, done.stdout[-6000:] + done.stderr[-2000:]
-    with urlopen(f"http://{server.address}/api/v1/openapi.json") as answer:
-        operations = [name for path in json.load(answer)["paths"].values() for name in path]
-    assert f"{len(operations) - 1} passed" in done.stdout
+    assert done.returncode == 0, done.stdout[-12_000:] + done.stderr[-2_000:]
+    (count,) = re.findall(r"Tested: (\d+)", done.stdout)
+    return int(count)
+
+
+def test_every_answer_of_the_service_is_as_the_document_says(stack1: Stack, tmp_path: Path) -> None:
+    document = json.loads(DOCUMENT.read_text("utf-8"))
+    with closing(ServedSite(stack1, tmp_path, guarded=True)) as site:
+        assert site.ask("openapi.json") == document
+        site.start_validator()
+        site.command("alerts", "silence", "--contract", "night*", "--reason", "disks", "--for", "2h", "--owner", "me")
+        site.fold_models()
+        until(lambda: site.ask("job-alerts") and site.ask("silences"), "an alert and a silence to be shown")
+        count = operations_tried(
+            site.address, tmp_path, f"--exclude-path={STREAM}", f"-HAuthorization: Bearer {site.token}"
+        )
+        until(lambda: "acme/canonical/prod/nightly/7" in site.outcomes(), "the job of the document's example")
+    assert count == sum(map(len, document["paths"].values())) - 1
+
+
+def test_a_stream_begins_as_the_document_says(tmp_path: Path) -> None:
+    """Schemathesis waits for the end of each answer, and only a service that is stopping ends its streams."""
+    with closing(ApiCase(tmp_path, model_events(), 1)) as case:
+        case.read()
+        case.visitor = lambda headers, _: case.visitors[""] if headers.get("authorization") == "Bearer t" else None
+        with closing(Server(case.app, Address("127.0.0.1", 0))) as server:
+            case.changes.end()
+            words = (f"--include-path={STREAM}", "-HAuthorization: Bearer t")
+            assert operations_tried(f"http://{server.address}", tmp_path, *words) == 1

@@ -84,6 +84,7 @@ def run(
         LogFormat | None, typer.Option(help="Lines for people or programs; default: as configured, else by terminal.")
     ] = None,
     log_level: Annotated[LogLevel | None, typer.Option(help="Say this and worse; default: as configured.")] = None,
+    drills: Annotated[Path | None, typer.Option(help="api: folder of drill reports; default .finality/drills.")] = None,
 ) -> None:
     """Run one service in the foreground; SIGTERM drains it.
 
@@ -95,7 +96,7 @@ def run(
 
     def build() -> Loop:
         if service in (Service.API, Service.VALIDATOR, Service.SCALER, Service.FLEET):
-            return _answering(service, context, name, listen, tls_cert, tls_key, index)
+            return _answering(service, context, name, listen, tls_cert, tls_key, index, drills)
         return _working(service, context, name, replica, slot, origin, topic or (), traces)
 
     bound = {"service": service.value, "site": name}
@@ -109,13 +110,20 @@ def run(
 
 
 def _answering(
-    service: Service, context: Context, site: str, listen: str, cert: str, key: str, index: Path | None
+    service: Service,
+    context: Context,
+    site: str,
+    listen: str,
+    cert: str,
+    key: str,
+    index: Path | None,
+    drills: Path | None,
 ) -> Loop:
     """A service that others ask. Its libraries are an extra, so they are imported here only."""
     if service is Service.API:
         from finality.cli.run_api import api_of
 
-        return api_of(context, site, listen or "127.0.0.1:8080", cert, key, index)
+        return api_of(context, site, listen or "127.0.0.1:8080", cert, key, index, drills)
     if service is Service.SCALER:
         from finality.cli.run_scaling import scaler_of
 

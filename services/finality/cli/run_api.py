@@ -22,8 +22,10 @@ except ModuleNotFoundError as error:
 __all__ = ["api_of"]
 
 
-def api_of(context: Context, site: str, listen: str, cert: str, key: str, file: Path | None) -> ApiService:
-    """The service. Raises `UsageError` for an address that it cannot or must not serve."""
+def api_of(
+    context: Context, site: str, listen: str, cert: str, key: str, file: Path | None, drills: Path | None = None
+) -> ApiService:
+    """The service. drills: where reports lie. Raises `UsageError` for an address that it cannot or must not serve."""
     address, gate = open_gate(context, site, listen)
     try:
         more = [
@@ -32,7 +34,7 @@ def api_of(context: Context, site: str, listen: str, cert: str, key: str, file: 
             intake_routes(context, gate),
             alert_routes(gate, gate.noted.listing),
         ]
-        options = ApiOptions(address, gate.noted, cert, key, file, lambda: past_drills(OUT), more, gate.close)
+        options = ApiOptions(address, gate.noted, cert, key, file, lambda: past_drills(drills or OUT), more, gate.close)
         return ApiService(context, site, gate, options)
     except BaseException:
         gate.close()

@@ -14,16 +14,13 @@ import pytest
 from finality.client import Finality
 from finality.lab.demo import packaged
 from finality.lab.stack import Stack
-from finality.lab.truth import truth_of_table
 from support.api.served_api import beside
-from support.api.served_site import ServedSite
+from support.api.served_site import TRUTH, ServedSite
 from support.command import finality
 from support.tree import ROOT
 from support.waiting import PATIENCE_S, until
 
 KEY = "acme/canonical/nightly/training/ranking-0309"
-TABLE = truth_of_table(packaged("models.expected.tsv").read_text("utf-8"))
-TRUTH = {job: row.outcome for job, row in TABLE.items()}
 PLAIN = (
     *("summary", "partitions", "sites", "alerts", "takeovers", "contracts", "drills", "dead-letters"),
     *("openapi.json", "session"),
@@ -38,9 +35,7 @@ def site(stack1: Stack, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Se
         text = packaged("contracts/models.yaml").read_text("utf-8")
         applied = until(lambda: made.ask("contracts", "PUT", {"text": text}), "the contract")
         assert applied["name"] == "nightly-models"
-        made.command("contracts", "apply", str(packaged("contracts/models.yaml")))  # waits until it is folded
-        made.command("replay", "--source", "canonical", str(packaged("models.ndjson")))
-        until(lambda: made.outcomes() == TRUTH, lambda: f"the truth; there is {made.outcomes()}")
+        made.fold_models()
         yield made
     finally:
         made.close()

@@ -9,20 +9,26 @@ from typing import Any
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
+from finality.lab.demo import packaged
 from finality.lab.stack import Stack
+from finality.lab.truth import truth_of_table
 from support.cases.running import Running
 from support.cases.running import finality as start
 from support.command import finality
 from support.servers.kafka_case import fresh_name
 from support.waiting import until
 
-__all__ = ["ServedSite"]
+__all__ = ["TRUTH", "ServedSite"]
+
+TRUTH = {job: row.outcome for job, row in truth_of_table(packaged("models.expected.tsv").read_text("utf-8")).items()}
 
 
 class ServedSite:
-    """See the module's head. more: further lines of the configuration."""
+    """See the module's head. more: further lines of the configuration. guarded: the API wants `token`, an admin's."""
 
-    def __init__(self, stack: Stack, folder: Path, more: str = "", log_time: str = "events") -> None:
+    def __init__(
+        self, stack: Stack, folder: Path, more: str = "", log_time: str = "events", guarded: bool = False
+    ) -> None:
         self.folder = folder
         self.config = folder / "finality.toml"
         self.config.write_text(
@@ -32,27 +38,39 @@ class ServedSite:
         )
         self.starts = 0
         self.command("setup", "apply", "--partitions", "2", "--log-time", log_time)
+        admin = ("api", "token", "add", "--name", "me", "--role", "admin", "--tenant", "*", "--json")
+        self.token = json.loads(self.command(*admin))["token"] if guarded else ""
         self.services = [self.run(service) for service in ("reconciler", "ingest")]
         self.api, self.address = self.serve()
 
-    def command(self, *words: str) -> None:
+    def command(self, *words: str) -> str:
         done = finality("--config", self.config, *words, folder=self.folder)
         assert done.code == 0, done.err
+        return done.out
 
     def run(self, service: str, *words: str) -> Running:
         self.starts += 1
         return start(self.folder / f"{service}-{self.starts}.log", self.config, "run", service, *words)
 
+    def start_validator(self) -> None:
+        """Returns when outcomes are news to it."""
+        validator = self.run("validator", "--listen", "127.0.0.1:0", "--log-format", "json")
+        self.services.append(validator)
+        until(lambda: "alerts_begin" in validator.said, lambda: f"the beginning of {validator}")
+
     def serve(self) -> tuple[Running, str]:
         """Start the API on a free port, and where it is."""
-        api = self.run("api", "--listen", "127.0.0.1:0", "--index", str(self.folder / "index"), "--log-format", "json")
+        files = ("--index", str(self.folder / "index"), "--drills", str(self.folder / "reports"))
+        api = self.run("api", "--listen", "127.0.0.1:0", *files, "--log-format", "json")
         found = until(lambda: re.search(r'"address": "(http://[^"]+)"', api.said), lambda: f"the address of {api}")
         return api, found[1]
 
     def ask(self, path: str, method: str = "GET", body: Any = None) -> Any:
         """The answer's document, None where there is none yet."""
         data = None if body is None else json.dumps(body).encode()
-        headers = {"Content-Type": "application/json"}
+        headers = {"Content-Type": "application/json"} | (
+            {"Authorization": f"Bearer {self.token}"} if self.token else {}
+        )
         try:
             with urlopen(Request(f"{self.address}/api/v1/{path}", data, headers, method=method), timeout=120) as answer:
                 return json.load(answer)
@@ -60,6 +78,12 @@ class ServedSite:
             if error.code == 503:
                 return None
             raise
+
+    def fold_models(self) -> None:
+        """The shipped model runs with their contract, until the API says of each what is known."""
+        self.command("contracts", "apply", str(packaged("contracts/models.yaml")))  # waits until it is folded
+        self.command("replay", "--source", "canonical", str(packaged("models.ndjson")))
+        until(lambda: self.outcomes() == TRUTH, lambda: f"the truth; there is {self.outcomes()}")
 
     def outcomes(self) -> dict[str, str]:
         jobs = self.ask("jobs")

@@ -14,7 +14,7 @@ from litestar.testing import TestClient
 from finality.api.visitor import Visitor
 from finality.core.hashing import chain_next, entry_hash
 from finality.core.job_key import job_key
-from support.api.api_case import ApiCase, model_events
+from support.api.api_case import CONTRACT, ApiCase, model_events
 from support.histories.borg_history import Written
 
 KEYS = [
@@ -193,4 +193,15 @@ def test_the_summary_tells_what_is_broken(case: ApiCase, client: TestClient[Any]
     assert len(told["broken"][0]["jobs"]) == min(5, len(missed))
     assert told["open"] == sum(not row.get("outcome") for row in latest(case).values())
     none = client.get("/api/v1/summary", headers={"x-who": "umbra"}).json()
-    assert (none["broken"], none["open"]) == ([], 0)
+    assert (none["broken"], none["open"], none["unproven"]) == ([], 0, 0)
+    assert told["unproven"] == sum(row.get("outcome") == "UNPROVEN" for row in latest(case).values()) > 0
+
+
+def test_the_summary_counts_more_jobs_that_owe_than_it_shows(tmp_path: Path) -> None:
+    waits = CONTRACT | {"spec": CONTRACT["spec"] | {"settle": "1h"}}
+    case = ApiCase(tmp_path, [ended(f"acme/canonical/here/x/{n}", "FAILED") for n in range(25)], contract=waits)
+    case.read()
+    with case.client() as client:
+        told = client.get("/api/v1/summary").json()
+    case.close()
+    assert (len(told["owing"]), told["all_owing"]) == (20, 25)

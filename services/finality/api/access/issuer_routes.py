@@ -16,6 +16,7 @@ from finality.api.access.code_flow import Attempt, People
 from finality.api.access.gate import Gate
 from finality.api.access.session_routes import cookies_of, is_local
 from finality.api.http.problems import may_answer
+from finality.api.http.ways_in import ANYBODY
 
 __all__ = ["ATTEMPT", "WaysIn", "issuer_routes"]
 
@@ -35,7 +36,7 @@ class WaysIn(msgspec.Struct):
 def issuer_routes(gate: Gate, people: People | None) -> Router:
     """`/api/v1/sign-in`."""
 
-    @get("/ways", summary="Ways to sign in", sync_to_thread=False, responses=may_answer())
+    @get("/ways", summary="Ways to sign in", sync_to_thread=False, responses=may_answer(), security=ANYBODY)
     def ways() -> WaysIn:
         """Which issuer lets people in; needs no token."""
         return WaysIn(people.place if people is not None else "")

@@ -8,16 +8,20 @@ import msgspec
 from litestar import Request, Response, Router, delete, get, post
 from litestar.datastructures import Cookie
 from litestar.exceptions import NotAuthorizedException, PermissionDeniedException
+from litestar.openapi.datastructures import ResponseSpec
 from litestar.params import JSONBody
 
 from finality.api.access.gate import COOKIE, Gate
 from finality.api.access.origins import is_foreign, is_loopback
+from finality.api.http.methods import with_options
 from finality.api.http.problems import may_answer
+from finality.api.http.ways_in import ANYBODY
 from finality.api.visitor import Role, Visitor
 
 __all__ = ["SIGNED_IN", "Me", "SignIn", "cookies_of", "is_local", "session_routes"]
 
 _BEARER = {"WWW-Authenticate": "Bearer"}
+_SIGNED_OUT = may_answer(403) | {204: ResponseSpec(None, description="There is no session any more.")}
 SIGNED_IN = "finality_signed_in"  # a cookie that tells our pages, and nobody else, that there is a session
 
 
@@ -38,7 +42,9 @@ class Me(msgspec.Struct):
 def session_routes(gate: Gate) -> Router:
     """`/api/v1/session`: POST begins a session, GET says who asks, DELETE ends it."""
 
-    @post("/", summary="Sign in", sync_to_thread=True, status_code=201, responses=may_answer(403))
+    @post(
+        "/", summary="Sign in", sync_to_thread=True, status_code=201, responses=may_answer(403, 413), security=ANYBODY
+    )
     def sign_in(request: Request[Any, Any, Any], data: JSONBody[SignIn]) -> Response[Me]:
         """Exchange a token for the session's cookie."""
         if is_foreign(request.headers):
@@ -58,7 +64,7 @@ def session_routes(gate: Gate) -> Router:
             raise NotAuthorizedException("sign in, or send a token", headers=_BEARER)
         return _me(visitor)
 
-    @delete("/", summary="Sign out", sync_to_thread=True, status_code=204, responses=may_answer(403))
+    @delete("/", summary="Sign out", sync_to_thread=True, status_code=204, responses=_SIGNED_OUT, security=ANYBODY)
     def sign_out(request: Request[Any, Any, Any]) -> Response[None]:
         """End the session, here and for whoever else has its cookie."""
         if is_foreign(request.headers):
@@ -66,7 +72,7 @@ def session_routes(gate: Gate) -> Router:
         gate.sign_out(request.cookies.get(COOKIE, ""))
         return Response(None, status_code=204, cookies=cookies_of(request, "", 0))
 
-    return Router("/api/v1/session", route_handlers=[sign_in, who, sign_out], tags=["access"])
+    return Router("/api/v1/session", route_handlers=with_options(sign_in, who, sign_out), tags=["access"])
 
 
 def _me(visitor: Visitor) -> Me:

@@ -8,13 +8,16 @@ from typing import Any
 from litestar import Router
 from litestar.openapi import OpenAPIConfig
 from litestar.openapi.plugins import JsonRenderPlugin
+from litestar.openapi.spec import Components
 
+from finality.api.access.session_routes import SignIn
 from finality.api.documents import ContractText, RehearsalAsked
 from finality.api.http.given import Given
 from finality.api.http.key_paths import KeyPaths
 from finality.api.http.limits import BODY
 from finality.api.http.problems import HANDLERS
 from finality.api.http.visitors import doorkeeper
+from finality.api.http.ways_in import SCHEMES, VISITORS
 from finality.api.routes.contracts import contract_routes
 from finality.api.routes.drills import drill_routes
 from finality.api.routes.expected import expected_routes
@@ -47,6 +50,8 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = ()) -> KeyPath
             version="1",
             description="How jobs ended, what they owe, and the proof.",
             path=ROOT,
+            components=Components(security_schemes=SCHEMES),
+            security=VISITORS,
             render_plugins=[JsonRenderPlugin(path="/openapi.json")],
             use_handler_docstrings=True,
             operation_id_creator=lambda handler, method, path: handler.handler_name,
@@ -54,7 +59,8 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = ()) -> KeyPath
         request_max_body_size=BODY,
         logging_config=None,
     )
-    for kind in (ContractText, RehearsalAsked):  # Litestar leaves out that they forbid unknown members
-        schema = app.openapi_schema.components.schemas[kind.__name__]
-        schema.additional_properties = False
+    schemas = app.openapi_schema.components.schemas
+    for kind in (ContractText, RehearsalAsked, SignIn):  # Litestar leaves out that they forbid unknown members
+        if kind.__name__ in schemas:
+            schemas[kind.__name__].additional_properties = False
     return app

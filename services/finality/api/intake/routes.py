@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
 import msgspec
@@ -17,12 +18,14 @@ from litestar.exceptions import (
     TooManyRequestsException,
 )
 from litestar.openapi.datastructures import ResponseSpec
+from litestar.openapi.spec import OpenAPIMediaType, OpenAPIType, Operation, RequestBody, Schema
 from litestar.params import FromPath
 
 from finality.api.access.gate import Gate
 from finality.api.documents import Problem
 from finality.api.http.limits import Rate
 from finality.api.http.problems import PROBLEM, may_answer
+from finality.api.http.ways_in import SENDERS
 from finality.api.intake.outbox import Outbox
 from finality.api.intake.records import JSON, LINES, Foreign, Sent, records_in
 from finality.api.intake.signed import is_signed
@@ -55,6 +58,22 @@ class UnsupportedMedia(HTTPException):
     status_code = 415
 
 
+@dataclass
+class _WithEvents(Operation):
+    """Says what the body is. Litestar cannot tell: the handler takes bytes, since signatures are of those."""
+
+    def __post_init__(self) -> None:
+        one = Schema(type=OpenAPIType.OBJECT)
+        some = Schema(one_of=[one, Schema(type=OpenAPIType.ARRAY, items=one, min_items=1)])
+        example = {"job": "acme/canonical/prod/nightly/7", "phase": "SUCCEEDED"}
+        lines = Schema(type=OpenAPIType.STRING, description="One JSON object in each line.")
+        self.request_body = RequestBody(
+            {JSON[0]: OpenAPIMediaType(some, example), LINES[0]: OpenAPIMediaType(lines)},
+            "Events as the source writes them. Only `canonical` takes an array.",
+            required=True,
+        )
+
+
 def intake_routes(context: Context, gate: Gate, outbox: Outbox | None = None) -> Router:
     """The address, to be mounted beside the others; it has its own rule of who may come in. outbox: default the raw
     topics of the site that leads."""
@@ -70,6 +89,8 @@ def intake_routes(context: Context, gate: Gate, outbox: Outbox | None = None) ->
         summary="Send events",
         responses=may_answer(403, 404, 413) | {415: _UNREAD},
         request_max_body_size=BODY,
+        security=SENDERS,
+        operation_class=_WithEvents,
     )
     async def take(request: Request[Any, Any, Any], source: FromPath[str]) -> Accepted:
         """Answered when Kafka has them. A repeated delivery changes nothing."""

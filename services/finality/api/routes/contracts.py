@@ -9,7 +9,7 @@ from threading import Lock
 from typing import Any
 
 import msgspec
-from litestar import Request, Response, get, post, put, route
+from litestar import Request, get, post, put
 from litestar.exceptions import PermissionDeniedException, TooManyRequestsException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody
@@ -25,6 +25,7 @@ from finality.api.documents import (
 )
 from finality.api.http.given import Given
 from finality.api.http.limits import EVENTS_BODY, REHEARSED
+from finality.api.http.methods import with_options
 from finality.api.http.problems import may_answer
 from finality.api.http.visitors import must_be, visitor_of
 from finality.core.contracts.contract import Contract, Fault
@@ -86,11 +87,7 @@ def contract_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         number, warnings = given.apply(contract)
         return _row(Applied(contract, number), warnings)
 
-    @route("/contracts", http_method=["OPTIONS"], status_code=204, include_in_schema=False, sync_to_thread=False)
-    def methods() -> Response[None]:  # the first of its address, else Litestar makes one that knows GET only
-        return Response(None, headers={"Allow": "GET, OPTIONS, PUT"}, status_code=204)
-
-    return [methods, contracts, check, dry_run, apply]
+    return [*with_options(contracts, apply), check, dry_run]
 
 
 def _beside(

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from typing import Annotated, Any, Literal
 
+import msgspec
 from litestar import Request, get
 from litestar.exceptions import ServiceUnavailableException
 from litestar.handlers import HTTPRouteHandler
 from litestar.openapi.datastructures import ResponseSpec
+from litestar.params import HeaderParameter
 from litestar.response import Stream
 
 from finality.api.http.given import Given
@@ -21,7 +23,18 @@ from finality.api.http.visitors import still_counts, visitor_of
 __all__ = ["stream_routes"]
 
 _HEADERS = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}
-_EVENTS = ResponseSpec(str, generate_examples=False, description="`job` events.", media_type="text/event-stream")
+
+
+class StreamEvent(msgspec.Struct):
+    """id: send it as Last-Event-ID to go on behind it. data: JSON; a `Job` for `job`, null for `here`, with which a new
+    stream begins."""
+
+    id: str
+    event: Literal["here", "job"]
+    data: str
+
+
+_EVENTS = ResponseSpec(StreamEvent, generate_examples=False, description="Events.", media_type="text/event-stream")
 
 
 def stream_routes(given: Given) -> Sequence[HTTPRouteHandler]:
@@ -35,13 +48,14 @@ def stream_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         media_type="text/event-stream",
         sync_to_thread=False,
     )
-    def stream(request: Request[Any, Any, Any]) -> Stream:
+    def stream(
+        request: Request[Any, Any, Any], last_id: Annotated[str, HeaderParameter(name="Last-Event-ID")] = ""
+    ) -> Stream:
         """Each job that changes, as lists have it. With Last-Event-ID it goes on where that stream was."""
         if given.changes.streams >= STREAMS:
             raise ServiceUnavailableException(
                 "too many streams are open; ask again later", headers={"Retry-After": "30"}
             )
-        last_id = request.headers.get("last-event-id", "")
         body = stream_of(given.changes, visitor_of(request), last_id, missed, still_counts(request))
         return Stream(body, media_type="text/event-stream", headers=_HEADERS)
 

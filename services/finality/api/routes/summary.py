@@ -44,11 +44,14 @@ def summary_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         except DependencyError:  # the servers are away, or slow: jobs are known all the same
             sites = []
         newest = max([at for _, at in given.jobs.marks().values()], default=0)
+        counts = given.jobs.counts(own)
         return Summary(
             outcomes=dict(given.jobs.counts(own._replace(since=now - _DAY_NS))),
-            open=given.jobs.counts(own._replace(outcome="OPEN"))[""],
+            open=counts[""],
+            unproven=counts["UNPROVEN"],
             broken=sorted(_broken(given, visitor), key=_newest, reverse=True),
             owing=list(map(job_of, owing)),
+            all_owing=given.jobs.counts(own._replace(owing=True)).total(),
             alerts=alerts_of(sites, visitor),
             sites=sites_for(sites, visitor, given.site),
             behind=max(0, now // 1_000_000 - newest) // 1000 if newest > 0 else None,

@@ -1,0 +1,19 @@
+"""The answer to OPTIONS at an address with several handlers. Litestar's own names the method of the first one only."""
+
+from __future__ import annotations
+
+from litestar import Response, route
+from litestar.handlers import HTTPRouteHandler
+
+__all__ = ["with_options"]
+
+
+def with_options(*handlers: HTTPRouteHandler) -> list[HTTPRouteHandler]:
+    """All handlers of one address, behind one that names their methods."""
+    allowed = ", ".join(sorted({"OPTIONS", *[method for one in handlers for method in one.http_methods]}))
+
+    @route(list(handlers[0].paths), http_method=["OPTIONS"], status_code=204, include_in_schema=False)
+    async def methods() -> Response[None]:
+        return Response(None, headers={"Allow": allowed}, status_code=204)
+
+    return [methods, *handlers]
