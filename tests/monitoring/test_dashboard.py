@@ -3,9 +3,7 @@ jobs at the real API."""
 
 from __future__ import annotations
 
-import json
 import re
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -17,23 +15,13 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.runtime.telemetry.serve_pages import Address
 from support.api.api_case import ApiCase, model_events
 from support.histories.borg_history import sample_events
-from support.servers.environments import clean_variables, programs_of
-from support.web.chromium import chromium
 from support.web.dashboard_server import DashboardServer
-
-VISIT = Path(__file__).with_name("visit_dashboard.py")
-
-
-def visited(name: str, address: str) -> list[str]:
-    """What a visit finds wrong."""
-    command = [programs_of("browser") / "python", VISIT, chromium(), address, name]
-    done = subprocess.run(command, env=clean_variables(), check=False, capture_output=True, text=True, timeout=540)
-    assert done.returncode == 0, done.stderr
-    found: list[str] = json.loads(done.stdout)
-    return found
+from support.web.visits import visited
 
 
-@pytest.mark.parametrize("name", ["usual", "empty", "strange", "keyboard", "live", "trouble", "filters"])
+@pytest.mark.parametrize(
+    "name", ["usual", "empty", "doubtful", "strange", "keyboard", "live", "trouble", "filters", "zones"]
+)
 def test_a_visit_finds_nothing_wrong(name: str) -> None:
     with DashboardServer() as server:
         assert visited(name, server.address) == []

@@ -30,13 +30,19 @@ class Visitor:
     """A browser's window on the dashboard, with what is wrong so far. noisy: errors of requests are meant."""
 
     def __init__(
-        self, browser: Browser, base: str, width: int = 1280, scheme: str = "light", noisy: bool = False
+        self,
+        browser: Browser,
+        base: str,
+        width: int = 1280,
+        scheme: str = "light",
+        noisy: bool = False,
+        zone: str = "Europe/Zurich",
     ) -> None:
         self.base = base
         self.wrong: list[str] = []
         self._browser = browser
         self.context = browser.new_context(
-            viewport={"width": width, "height": 900}, color_scheme=scheme, timezone_id="Europe/Zurich"
+            viewport={"width": width, "height": 900}, color_scheme=scheme, timezone_id=zone
         )
         self.context.set_default_timeout(SECONDS * 1000)
         self.page: Page = self.context.new_page()
@@ -100,6 +106,28 @@ def usual(browser: Browser, base: str) -> list[str]:
 def empty(browser: Browser, base: str) -> list[str]:
     """A line that has seen nothing yet."""
     return every_page(browser, base, "empty")
+
+
+def doubtful(browser: Browser, base: str) -> list[str]:
+    """The first page is green only when all is known to be well; it counts all that owe, not those that it shows."""
+    visitor = Visitor(browser, base)
+    visitor.control(case="usual")
+    visitor.open("/")
+    expect(visitor.page.locator("a[href='#owing']")).to_have_text("312 jobs")
+    well = visitor.context.request.get(f"{base}/api/v1/summary").json()
+    site = well["sites"][0]
+    well |= {"sites": [site], "broken": [], "owing": [], "all_owing": 0, "unproven": 0, "alerts": []}
+    for change, kind, words in (
+        ({}, "met", "Nothing is broken"),
+        ({"unproven": 3}, "broken", "3 jobs ended without enough evidence"),
+        ({"sites": [site | {"unreachable": ["Redis"]}]}, "broken", "How the line stands is not known"),
+        ({"sites": []}, "broken", "How the line stands is not known"),
+    ):
+        visitor.control(answers={"/summary": well | change})
+        visitor.open("/")
+        expect(visitor.page.locator(f".verdict.{kind}")).to_contain_text(words)
+    expect(visitor.page.locator("a[href='#line']")).to_have_text("not known")
+    return visitor.wrong
 
 
 def strange(browser: Browser, base: str) -> list[str]:
@@ -235,6 +263,31 @@ def filters(browser: Browser, base: str) -> list[str]:
     return visitor.wrong
 
 
+def zones(browser: Browser, base: str) -> list[str]:
+    """One moment for readers in four zones: as it is shown, and as it is typed."""
+    moment, found = "2026-05-04T03:00:00Z", []
+    for zone, shown in {
+        "UTC": "2026-05-04 03:00:00 UTC",
+        "Asia/Kathmandu": "2026-05-04 08:45:00 03:00:00 UTC",
+        "Pacific/Kiritimati": "2026-05-04 17:00:00 03:00:00 UTC",
+        "America/Los_Angeles": "2026-05-03 20:00:00 2026-05-04 03:00:00 UTC",
+    }.items():
+        visitor = Visitor(browser, base, zone=zone)
+        visitor.control(case="usual")
+        page, jobs = visitor.page, visitor.context.request.get(f"{base}/api/v1/jobs").json()
+        visitor.control(answers={"/jobs": jobs | {"jobs": [jobs["jobs"][0] | {"ended": moment, "changed": moment}]}})
+        visitor.open(f"/jobs?until={moment}")
+        expect(page.locator(f"tbody time[datetime='{moment}']").first).to_have_text(shown)
+        typed = shown[:16].replace(" ", "T")
+        expect(page.locator("input[name=until]")).to_have_value(typed)
+        page.get_by_label("Ended since").fill(typed)
+        page.get_by_role("button", name="Search").click()
+        page.wait_for_url("**/jobs?*since=2026-05-04T03%3A00%3A00Z*")
+        found += visitor.wrong
+        visitor.context.close()
+    return found
+
+
 def crowd(browser: Browser, base: str) -> list[str]:
     """54,042 jobs at the real API: the first page, a search, older pages, and a job with its proof."""
     found = []
@@ -266,8 +319,36 @@ def crowd(browser: Browser, base: str) -> list[str]:
     return found
 
 
+def whole(browser: Browser, base: str) -> list[str]:
+    """Each page of two real sites with those jobs; a picture of each goes to the current folder."""
+    shown = {
+        "now": ("/", "The newest 5 of 1,619 jobs"),
+        "jobs": ("/jobs", "borg"),
+        "job": (RANKING, "0.907"),
+        "sites": ("/sites", "did you mean SUCCEEDED?"),
+        "fleets": ("/fleets", "trainers"),
+        "drills": ("/drills", "quick"),
+        "contracts": ("/contracts", "runTime at most 1h"),
+    }
+    assert [path for path, _ in shown.values()] == PAGES
+    found = []
+    for width, scheme, _ in SCREENS:
+        visitor = Visitor(browser, base, width, scheme)
+        for name, (path, words) in shown.items():
+            visitor.open(path)
+            expect(visitor.page.locator("main")).to_contain_text(words)
+            expect(visitor.page.locator("#live")).to_have_text("Live")
+            visitor.look()
+            visitor.page.screenshot(path=f"{name}-{width}.png", full_page=True, caret="initial")
+            found += [f"{path} {width}: {one}" for one in visitor.wrong]
+            visitor.wrong.clear()
+        visitor.context.close()
+    return found
+
+
 VISITS: dict[str, Callable[[Browser, str], list[str]]] = {
-    visit.__name__: visit for visit in (usual, empty, strange, bad, keyboard, live, trouble, filters, crowd)
+    visit.__name__: visit
+    for visit in (usual, empty, doubtful, strange, bad, keyboard, live, trouble, filters, zones, crowd, whole)
 }
 
 

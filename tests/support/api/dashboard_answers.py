@@ -135,6 +135,8 @@ SUMMARY = Summary(
     open=4_008,
     broken=[BrokenContract(contract="nightly-models", tenant="acme", more=1_619, jobs=BROKEN)],
     owing=OWING,
+    all_owing=312,
+    unproven=75,
     alerts=ALERTS,
     sites=SITES,
     behind=2,

@@ -17,7 +17,8 @@ function owes({ targetState = {}, limits = {}, deadline, predicates = [] }) {
   const { phase = 'SUCCEEDED', metrics = {} } = targetState
   return element('ul', { class: 'lacks' },
     element('li', {}, 'ends ', element('strong', {}, users(phase)), deadline ? ` within ${deadline}` : ''),
-    Object.entries({ ...metrics, ...limits }).map((pair) => element('li', {}, listed(Object.fromEntries([pair])))),
+    Object.entries(metrics).map(([name, owed]) => element('li', {}, listed({ [name]: owed }))),
+    Object.entries(limits).map(([name, most]) => element('li', {}, listed({ [name]: `at most ${most}` }))),
     predicates.map((one) => element('li', {}, element('code', {}, users(one.name)), ': ', element('code', {}, users(one.cel)))))
 }
 

@@ -13,23 +13,30 @@ const SLOW = 60 // seconds behind from which the line is said to be late
 
 const jobsAt = (members, text) => element('a', { href: `/jobs${query(members)}` }, text)
 const all = (broken) => broken.reduce((sum, row) => sum + row.more, 0)
+const allAnswered = (sites) => sites.length > 0 && sites.every((site) => !site.unreachable.length)
 
-function verdict({ broken, owing, alerts }) {
-  const jobs = all(broken)
-  const sign = jobs ? `${plural(broken.length, 'contract')} broken` : owing.length ? 'Something is due' : 'Nothing is broken'
-  const said = jobs
-    ? `${plural(jobs, 'job')} ended without what was owed.`
-    : owing.length ? 'No job broke its contract, but open ones owe something by now.' : 'Every job that ended met its contract.'
-  const line = alerts.length ? ` ${plural(alerts.length, 'alert')} on the line itself: see below.` : ''
-  return element('div', { class: `verdict ${jobs ? 'missed' : owing.length || alerts.length ? 'broken' : 'met'}` },
-    element('p', {}, element('strong', { class: 'sign' }, sign), `. ${said}${line}`))
+/** The worst that is true of jobs: how it is drawn, a sign, and a sentence. */
+function worst({ broken, owing, unproven }) {
+  if (broken.length) return ['missed', `${plural(broken.length, 'contract')} broken`, `${plural(all(broken), 'job')} ended without what was owed.`]
+  if (owing.length) return ['broken', 'Something is due', 'No job broke its contract, but open ones owe something by now.']
+  if (unproven) return ['broken', 'Not all is proven', 'No job is known to have broken its contract.']
+  return ['met', 'Nothing is broken', 'No job broke its contract.']
+}
+
+function verdict(summary) {
+  const { unproven, alerts, sites } = summary
+  const [kind, sign, said] = worst(summary)
+  const line = alerts.length ? ` ${plural(alerts.length, 'alert')} on the line itself: see below.` : allAnswered(sites) ? '' : ' How the line stands is not known.'
+  return element('div', { class: `verdict ${kind === 'met' && line ? 'broken' : kind}` },
+    element('p', {}, element('strong', { class: 'sign' }, sign), `. ${said}`,
+      unproven ? [' ', jobsAt({ outcome: 'UNPROVEN' }, plural(unproven, 'job')), ' ended without enough evidence.'] : null, line))
 }
 
 const glance = (summary) => facts([
   ['Broken now', element('a', { href: '#broken' }, plural(all(summary.broken), 'job'))],
-  ['Open, and owe what is due', element('a', { href: '#owing' }, plural(summary.owing.length, 'job')), ' of ',
+  ['Open, and owe what is due', element('a', { href: '#owing' }, plural(summary.all_owing, 'job')), ' of ',
     jobsAt({ outcome: 'OPEN' }, `${count(summary.open)} open`)],
-  ['The line', element('a', { href: '#line' }, summary.alerts.length ? plural(summary.alerts.length, 'alert') : 'no alert')],
+  ['The line', element('a', { href: '#line' }, summary.alerts.length ? plural(summary.alerts.length, 'alert') : allAnswered(summary.sites) ? 'no alert' : 'not known')],
   ['Newest certified entry', summary.behind === null ? 'none yet' : `${duration(summary.behind * 1000)} ago`,
     summary.behind > SLOW ? element('span', { class: 'note' }, ': long, unless nothing happens') : null],
 ])
@@ -90,7 +97,7 @@ function expectedPart({ expected }) {
 }
 
 const linePart = ({ alerts, sites }) => section('line', 'How the line stands',
-  alerts.length ? alertList(alerts) : element('p', {}, 'No alert is open.'),
+  alerts.length ? alertList(alerts) : element('p', {}, allAnswered(sites) ? 'No alert on the line itself.' : 'Not known: not every server has answered.'),
   element('ul', { class: 'sites' }, sites.map((site) => element('li', {}, siteLine(site)))))
 
 run({

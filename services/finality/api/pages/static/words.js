@@ -79,11 +79,14 @@ const MISSING = { MISSING: 'missing', CONFLICT: 'contradictory' }
 /** What a job shows of an item of its contract. */
 export const found = (actual) => MISSING[actual] ?? actual
 
+/** A duration such as 3h59m47s229ms491us in its three largest units; any other text as it is. */
+const shortened = (text) => text.replace(/^((?:\d+(?:[mun]s|[dhms])){3})(?:\d+(?:[mun]s|s))+$/, '$1…')
+
 /** What is owed of an item and what is shown of it, null where nobody says. */
 export function term({ expected, actual }, item) {
   const owed = expected?.[item]
   if (owed === undefined) return null
-  return actual?.[item] === undefined ? [users(owed), ' owed'] : [users(owed), ', is ', users(found(actual[item]))]
+  return actual?.[item] === undefined ? [users(owed), ' owed'] : [users(owed), ', is ', users(shortened(found(actual[item])))]
 }
 
 /** A verdict on one item of a contract. */

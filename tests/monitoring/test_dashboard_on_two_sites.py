@@ -1,0 +1,56 @@
+"""Every page on real servers: two sites, the 54,042 Borg jobs, alerts, a fleet, a dead letter and a drill.
+
+Pictures of the pages stay in the test's folder; name it with `--basetemp` to look at them.
+"""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from finality.lab.demo import packaged
+from finality.lab.stack import Stack
+from support.api.served_site import ServedSite
+from support.command import finality
+from support.waiting import until
+from support.web.visits import visited
+
+MORE = """
+[sites.dr]
+kafka = {{"bootstrap.servers" = "{kafka}"}}
+redis = {{url = "{redis}"}}
+[fleets.trainers]
+most = 5
+contracts = ["nightly-models"]
+"""
+
+
+@pytest.mark.chaos
+def test_every_page_shows_what_the_sites_hold(stack1: Stack, tmp_path: Path) -> None:
+    drill = finality("drills", "run", "quick", "--stack", "--out", "reports", folder=tmp_path, seconds=600)
+    assert drill.code == 0, drill
+    more = MORE.format(kafka=stack1.cluster("dr").bootstrap, redis=stack1.redis_url)
+    with closing(ServedSite(stack1, tmp_path, more)) as site:
+        site.services += [site.run(name) for name in ("copier", "standby", "projector")]
+        site.services += [site.run("scaler", "--listen", "127.0.0.1:0")]
+        site.start_validator()
+        site.command("contracts", "apply", str(packaged("contracts/borg.yaml")))
+        site.fold_models()
+        site.command("replay", "--source", "google-borg", str(packaged("borg-jobs.csv.gz")))
+        (tmp_path / "bad.ndjson").write_text('{"job": "acme/canonical/nightly/run/1", "phase": "SUCCESS"}\n')
+        site.command("replay", "--source", "canonical", "bad.ndjson")
+
+        def figures() -> tuple[int, int]:
+            summary = site.ask("summary")
+            return (summary["open"], sum(row["more"] for row in summary["broken"])) if summary else (0, 0)
+
+        def alerted() -> dict[str, int]:
+            return {row["cause"]: row["jobs"] for row in site.ask("job-alerts") if row["contract"] == "borg"}
+
+        until(lambda: figures() == (4_009, 1_624), lambda: f"all jobs; open and broken: {figures()}", patience_s=300)
+        until(lambda: alerted() == {"VIOLATED": 1_619, "UNPROVEN": 75}, lambda: f"all in alerts, not {alerted()}")
+        for path in ("fleets", "dead-letters"):
+            until(lambda path=path: site.ask(path), path)
+        assert visited("whole", site.address, tmp_path) == []
