@@ -12,6 +12,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPConnection
 from pathlib import Path
 from statistics import quantiles
@@ -67,6 +68,8 @@ def _fill(path: Path) -> None:
     numbers = iter(range(1, _JOBS + 1))
     while some := [_change(number) for number in itertools.islice(numbers, 5_000)]:
         writer.write(some, {0: Mark(b"", 0, some[-1].number)})
+        if some[-1].number % (_JOBS // 5) == 0:
+            print(f"api: {some[-1].number:,} of {_JOBS:,} jobs are in the index", flush=True)
     writer.close()
 
 
@@ -109,21 +112,19 @@ def _asked(address: str, paths: Iterator[str], every_s: float, seconds: float) -
             assert answer.status == 200, body
             took.append(1000 * (time.monotonic() - due))
 
-    askers = [threading.Thread(target=ask) for _ in range(_ASKERS)]
-    for asker in askers:
-        asker.start()
-    for asker in askers:
-        asker.join()
+    with ThreadPoolExecutor(_ASKERS) as pool:
+        for asker in [pool.submit(ask) for _ in range(_ASKERS)]:
+            asker.result()
     return took
 
 
 def _memory_mb(pid: int) -> float:
     rows = Path(f"/proc/{pid}/status").read_text().splitlines()
-    return next(int(row.split()[1]) for row in rows if row.startswith("RssAnon")) / 1024
+    return next(int(row.split()[1]) for row in rows if row.startswith("VmRSS")) / 1024
 
 
-def _streams(address: str, pid: int) -> float:
-    """What many open streams cost in memory, in MB."""
+def _streams(address: str, pid: int) -> Row:
+    """The memory of the process with many open streams."""
     host, _, port = address.rpartition(":")
     before = _memory_mb(pid)
     opened = []
@@ -135,10 +136,10 @@ def _streams(address: str, pid: int) -> float:
         text = b""
         while b"event: here" not in text:
             text += stream.recv(4096)
-    found = _memory_mb(pid) - before
+    found = _memory_mb(pid)
     for stream in opened:
         stream.close()
-    return found
+    return Row(f"the process with {_STREAMS} open streams", found, "MB", None, f"{before:.0f} MB without them")
 
 
 def api() -> list[Table]:
@@ -157,6 +158,7 @@ def api() -> list[Table]:
             keys = (_key(1 + number * 7_919 % _JOBS) for number in itertools.count())
             states = _asked(address, (f"/api/v1/jobs/{quote(key)}/contract-state" for key in keys), 1 / _RATE, _SECONDS)
             pages = {
+                "summary": "/api/v1/summary",
                 "first page": "/api/v1/jobs",
                 "first page of the violated": "/api/v1/jobs?outcome=VIOLATED",
                 "search for a number": "/api/v1/jobs?text=777777",
@@ -165,7 +167,7 @@ def api() -> list[Table]:
             for name, page in pages.items():
                 took = _asked(address, itertools.repeat(page), 0.1, _PAGES * 0.1)
                 rows.append(Row(f"{name}, slowest of {len(took)}", max(took), "ms"))
-            rows.append(Row(f"{_STREAMS} open streams", _streams(address, server.pid), "MB"))
+            rows.append(_streams(address, server.pid))
             rows.append(Row("writing the index, a job", 1e6 * filled / _JOBS, "µs"))
         finally:
             server.kill()

@@ -88,9 +88,9 @@ class Follower:
     """Reads the attested log as anybody would: by acceptance. outcomes: effective ones, by job."""
 
     def __init__(self, site: OpenSite) -> None:
-        starts = dict.fromkeys(range(PARTITIONS), 0)
+        starts = dict.fromkeys(range(site.genesis.partitions), 0)
         self._reader = KafkaReader(site.kafka, site.names.topic("log"), starts, Clock(), dense=True)
-        self.views = {partition: LogView(site.genesis_value, partition, site.home) for partition in range(PARTITIONS)}
+        self.views = {partition: LogView(site.genesis_value, partition, site.home) for partition in starts}
         self.outcomes: dict[str, str] = {}
         self.blocks = self.entries = 0
 

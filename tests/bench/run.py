@@ -1,11 +1,12 @@
 """Runs benches, each in a process of its own, and prints their tables. docs/EVIDENCE.md holds what counts of them.
 
-    .venv/bin/python tests/bench/run.py [--json FILE] [line] [copy] [parts] [sources]
-                                        [state] [recovery] [quorum] [backlog] [distance] [api] [quiet] [growth]
+    .venv/bin/python tests/bench/run.py [--json FILE] [line] [copy] [api]
+        [parts] [sources] [state] [recovery] [quorum] [backlog] [distance] [quiet] [growth]
 
-Without a name it runs those of the first row, which takes about twelve minutes on two cores: what a record costs us,
-and others. The second row is about much to remember, outages, several voters, far sites, the HTTP API, little to do,
-and many partitions. A figure of one day says little; ratios of one run say more: both sides were measured in turn.
+Without a name it runs those of the first row, which takes about twelve minutes on two cores: what a record costs us and
+others, and how quick the HTTP API is. The second row is about single steps, much to remember, outages, several voters,
+far sites, little to do, and many partitions. A figure of one day says little; ratios of one run say more: both sides
+were measured in turn.
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ from bench.bench_rows import Table  # noqa: E402
 BENCHES = {
     "line": "bench_line:line",
     "copy": "bench_copy:copying",
+    "api": "bench_api:api",
     "parts": "bench_parts:parts",
     "sources": "bench_sources:sources",
     "state": "run:state",
@@ -40,11 +42,10 @@ BENCHES = {
     "quorum": "bench_quorum:quorum",
     "backlog": "bench_backlog:backlog",
     "distance": "bench_copy:distance",
-    "api": "bench_api:api",
     "quiet": "bench_quiet:quiet",
     "growth": "bench_growth:growth",
 }
-USUAL = ("line", "copy", "parts", "sources")
+USUAL = ("line", "copy", "api")
 LIMIT_S = 1_800.0  # of one bench: it ends what hangs, and leaves time for slow machines
 
 
@@ -104,7 +105,7 @@ def main(words: list[str]) -> int:
         return 0
     parser = argparse.ArgumentParser(prog="bench", description=(__doc__ or "").partition("\n")[0])
     parser.add_argument(
-        "benches", nargs="*", metavar="BENCH", help=f"some of {', '.join(BENCHES)}; else the first four"
+        "benches", nargs="*", metavar="BENCH", help=f"some of {', '.join(BENCHES)}; else the first three"
     )
     parser.add_argument("--json", type=Path, metavar="FILE", help="also write the ratios to this file")
     chosen = parser.parse_args(words)
