@@ -19,7 +19,8 @@ IDS = ["train-42", "load_7~", "Score", "a%25b", "x'y", "zz"]
 
 def said(name: str, number: int) -> Change:
     """A word on a job."""
-    entry = msgspec.json.encode({"kind": "outcome", "job": f"acme/dbt/prod/job/{name}", "outcome": "SATISFIED"})
+    job = f"acme/dbt/prod/job/{name}"
+    entry = msgspec.json.encode({"kind": "outcome", "job": job, "outcome": "SATISFIED", "end": str(number)})
     return Change(number % 3, number, number, msgspec.json.decode(entry, type=Said), entry, None)
 
 
@@ -65,6 +66,22 @@ def test_a_text_finds_what_has_it(reader: IndexReader, text: str) -> None:
     assert {msgspec.json.decode(row.entry)["job"] for row in rows} == wanted
     assert after is None
     assert [row.place for row in rows] == sorted((row.place for row in rows), reverse=True)
+
+
+@pytest.mark.parametrize("text", ["", "10", "3"])
+@pytest.mark.parametrize("each", [1, 7, 20])
+def test_pages_of_a_time_and_a_text_have_each_job_once(reader: IndexReader, text: str, each: int) -> None:
+    names = [*IDS, *map(str, range(1000, 1100))]
+    pages = reader.every(JobQuery(text=text, since=9, until=99), 60, each)
+    assert [row.number for page in pages for row in page] == [n for n in range(98, 8, -1) if text in names[n]]
+
+
+def test_a_text_finds_no_job_of_another_tenant(tmp_path: Path, reader: IndexReader) -> None:
+    entry = msgspec.json.encode({"kind": "outcome", "job": "umbra/dbt/prod/job/own", "outcome": "SATISFIED"})
+    writer = IndexWriter(open_tables(tmp_path / "i", "h"))
+    writer.write([Change(0, 500, 1, msgspec.json.decode(entry, type=Said), entry, None)], {})
+    writer.close()
+    assert [row.entry for row in reader.page(JobQuery(frozenset({"umbra"}), text="prod"), 50)[0]] == [entry]
 
 
 def test_another_history_drops_what_the_file_had(tmp_path: Path) -> None:

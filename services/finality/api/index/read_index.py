@@ -10,7 +10,7 @@ import heapq
 import sqlite3
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import islice
 from pathlib import Path
@@ -280,33 +280,34 @@ def _by_change(base: sqlite3.Connection, kinds: list[int], after: Cursor) -> Ite
     return heapq.merge(*each, reverse=True)
 
 
-def _fitting(query: JobQuery, kinds: list[int]) -> Callable[[int, str, int | None], bool]:
-    wanted, text, (least, most) = frozenset(kinds), query.text.lower(), _span(query)
-    timed = query.since is not None or query.until is not None
+def _fitting(base: sqlite3.Connection, query: JobQuery, kinds: list[int]) -> tuple[str, list[object]]:
+    """The conditions of a query, with their values. Keys are ASCII, which is all that SQLite's `lower` knows.
 
-    def fits(kind: int, key: str, ended: int | None) -> bool:
-        return kind in wanted and text in key.lower() and (not timed or (ended is not None and least <= ended < most))
-
-    return fits
+    Sifting in Python would wait for the interpreter at each row, and searches side by side would hold each other up.
+    """
+    conditions = _some(base, kinds)
+    values: list[object] = []
+    if query.since is not None or query.until is not None:
+        conditions += " and ended >= ? and ended < ?"
+        values += _span(query)
+    if query.text:
+        conditions += " and instr(lower(jobs.key), ?)"
+        values.append(query.text.lower())
+    return conditions, values
 
 
 def _among_newest(
     base: sqlite3.Connection, query: JobQuery, kinds: list[int], limit: int, after: Cursor
 ) -> tuple[list[_Found], Cursor | None]:
-    """What the newest changes have of a query, and where others begin; None when there are none."""
-    fits, found, last, seen = _fitting(query, kinds), [], after, 0
-    newest = base.execute(
-        "select place, id, kind, key, ended from jobs indexed by jobs_by_place where (place, id) < (?, ?) "
-        "order by place desc, id desc limit ?",
-        (*after, _LOOKED_AT),
+    """What the newest changes have of a query, and the last of these changes; None when they are all."""
+    newest = "select place, id from jobs indexed by jobs_by_place where (place, id) < (?, ?)"
+    last = base.execute(f"{newest} order by place desc, id desc limit 1 offset ?", (*after, _LOOKED_AT - 1)).fetchone()
+    conditions, values = _fitting(base, query, kinds)
+    rows = base.execute(
+        f"{newest} and (place, id) >= (?, ?){conditions} order by place desc, id desc limit ?",
+        (*after, *(last or (0, 0)), *values, limit),
     )
-    for place, number, kind, key, ended in newest:
-        seen, last = seen + 1, Cursor(place, number)
-        if fits(kind, key, ended):
-            found.append(_Found(place, number))
-            if len(found) == limit:
-                break
-    return found, last if len(found) == limit or seen == _LOOKED_AT else None
+    return list(map(_Found._make, rows)), Cursor(*last) if last else None
 
 
 def _by_end(base: sqlite3.Connection, query: JobQuery, kinds: list[int], limit: int, after: Cursor) -> list[_Found]:
@@ -321,14 +322,13 @@ def _by_end(base: sqlite3.Connection, query: JobQuery, kinds: list[int], limit: 
 
 def _with_text(base: sqlite3.Connection, query: JobQuery, kinds: list[int], limit: int, after: Cursor) -> list[_Found]:
     """The newest of all jobs whose key has a text in it."""
-    fits = _fitting(query, kinds)
+    conditions, values = _fitting(base, query, kinds)
     rows = base.execute(
-        "select jobs.place, jobs.id, jobs.kind, jobs.key, jobs.ended from words join jobs on jobs.id = words.rowid "
-        "where words match ?",
-        (_threes(base, query.text.lower()),),
+        "select place, id from words cross join jobs on jobs.id = words.rowid "
+        f"where words match ? and (place, id) < (?, ?){conditions} order by place desc, id desc limit ?",
+        (_threes(base, query.text.lower()), *after, *values, limit),
     )
-    found = (_Found(place, number) for place, number, kind, key, ended in rows if fits(kind, key, ended))
-    return heapq.nlargest(limit, (row for row in found if row < after))
+    return list(map(_Found._make, rows))
 
 
 def _threes(base: sqlite3.Connection, text: str) -> str:

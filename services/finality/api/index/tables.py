@@ -71,7 +71,6 @@ def connect(path: Path, is_reader: bool = False) -> sqlite3.Connection:
         address = f"file:{quote(str(path.absolute()))}?mode={'rw' if is_reader else 'rwc'}"
         connection = sqlite3.connect(address, timeout=10, isolation_level=None, check_same_thread=False, uri=True)
         connection.execute("pragma cache_size = -16000")
-        connection.execute("pragma mmap_size = 4000000000")
         if is_reader:
             connection.execute("pragma query_only = on")
     except sqlite3.Error as error:
