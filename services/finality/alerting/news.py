@@ -38,6 +38,11 @@ class News(NamedTuple):
     mark: str = ""
 
     @property
+    def name(self) -> str:
+        """By which receivers route it."""
+        return "ContractDriftAlert" if self.cause == "DRIFT" else "FinalityJobs"
+
+    @property
     def title(self) -> str:
         """One line without a mark-up."""
         jobs = "1 job" if self.number == 1 else f"{self.number:,} jobs"

@@ -56,6 +56,15 @@ def test_a_message_says_which_job_owes_what_since_when_and_where_the_proof_is(ca
     assert (job["link"], job["attempts"], job["since"]) == (page, 3, "2025-06-15T15:06:40.000Z")
 
 
+@pytest.mark.parametrize(("cause", "name"), [("DRIFT", "ContractDriftAlert"), ("VIOLATED", "FinalityJobs")])
+def test_receivers_can_route_drift_by_its_name(case: AlertCase, cause: str, name: str) -> None:
+    case.alerting.broken(problem(7, case.now, cause))
+    case.run(MINUTE)
+    assert case.servers["alertmanager"].bodies[0][0]["labels"]["alertname"] == name
+    assert case.servers["pagerduty"].bodies[0]["payload"]["custom_details"]["name"] == name
+    assert case.servers["webhook"].bodies[0]["data"]["name"] == name
+
+
 def test_the_manuals_example_has_the_members_of_a_real_message(case: AlertCase) -> None:
     (example,) = re.findall(r"^```json\n(.*?)^```$", (ROOT / "docs" / "ALERTS.md").read_text("utf-8"), re.M | re.S)
     case.alerting.broken(problem(7, case.now, job=JOB))

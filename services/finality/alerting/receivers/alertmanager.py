@@ -32,7 +32,7 @@ class Alertmanager:
         """See `Kind`."""
         lines = [": ".join((job.job, "; ".join(filter(None, words_of(job))))) for job in news.jobs]
         labels = {
-            "alertname": "FinalityJobs",
+            "alertname": news.name,
             "cause": news.cause,
             "contract": news.contract,
             "severity": "warning" if news.cause in ("UNPROVEN", "DRIFT") else "critical",

@@ -50,7 +50,7 @@ class PagerDuty:
             "component": news.contract,
             "group": news.tenant,
             "class": news.cause,
-            "custom_details": {"jobs": news.number, "worst": details},
+            "custom_details": {"name": news.name, "jobs": news.number, "worst": details},
         }
         if not news.link:
             return {"payload": payload, "client": "Finality"}

@@ -68,6 +68,7 @@ def _body(news: News) -> bytes:
         "tenant": news.tenant,
         "contract": news.contract,
         "cause": news.cause,
+        "name": news.name,
         "summary": news.title,
         "count": news.number,
         "opened": iso(news.opened),
