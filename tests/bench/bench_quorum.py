@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 from bench.bench_latency import latency
-from bench.bench_rows import Row, Table
+from bench.bench_rows import Row, Table, cpu_s_of
 from bench.bench_site import new_site
 from finality.core.errors import Failed
 from finality.core.quorum.votes import Vote, VoteWrite
@@ -26,6 +26,10 @@ _EXCHANGES = 3_000
 _PARTITIONS = 4
 
 
+def _brokers_cpu_s(stack: Stack) -> float:
+    return sum(cpu_s_of(broker.pid) for broker in stack.brokers("primary"))
+
+
 def quorum() -> list[Table]:
     """The whole comparison. Starts a stack of its own and leaves nothing behind."""
     records = event_records(sample_events())[: int(_RATE * 20)]
@@ -36,7 +40,9 @@ def quorum() -> list[Table]:
     ):
         for voters in (("r1",), ("r1", "r2", "r3")):
             site, config = new_site(stack, f"quorum{len(voters)}", voters)
+            before = _brokers_cpu_s(stack)
             found = latency(site, config, records, _RATE, voters)
+            found.append(Row("CPU of all brokers", (_brokers_cpu_s(stack) - before) * 1e6 / len(records), "µs/event"))
             name = "one voter" if len(voters) == 1 else f"{len(voters)} voters"
             rows += [row._replace(name=f"{name}: {row.name}") for row in found]
         ledger = vote_store_of(site, "r1", "bench")
