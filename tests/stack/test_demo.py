@@ -11,14 +11,17 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from urllib.request import urlopen
 
 import pytest
 
 from finality.lab.stack.server_process import recorded
+from support.cases.running import finality
 from support.command import faults_of
 from support.servers.stack_case import alive
 from support.terminal import Terminal, kept
 from support.tree import ROOT
+from support.waiting import until
 
 TRUTH = {"CANCELLED": 19_570, "OPEN": 4_008, "SATISFIED": 28_770, "UNPROVEN": 75, "VIOLATED": 1_619}
 SAMPLE = {"CANCELLED": 1, "EXPIRED": 1, "OPEN": 1, "SATISFIED": 4, "UNPROVEN": 1, "VIOLATED": 4}
@@ -102,6 +105,16 @@ def test_the_commands_that_it_names_work(shown: Shown) -> None:
     assert (code, said.count("VIOLATED"), "5 of 1623" in said) == (0, 5, True), said
     code, said = shown.follow("replay")
     assert (code, "33 records sent to canonical" in said) == (0, True), said
+
+
+def test_the_dashboard_that_it_names_opens(shown: Shown, tmp_path: Path) -> None:
+    api = finality(tmp_path / "api.log", shown.context, "run", "api", "--listen", "127.0.0.1:0")
+    try:
+        found = until(lambda: re.search(r"listens at (http://[0-9.:]+)", api.said), lambda: f"the address of {api}")
+        with urlopen(found[1], timeout=120) as page:
+            assert b"Finality" in page.read()
+    finally:
+        api.stop()
 
 
 def test_enter_ends_it_and_nothing_stays(shown: Shown) -> None:

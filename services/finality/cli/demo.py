@@ -240,6 +240,7 @@ def _linger(stack: Stack, keep: bool) -> None:
         f"jobs show {SHOWN_JOB}",
         f"replay --source canonical {shlex.quote(os.path.relpath(packaged('models.ndjson')))}   # or a file of yours",
         "verify",
+        "run api   # the dashboard; it says where",
     ):
         typer.echo(f"  {program} {words}")
     if keep:
