@@ -16,18 +16,20 @@ from pathlib import Path
 from typing import NamedTuple
 
 PACKAGE = Path(__file__).resolve().parents[2] / "services" / "finality"
+CORPUS = Path(__file__).with_name("corpus.ndjson")
 MOST_SEEDS = 2000
 
 
 class Mutant(NamedTuple):
     """file: below the package. right, wrong: the text there, once, and what stands in its place. faults: kinds that
-    bring it to light."""
+    bring it to light. needs_corpus: no seed draws what it takes, but the corpus has it."""
 
     name: str
     file: str
     right: str
     wrong: str
     faults: str = "all"
+    needs_corpus: bool = False
 
 
 class Caught(NamedTuple):
@@ -149,7 +151,11 @@ MUTANTS = (
     ),
     Mutant("a log is not passed on", "core/log/accept_blocks.py", 'control.op == "epoch" and tip.fold > 1', "False"),
     Mutant(
-        "ingest begins before its site leads everywhere", INGEST, "return self._open_in == log.last[0]", "return True"
+        "ingest begins before its site leads everywhere",
+        INGEST,
+        "return self._open_in == log.last[0]",
+        "return True",
+        needs_corpus=True,
     ),
     Mutant(
         "a standby does not order itself to lead", SUCCESSION, "        return order\n", "        return None\n", "none"
@@ -181,6 +187,8 @@ def hunt(mutant: Mutant, seeds: int = MOST_SEEDS, processes: int = 0) -> Caught:
             "--faults",
             mutant.faults,
         ]
+        if mutant.needs_corpus:  # a copy, since what breaks is added to it
+            words += ["--corpus", shutil.copy(CORPUS, folder)]
         environment = {**os.environ, "PYTHONPATH": folder}
         done = subprocess.run(
             [*words, "--processes", str(processes)], env=environment, capture_output=True, check=False

@@ -13,10 +13,9 @@ from finality.lab.simulation.failures.plan import KINDS, Fault
 from finality.lab.simulation.run import run_seed
 from finality.lab.simulation.seeds import Case, Report, Summary, add_to_corpus, read_corpus, run_cases
 from finality.verify import Finding
-from simulation.mutants import MUTANTS, Mutant, hunt
+from simulation.mutants import CORPUS, MUTANTS, Mutant, hunt
 from support.command import faults_of, finality
 
-CORPUS = Path(__file__).with_name("corpus.ndjson")
 SEEDS = 200
 QUICK = (  # caught by one of the first few seeds
     "repeats are taken again",

@@ -5,6 +5,7 @@
 | planned | the command goes into the control topic of the site that leads; the other site's gets it once copied |
 | lost | the first site is dead, and nobody reaches its brokers until faults end; the second one is told to lead |
 | cut | the same, but the first site lives on, and everybody there believes to lead |
+| hasty (only in a list of faults) | the second site is told to lead while nothing is wrong with the first |
 """
 
 from __future__ import annotations
@@ -69,7 +70,7 @@ def take_over(site: SimulatedSite, kind: str) -> None:
     for name in TAKERS:
         site.names = (*site.names, name)
         site.start(name)
-    if kind != "planned":
+    if kind in ("lost", "cut"):
         _part(site, kind)
 
 
@@ -151,7 +152,7 @@ def meet_again(site: SimulatedSite) -> None:
 
 
 def _tell_old_site(site: SimulatedSite) -> None:
-    if site.takeover in ("lost", "cut") and site.second is not None:
+    if site.takeover in ("lost", "cut", "hasty") and site.second is not None:
         order = control_of(site.second.cluster).order
         if order is not None and control_of(site.cluster).order is None:
             site.cluster.append("control", 0, None, order.value, ((KIND, COMMAND),))
