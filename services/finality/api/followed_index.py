@@ -16,12 +16,12 @@ from pathlib import Path
 from finality.api.documents import Job
 from finality.api.http.live import Changes
 from finality.api.http.show_jobs import job_of_change
-from finality.api.index.follow_log import LogFollower, follow_site, history_id
-from finality.api.index.read_index import IndexReader
-from finality.api.index.write_index import Change
 from finality.core.errors import DependencyError, IntegrityFault, Retry
 from finality.core.figures import Figure
 from finality.core.log.read_entries import CertifiedEntry
+from finality.index.follow_log import LogFollower, follow_site, history_id
+from finality.index.read_index import IndexReader
+from finality.index.write_index import Change
 from finality.settings import Context
 from finality.site.open_site import OpenSite, open_site
 

@@ -17,11 +17,11 @@ import msgspec
 
 from finality.api.followed_index import FollowedIndex, Heard
 from finality.api.http.kept_answers import KeptAnswer
-from finality.api.index.write_index import Change
 from finality.core.errors import FinalityError
 from finality.core.figures import Figure
 from finality.core.interfaces import Clock
 from finality.core.names import Names
+from finality.index.write_index import Change
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.unread_sources import behind
 from finality.options import FleetOptions

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase
 
-from finality.api.index.read_index import IndexReader, JobKind
 from finality.core.contracts.quantity import parse_duration
 from finality.core.results.achievement import Achieved
+from finality.index.read_index import IndexReader, JobKind
 from finality.options import FleetOptions
 from finality.scaling.governor import Limits, Seen
 

@@ -11,9 +11,9 @@ import msgspec
 
 from finality.alerting.problem import ENDINGS, Problem
 from finality.alerting.service import Alerting
-from finality.api.index.read_index import IndexReader, Row
-from finality.api.index.write_index import Said
 from finality.core.job_key import parse_job_key
+from finality.index.read_index import IndexReader, Row
+from finality.index.write_index import Said
 
 __all__ = ["Problems", "problem_of", "said_of"]
 

@@ -16,9 +16,6 @@ from typing import NamedTuple
 from finality.alerting.service import Alerting
 from finality.api.followed_index import FollowedIndex, Heard
 from finality.api.http.kept_answers import KeptAnswer
-from finality.api.index.job_query import OPEN, JobQuery
-from finality.api.index.read_index import Row
-from finality.api.index.write_index import Change, Said
 from finality.api.visitor import Access
 from finality.core.contracts.contract import Contract
 from finality.core.errors import FinalityError
@@ -27,6 +24,9 @@ from finality.core.interfaces import Clock
 from finality.core.job_key import parse_job_key
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.notes import Followed
+from finality.index.job_query import OPEN, JobQuery
+from finality.index.read_index import Row
+from finality.index.write_index import Change, Said
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.telemetry.serve_pages import Address
 from finality.settings import Context

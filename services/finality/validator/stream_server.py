@@ -20,9 +20,9 @@ from finality.api.http.live import Changes, news_of
 from finality.api.http.missed_jobs import MissedJobs
 from finality.api.http.serve import check_certificate
 from finality.api.http.show_jobs import job_of
-from finality.api.index.read_index import IndexReader
 from finality.api.visitor import Access, Visitor
 from finality.core.errors import DependencyError, FinalityError
+from finality.index.read_index import IndexReader
 from finality.runtime.serve_grpc import GrpcServer
 from finality.runtime.telemetry.serve_pages import Address
 from finality.validator.messages import SERVICE, message, message_of

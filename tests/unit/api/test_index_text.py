@@ -8,11 +8,11 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from finality.api.index import read_index
-from finality.api.index.job_query import JobQuery, text_of
-from finality.api.index.read_index import IndexReader
-from finality.api.index.tables import open_tables
-from finality.api.index.write_index import Change, IndexWriter, Said
+from finality.index import read_index
+from finality.index.job_query import JobQuery, text_of
+from finality.index.read_index import IndexReader
+from finality.index.tables import open_tables
+from finality.index.write_index import Change, IndexWriter, Said
 
 IDS = ["train-42", "load_7~", "Score", "a%25b", "x'y", "zz"]
 

@@ -55,7 +55,7 @@ THREADS = {
     "services/finality/api/http/kept_answers.py": "a question to all sites takes seconds; requests get the last answer",
     "services/finality/api/http/live.py": "the server's own loop: streams wait for news there",
     "services/finality/api/http/serve.py": "the server answers while the loop waits for Kafka",
-    "services/finality/api/index/read_index.py": "a queue of free connections",
+    "services/finality/index/read_index.py": "a queue of free connections",
     "services/finality/api/service.py": "the pool for questions to sites",
     "services/finality/api/verify_beside.py": "a refold, in a process of its own",
     "services/finality/api/access/keeper.py": "tokens are kept up to date while requests are answered",

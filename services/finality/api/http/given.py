@@ -6,11 +6,11 @@ from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from finality.api.http.live import Changes
-from finality.api.index.read_index import IndexReader
 from finality.api.noted import Noted
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.dead_letter import Letter
+from finality.index.read_index import IndexReader
 from finality.options import FleetOptions
 from finality.site.contracts import Applied
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from finality.api.documents import Job
 from finality.api.http.live import AT_ONCE
 from finality.api.http.show_jobs import job_of
-from finality.api.index.read_index import IndexReader
+from finality.index.read_index import IndexReader
 
 __all__ = ["MissedJobs"]
 

@@ -9,12 +9,12 @@ import msgspec
 
 from finality.api.documents import ContractState, HistoryEntry, Job, OrderRow, Proof
 from finality.api.http.moments import time_of, time_of_ms
-from finality.api.index.read_index import Row
-from finality.api.index.tables import changed_ms, place_of
-from finality.api.index.write_index import Change, Said
 from finality.core.hashing import entry_hash
 from finality.core.job_key import parse_job_key
 from finality.core.log.read_entries import CertifiedEntry
+from finality.index.read_index import Row
+from finality.index.tables import changed_ms, place_of
+from finality.index.write_index import Change, Said
 from finality.site.promises.orders import Done
 
 __all__ = ["history_entry", "job_of", "job_of_change", "order_of", "proof_of", "proof_of_row", "state_of"]

@@ -22,8 +22,8 @@ from finality.api.http.limits import EXPORT_S, EXPORTS
 from finality.api.http.problems import may_answer
 from finality.api.http.show_jobs import job_of
 from finality.api.http.visitors import visitor_of
-from finality.api.index.job_query import JobQuery
 from finality.api.routes.jobs import Outcome, Owing, Since, Text, Until, Word, query_of
+from finality.index.job_query import JobQuery
 
 __all__ = ["export_routes"]
 

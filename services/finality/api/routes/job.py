@@ -17,9 +17,9 @@ from finality.api.http.key_paths import readings_of
 from finality.api.http.problems import may_answer
 from finality.api.http.show_jobs import history_entry, order_of, proof_of, proof_of_row, state_of
 from finality.api.http.visitors import visitor_of
-from finality.api.index.read_index import Row
 from finality.api.visitor import Visitor
 from finality.core.job_key import is_job_key, parse_job_key
+from finality.index.read_index import Row
 
 __all__ = ["job_routes"]
 

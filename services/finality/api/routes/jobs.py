@@ -16,8 +16,8 @@ from finality.api.http.moments import moment
 from finality.api.http.problems import may_answer
 from finality.api.http.show_jobs import job_of
 from finality.api.http.visitors import visitor_of
-from finality.api.index.job_query import CURSOR, JobQuery, decode_cursor, encode_cursor, text_of
 from finality.api.visitor import Visitor
+from finality.index.job_query import CURSOR, JobQuery, decode_cursor, encode_cursor, text_of
 
 __all__ = ["MOMENT", "Outcome", "Owing", "Since", "Text", "Until", "Word", "jobs_routes", "query_of"]
 

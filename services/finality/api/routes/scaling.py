@@ -15,11 +15,11 @@ from finality.api.http.given import Given
 from finality.api.http.moments import moment, time_of, time_of_ms
 from finality.api.http.problems import may_answer
 from finality.api.http.visitors import visitor_of
-from finality.api.index.read_index import JobKind
 from finality.api.routes.jobs import Word
 from finality.api.visitor import Visitor
 from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.results.achievement import Achieved
+from finality.index.read_index import JobKind
 
 __all__ = ["scaling_routes"]
 

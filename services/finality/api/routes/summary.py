@@ -15,9 +15,9 @@ from finality.api.http.problems import may_answer
 from finality.api.http.show_jobs import job_of
 from finality.api.http.show_sites import alerts_of, sites_for
 from finality.api.http.visitors import visitor_of
-from finality.api.index.job_query import JobQuery
 from finality.api.visitor import Visitor
 from finality.core.errors import DependencyError
+from finality.index.job_query import JobQuery
 
 __all__ = ["summary_routes"]
 

@@ -9,11 +9,11 @@ from typing import NamedTuple
 
 import msgspec
 
-from finality.api.index.tables import END, place_of
 from finality.core.job_key import parse_job_key
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.achievement import Achieved, verdict_of
 from finality.core.results.read_model import LatestEntry
+from finality.index.tables import END, place_of
 
 __all__ = ["Change", "Ended", "IndexWriter", "Mark", "Said", "change_of", "ended_of", "remembered"]
 

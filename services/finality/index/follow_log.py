@@ -12,12 +12,12 @@ from itertools import islice
 from pathlib import Path
 from typing import Protocol
 
-from finality.api.index.tables import open_tables
-from finality.api.index.write_index import Change, Ended, IndexWriter, Mark, change_of, ended_of, remembered
 from finality.core.interfaces import RecordReader
 from finality.core.log.read_entries import CertifiedEntry, LogStart, LogView
 from finality.core.results.achievement import Achieved
 from finality.core.results.read_model import Checkpoint, decode_checkpoint, encode_checkpoint
+from finality.index.tables import open_tables
+from finality.index.write_index import Change, Ended, IndexWriter, Mark, change_of, ended_of, remembered
 from finality.kafka.client.read_to_end import end_offsets
 from finality.site.log_origin import origin_of
 from finality.site.open_site import OpenSite

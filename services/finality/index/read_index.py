@@ -17,10 +17,10 @@ from pathlib import Path
 from queue import Empty, LifoQueue
 from typing import NamedTuple
 
-from finality.api.index.job_query import Cursor, JobQuery
-from finality.api.index.tables import connect
 from finality.core.errors import Retry
 from finality.core.results.achievement import Achieved
+from finality.index.job_query import Cursor, JobQuery
+from finality.index.tables import connect
 
 __all__ = ["IndexReader", "JobKind", "Row"]
 

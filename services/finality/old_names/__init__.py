@@ -1,0 +1,61 @@
+"""Module paths and names of earlier releases, which programs may still import.
+
+An old path gives the very module that took its place; an old name gives what it stands for now. One line for each; a
+test imports them all.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from importlib import import_module
+from importlib.abc import Loader, MetaPathFinder
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from types import ModuleType
+from typing import Any
+
+from finality.old_names.modules import MODULES
+from finality.old_names.names import NAMES
+
+__all__ = ["MODULES", "NAMES"]
+
+
+class _Moved(MetaPathFinder, Loader):
+    """Stands before Python's own finder, which would load a file a second time, with classes of its own."""
+
+    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
+        """The spec of an old path, or of a module with old names; None for all others."""
+        if name in MODULES:
+            return ModuleSpec(name, self, loader_state=import_module(MODULES[name]).__spec__)
+        spec = PathFinder.find_spec(name, path) if name in NAMES else None
+        if spec is not None and isinstance(spec.loader, SourceFileLoader):
+            spec.loader = _Renamed(spec.loader.name, spec.loader.path)
+        return spec
+
+    def create_module(self, spec: ModuleSpec) -> ModuleType:
+        """The module that took the old one's place."""
+        return import_module(MODULES[spec.name])
+
+    def exec_module(self, module: ModuleType) -> None:
+        """It runs already; only its own spec has to come back."""
+        spec = module.__spec__
+        assert spec is not None
+        module.__spec__ = spec.loader_state
+
+
+class _Renamed(SourceFileLoader):
+    def exec_module(self, module: ModuleType) -> None:
+        """Run the module, and let it answer to its old names."""
+        super().exec_module(module)
+        places = NAMES[module.__name__]
+
+        def find(name: str) -> Any:
+            if name not in places:
+                raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
+            home, _, new = places[name].rpartition(":")
+            return getattr(import_module(home or module.__name__), new)
+
+        vars(module)["__getattr__"] = find
+
+
+sys.meta_path.insert(0, _Moved())

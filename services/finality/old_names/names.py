@@ -1,0 +1,191 @@
+"""Internal. Names of earlier releases that were renamed or moved to another module."""
+
+__all__ = ["NAMES"]
+
+NAMES = {  # module: old name: new name, with its module where that is another
+    "finality.cli.contracts": {
+        "COMMAND": "finality.core.records:COMMAND",
+        "EVENT": "finality.core.records:EVENT",
+        "MAX_DOCUMENT": "finality.core.contracts.contract:MAX_DOCUMENT",
+        "load": "finality.site.contracts:load",
+        "rehearse": "finality.site.rehearsal:rehearse",
+    },
+    "finality.cli.setup": {
+        "SOURCES": "finality.sources.registry:SOURCES",
+    },
+    "finality.core.contracts.contract": {
+        "Probe": "LivenessCheck",
+    },
+    "finality.core.interfaces": {
+        "NoProbe": "NoStepHook",
+        "Place": "SourcePartition",
+        "Probe": "StepHook",
+    },
+    "finality.core.jobs.apply_commands": {
+        "MAX_COMMAND": "finality.core.log.accept_input:MAX_COMMAND",
+        "MAX_INT": "finality.core.hashing:MAX_INT",
+    },
+    "finality.core.jobs.job_rules": {
+        "Reconciler": "JobRules",
+    },
+    "finality.core.log.read_entries": {
+        "Attested": "CertifiedEntry",
+    },
+    "finality.core.quorum.check_state": {
+        "marker_of": "commit_of",
+    },
+    "finality.core.quorum.replica": {
+        "MAX_BLOCK_BYTES": "finality.core.log.accept_blocks:MAX_BLOCK_BYTES",
+        "Row": "OwnEntry",
+    },
+    "finality.core.quorum.state_topic": {
+        "Marker": "CommitRecord",
+        "decode_marker": "decode_commit",
+        "encode_marker": "encode_commit",
+    },
+    "finality.core.quorum.votes": {
+        "AttestWrite": "VoteWrite",
+        "Fact": "HashAtIndex",
+        "Lease": "LeaderLease",
+        "Ledger": "VoteStore",
+        "Row": "VoterState",
+    },
+    "finality.core.results.dead_letter": {
+        "Origin": "SourceOffset",
+    },
+    "finality.core.results.read_model": {
+        "Mark": "Checkpoint",
+        "Origin": "ReadModelStart",
+        "Word": "LatestEntry",
+        "decode_mark": "decode_checkpoint",
+        "encode_mark": "encode_checkpoint",
+        "word_of": "latest_entry_of",
+    },
+    "finality.core.results.remembered_jobs": {
+        "words_of_state": "entries_of_state",
+    },
+    "finality.core.transfer": {
+        "Link": "Transfer",
+    },
+    "finality.kafka.client.group": {
+        "Standing": "GroupProgress",
+        "standing_of": "progress_of",
+    },
+    "finality.kafka.load_state": {
+        "Marked": "Accepted",
+        "Recovered": "LoadedReplica",
+        "marked": "accepted_of",
+    },
+    "finality.kafka.setup.create_topics": {
+        "Site": "KafkaSite",
+    },
+    "finality.lab.simulation.models.network": {
+        "Link": "NetworkLink",
+    },
+    "finality.lab.simulation.models.votes": {
+        "ModelLedger": "ModelVoteStore",
+    },
+    "finality.lab.simulation.simulated_site": {
+        "Site": "SimulatedSite",
+    },
+    "finality.lab.stack.survey": {
+        "Row": "ServerState",
+    },
+    "finality.redis.vote_store": {
+        "RedisLedger": "RedisVoteStore",
+    },
+    "finality.runtime.build": {
+        "SiteHandle": "finality.site.open_site:OpenSite",
+        "context_of": "finality.cli.context:context_of",
+        "ledger_names": "finality.site.open_site:vote_store_names",
+        "ledger_of": "finality.site.open_site:vote_store_of",
+        "open_site": "finality.site.open_site:open_site",
+        "read_model_of": "finality.site.open_site:read_model_of",
+    },
+    "finality.site.close_gap": {
+        "name_gap": "finality.cli.sources:name_gap",
+    },
+    "finality.site.jobs": {
+        "Words": "LatestEntries",
+        "attested_left": "entries_left",
+        "attested_of": "certified_entries",
+        "words_of_jobs": "latest_entries",
+    },
+    "finality.site.status": {
+        "standing_of": "status_of",
+    },
+    "finality.sources.dbt": {
+        "Dbt": "finality.sources.dbt.log_lines:Dbt",
+        "UTC": "datetime:UTC",
+    },
+    "finality.sources.slurm": {
+        "COLUMNS": "finality.sources.slurm.rows:COLUMNS",
+        "COLUMNS_HEADER": "finality.sources.slurm.rows:COLUMNS_HEADER",
+        "ENDED": "finality.core.event:ENDED",
+        "MAX_BYTES": "finality.sources.reading.limits:MAX_BYTES",
+        "Slurm": "finality.sources.slurm.accounting:Slurm",
+        "UTC": "datetime:UTC",
+    },
+    "finality.sources.github": {
+        "ENDED": "finality.core.event:ENDED",
+        "GitHub": "finality.sources.github.source:GitHub",
+    },
+    "finality.sources.kubernetes": {
+        "ENDED": "finality.core.event:ENDED",
+        "KINDS": "finality.sources.kubernetes.states:KINDS",
+        "Kubernetes": "finality.sources.kubernetes.source:Kubernetes",
+        "MAX_BYTES": "finality.sources.reading.limits:MAX_BYTES",
+        "MAX_TIME": "finality.core.event:MAX_TIME",
+        "MOST_ATTEMPTS": "finality.sources.kubernetes.words:MOST_ATTEMPTS",
+    },
+    "finality.sources.kubernetes.states": {
+        "State": "finality.sources.kubernetes.words:State",
+        "WORDS": "finality.sources.kubernetes.words:WORDS",
+        "code": "finality.sources.kubernetes.words:code",
+        "conditions": "finality.sources.kubernetes.words:conditions",
+        "count": "finality.sources.kubernetes.words:count",
+        "flink": "finality.sources.kubernetes.operators:flink",
+        "foreign": "finality.sources.kubernetes.custom:foreign",
+        "phase_of": "finality.sources.kubernetes.words:phase_of",
+    },
+    "finality.core.jobs.job": {
+        "export_extra": "finality.core.jobs.job_item:export_extra",
+        "export_job": "finality.core.jobs.job_item:export_job",
+        "import_job": "finality.core.jobs.job_item:import_job",
+        "text": "finality.core.jobs.job_item:text",
+    },
+    "finality.workers.copier.loop": {
+        "CopierPorts": "CopierInterfaces",
+    },
+    "finality.workers.reconciler.catch_up": {
+        "Origin": "ReplicaStart",
+        "Recovered": "CatchUp",
+        "Recovery": "CatchUps",
+    },
+    "finality.workers.reconciler.leader": {
+        "Seat": "Leadership",
+    },
+    "finality.workers.reconciler.lease": {
+        "Claim": "LeaseHolder",
+    },
+    "finality.workers.reconciler.liveness": {
+        "Feed": "Liveness",
+    },
+    "finality.workers.ingest": {
+        "CAUSE": "finality.core.records:CAUSE",
+        "EVENT": "finality.core.records:EVENT",
+        "KIND": "finality.core.records:KIND",
+        "PART": "finality.core.records:PART",
+        "RAW": "finality.core.records:RAW",
+        "REJECTED": "finality.core.records:REJECTED",
+        "SOURCE": "finality.core.records:SOURCE",
+        "TRACE": "finality.core.records:TRACE",
+        "MAX_EVENT_BYTES": "finality.core.event:MAX_EVENT_BYTES",
+    },
+    "finality.workers.reconciler.loop": {
+        "COMMAND": "finality.core.records:COMMAND",
+        "KIND": "finality.core.records:KIND",
+        "ReconcilerPorts": "ReconcilerInterfaces",
+        "TICK": "finality.core.records:TICK",
+    },
+}
