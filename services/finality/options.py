@@ -7,6 +7,7 @@ from typing import Annotated, Literal
 import msgspec
 
 __all__ = [
+    "PAGERDUTY_URL",
     "ActionOptions",
     "AlertOptions",
     "ApiOptions",
@@ -15,6 +16,8 @@ __all__ = [
     "ReceiverOptions",
     "SourceOptions",
 ]
+
+PAGERDUTY_URL = "https://events.pagerduty.com/v2/enqueue"  # for a receiver that specifies no url
 
 
 class SourceOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -33,7 +36,8 @@ class SourceOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class IssuerOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """An OpenID Connect issuer. issuer: as its tokens name it, "" = there is none. audience: whom they must be for.
     role_claim, tenants_claim: what in them says who may do what. client_id, client_secret, callback: of this API at the
-    issuer, where people sign in there; callback: our address, ending in /api/v1/sign-in/callback."""
+    issuer, where people sign in there; callback: our address, ending in /api/v1/sign-in/callback. proxy, ca_file: see
+    `outbound/route.py`. targets: URL prefixes that may be requested; () allows every endpoint that the issuer lists."""
 
     issuer: str = ""
     audience: str = ""
@@ -42,6 +46,9 @@ class IssuerOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     client_id: str = ""
     client_secret: str = ""
     callback: str = ""
+    proxy: str = "environment"
+    ca_file: str = ""
+    targets: tuple[str, ...] = ()
 
 
 class ApiOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -67,18 +74,24 @@ class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class AlertOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Alerts on jobs. link: where the dashboard is, "" = messages have no links. probes: what probes of contracts may
     ask: scheme, host and port are equal, the path begins so. quiet: how long nothing may end badly before an alert on
-    outcomes is over."""
+    outcomes is over. proxy, probe_proxy: for receivers and for probes. ca_file: for both. targets: URL prefixes that
+    receivers may have; () allows all."""
 
     link: str = ""
     probes: tuple[str, ...] = ()
     quiet: str = "1h"
     receivers: dict[str, ReceiverOptions] = {}
+    proxy: str = "environment"
+    probe_proxy: str = "none"
+    ca_file: str = ""
+    targets: tuple[str, ...] = ()
 
 
 class ActionOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """What orders may do. folder: of the action files, seen from this file. targets: how addresses may begin. commands:
     programs that may run, as actions name them. at_once: orders under way; a_minute: of a tenant, for one action;
-    tenant_a_minute: for all of its actions; target_a_minute: at one host or program, whoever asks."""
+    tenant_a_minute: for all of its actions; target_a_minute: at one host or program, whoever asks. proxy,
+    ca_file: see `outbound/route.py`."""
 
     folder: str = "actions"
     targets: tuple[str, ...] = ()
@@ -87,6 +100,8 @@ class ActionOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     a_minute: Annotated[int, msgspec.Meta(ge=1, le=10_000)] = 60
     tenant_a_minute: Annotated[int, msgspec.Meta(ge=1, le=100_000)] = 300
     target_a_minute: Annotated[int, msgspec.Meta(ge=1, le=100_000)] = 600
+    proxy: str = "none"
+    ca_file: str = ""
 
 
 class FleetOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -57,12 +57,14 @@ from typing import Any, Literal
 from urllib.parse import SplitResult, urlsplit
 
 import msgspec
+from msgspec.structs import replace
 
 from finality.core.contracts.quantity import parse_duration
 from finality.core.errors import DependencyError, UsageError
 from finality.core.interfaces import Level
 from finality.core.names import is_namespace
 from finality.options import (
+    PAGERDUTY_URL,
     ActionOptions,
     AlertOptions,
     ApiOptions,
@@ -71,6 +73,8 @@ from finality.options import (
     ReceiverOptions,
     SourceOptions,
 )
+from finality.outbound.allow_list import is_allowed
+from finality.outbound.route import DIRECT, ENVIRONMENT, is_proxy_url
 
 __all__ = [
     "CONFIG_VARIABLE",
@@ -201,16 +205,23 @@ def _parse(raw: bytes, path: str) -> Context:
     except msgspec.ValidationError as error:
         raise UsageError(f"{path}: {error}") from None
     _check(context)
-    return msgspec.structs.replace(context, alerts=_placed(context.alerts, Path(path).parent))
+    return _placed(context, Path(path).parent)
 
 
-def _placed(alerts: AlertOptions, folder: Path) -> AlertOptions:
-    """With the paths of key files from the configuration's own folder."""
-    rows = {
-        name: msgspec.structs.replace(row, key_file=str(folder / row.key_file)) if row.key_file else row
-        for name, row in alerts.receivers.items()
-    }
-    return msgspec.structs.replace(alerts, receivers=rows)
+def _placed(context: Context, folder: Path) -> Context:
+    """The configuration with its key files and CA files resolved from its own folder."""
+
+    def resolved(table: Any, setting: str) -> Any:
+        name = getattr(table, setting)
+        return replace(table, **{setting: str(folder / name)}) if name else table
+
+    receivers = {name: resolved(row, "key_file") for name, row in context.alerts.receivers.items()}
+    return replace(
+        context,
+        alerts=replace(resolved(context.alerts, "ca_file"), receivers=receivers),
+        actions=resolved(context.actions, "ca_file"),
+        api=replace(context.api, oidc=resolved(context.api.oidc, "ca_file")),
+    )
 
 
 def _check(context: Context) -> None:
@@ -227,6 +238,7 @@ def _check(context: Context) -> None:
             )
     _check_api(context)
     _check_alerts(context)
+    _check_outbound(context)
     _check_fleets(context)
     for name, site in context.sites.items():
         if not is_namespace(name):
@@ -264,7 +276,8 @@ def _check_alerts(context: Context) -> None:
     except ValueError as error:
         raise UsageError(f"{place}.quiet {alerts.quiet!r} {error}") from None
     written = (("alerts.link", filter(None, [alerts.link])), ("alerts.probes", alerts.probes))
-    for name, addresses in (*written, ("actions.targets", context.actions.targets)):
+    targets = (("alerts.targets", alerts.targets), ("api.oidc.targets", context.api.oidc.targets))
+    for name, addresses in (*written, *targets, ("actions.targets", context.actions.targets)):
         for address in addresses:
             parts = _parts(address)
             if parts is None or parts.username is not None or parts.query or parts.fragment:
@@ -272,6 +285,30 @@ def _check_alerts(context: Context) -> None:
     for name, row in alerts.receivers.items():
         if wrong := _wrong_receiver(name, row):
             raise UsageError(f"{place}.receivers.{name}: {wrong}")
+
+
+def _check_outbound(context: Context) -> None:
+    """The messages never quote a proxy or a receiver's URL, because both can contain a secret."""
+    alerts, oidc = context.alerts, context.api.oidc
+    for name, proxy in (
+        ("alerts.proxy", alerts.proxy),
+        ("alerts.probe_proxy", alerts.probe_proxy),
+        ("actions.proxy", context.actions.proxy),
+        ("api.oidc.proxy", oidc.proxy),
+    ):
+        if proxy not in (DIRECT, ENVIRONMENT) and not is_proxy_url(proxy):
+            raise UsageError(
+                f'{context.path}: {name} must be "{DIRECT}", "{ENVIRONMENT}" or a URL such as '
+                "http://proxy.example.com:3128, with any user name and password percent-encoded"
+            )
+    urls = {f"alerts.receivers.{name}": row.url or PAGERDUTY_URL for name, row in alerts.receivers.items()}
+    for name, url in urls.items():
+        parts = urlsplit(url)
+        without_login = parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
+        if alerts.targets and not is_allowed(without_login, alerts.targets):
+            raise UsageError(f"{context.path}: the URL of {name} is not on the allow-list; add it to alerts.targets")
+    if oidc.issuer and oidc.targets and not is_allowed(oidc.issuer, oidc.targets):
+        raise UsageError(f"{context.path}: api.oidc.issuer is not on the allow-list; add it to api.oidc.targets")
 
 
 def _check_fleets(context: Context) -> None:

@@ -1,25 +1,21 @@
 """One request to a receiver, and its answer. Redirections are not followed: who is told stands in the configuration.
 
-What matters to alerts is whether a request may have arrived although no answer came. A machine's own address is asked
-directly, all others through the proxy of the environment, if there is one.
+What matters to alerts is whether a request may have arrived although no answer came.
 """
 
 from __future__ import annotations
 
-import ssl
 from base64 import b64encode
 from collections.abc import Mapping
-from http.client import HTTPException, HTTPResponse
-from socket import gaierror
-from typing import Any, NamedTuple
-from urllib.error import HTTPError, URLError
+from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
-from urllib.request import HTTPRedirectHandler, ProxyHandler, Request, build_opener
 
-from finality import __version__
-from finality.settings import is_protected
+from finality.options import AlertOptions
+from finality.outbound.messages import PossiblySent, Request, RequestFailed
+from finality.outbound.request import send
+from finality.outbound.route import ENVIRONMENT, Route
 
-__all__ = ["Answer", "Post", "http_post"]
+__all__ = ["Answer", "Post", "http_post", "receiver_route"]
 
 _READ = 500  # bytes of an answer
 _SHOWN = 120  # characters of it
@@ -44,49 +40,28 @@ class Answer(NamedTuple):
     after_s: float | None = None
 
 
-class _Stays(HTTPRedirectHandler):
-    """What an address answers itself, and no other one that it names."""
-
-    def redirect_request(self, *_: Any) -> None:
-        """See the base class: None makes the redirection an error."""
+def receiver_route(options: AlertOptions) -> Route:
+    """How receivers are reached. Raises `UsageError` if the CA file is unusable."""
+    return Route(options.proxy, options.ca_file, options.targets or None).checked("alerts")
 
 
-def http_post(post: Post, timeout_s: float) -> Answer:
-    """Ask, and wait for the answer. Never raises."""
+def http_post(post: Post, timeout_s: float, route: Route | None = None) -> Answer:
+    """Send the request and wait for the response. Never raises. The default route uses the environment's proxy."""
     parts = urlsplit(post.url)
-    headers = {"Content-Type": "application/json", "User-Agent": f"finality/{__version__}", **post.headers}
+    headers = {"Content-Type": "application/json", **post.headers}
     if parts.username is not None:
         login = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
         headers["Authorization"] = f"Basic {b64encode(login.encode()).decode()}"
     url = parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
-    is_here = parts.scheme == "http" and is_protected(url)
-    opener = build_opener(_Stays, *([ProxyHandler({})] if is_here else []))
     try:
-        with opener.open(Request(url, post.body, headers, method="POST"), timeout=timeout_s) as answer:
-            return Answer(answer.status, _said(answer, post.secret))
-    except HTTPError as error:
-        with error:
-            return Answer(error.code, _said(error, post.secret), after_s=_seconds(error.headers.get("Retry-After")))
-    except URLError as error:
-        never = isinstance(error.reason, ConnectionRefusedError | gaierror | ssl.SSLCertVerificationError)
-        return Answer(0, _clean(str(error.reason), post.secret), arrived=not never)
-    except (OSError, HTTPException, ValueError) as error:
-        return Answer(0, _clean(f"{type(error).__name__}: {error}", post.secret))
-
-
-def _said(answer: HTTPResponse | HTTPError, secret: str) -> str:
-    try:
-        return _clean(answer.read(_READ).decode(errors="replace"), secret)
-    except (OSError, HTTPException, ValueError):
-        return ""
+        response = send(Request("POST", url, headers, post.body), route or Route(ENVIRONMENT), timeout_s, _READ)
+    except RequestFailed as error:
+        return Answer(0, _clean(str(error), post.secret), arrived=isinstance(error, PossiblySent))
+    text = "" if response.body_error else _clean(response.body.decode(errors="replace"), post.secret)
+    return Answer(response.status, text, after_s=None if response.is_success else response.retry_after_s)
 
 
 def _clean(text: str, secret: str) -> str:
     text = " ".join((text.replace(secret, "***") if secret else text).split())
     text = "".join(letter if letter.isprintable() else "?" for letter in text)
     return text if len(text) <= _SHOWN else text[: _SHOWN - 1] + "…"
-
-
-def _seconds(text: str | None) -> float | None:
-    """Retry-After in seconds. A date, which the same header may hold, counts as not said."""
-    return min(float(text), 86_400.0) if text is not None and text.isascii() and text.isdigit() else None

@@ -22,6 +22,7 @@ from finality.alerting.receivers.kind import Kind, Verdict
 from finality.alerting.standing import Standing, Told
 from finality.core.contracts.glob import Glob
 from finality.core.interfaces import Clock, Log
+from finality.outbound.route import Route
 from finality.settings import ReceiverOptions
 
 __all__ = ["GIVEN_UP_MS", "Line"]
@@ -46,7 +47,16 @@ class _Under(NamedTuple):
 class Line:
     """name: of the receiver. sent: requests by what came of them (taken, later, refused). is_gone: it wants nothing."""
 
-    def __init__(self, name: str, options: ReceiverOptions, kind: Kind, link: str, log: Log, clock: Clock) -> None:
+    def __init__(
+        self,
+        name: str,
+        options: ReceiverOptions,
+        kind: Kind,
+        link: str,
+        log: Log,
+        clock: Clock,
+        route: Route | None = None,
+    ) -> None:
         self.name = name
         self.sent: Counter[str] = Counter()
         self.is_gone = False
@@ -56,7 +66,7 @@ class Line:
         self._link = link
         self._log = log
         self._clock = clock
-        self._postman = Postman(name)
+        self._postman = Postman(name, route)
         self._under: _Under | None = None
         self._not_before = 0  # this and the next two by the clock that never goes back, in ms
         self._pauses: dict[tuple[str, int], tuple[int, int]] = {}  # by alert and turn: tries, and when it is due again

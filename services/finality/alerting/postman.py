@@ -6,6 +6,7 @@ from queue import Empty, SimpleQueue
 from threading import Thread
 
 from finality.alerting.http_post import Answer, Post, http_post
+from finality.outbound.route import Route
 
 __all__ = ["Postman"]
 
@@ -15,8 +16,9 @@ _TIMEOUT_S = 20.0
 class Postman:
     """is_away: a request is on its way, or its answer was not taken yet."""
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, route: Route | None = None) -> None:
         self.is_away = False
+        self._route = route
         self._posts: SimpleQueue[Post | None] = SimpleQueue()
         self._answers: SimpleQueue[Answer] = SimpleQueue()
         Thread(target=self._run, name=f"alerts {name}", daemon=True).start()
@@ -41,4 +43,4 @@ class Postman:
 
     def _run(self) -> None:
         while (post := self._posts.get()) is not None:
-            self._answers.put(http_post(post, _TIMEOUT_S))
+            self._answers.put(http_post(post, _TIMEOUT_S, self._route))

@@ -17,6 +17,7 @@ from time import monotonic
 
 import msgspec
 
+from finality.alerting.http_post import receiver_route
 from finality.alerting.line import GIVEN_UP_MS, Line
 from finality.alerting.problem import CAUSES, Problem
 from finality.alerting.receivers.chosen import kind_of
@@ -54,7 +55,7 @@ class Alerting:
     """Called from one thread. Sending happens on threads of its own: a slow receiver delays nothing."""
 
     def __init__(self, options: AlertOptions, notes: Followed, clock: Clock) -> None:
-        """The notes are closed along with this. Raises `UsageError` for a receiver's key that cannot be used."""
+        """The notes are closed along with this. Raises `UsageError` for an unusable receiver key or CA file."""
         self._quiet = parse_duration(options.quiet) // 10**6
         self._remembered = max(self._quiet, GIVEN_UP_MS)  # of an alert that is over
         self._followed = notes
@@ -65,8 +66,9 @@ class Alerting:
         self._opened: set[str] = set()  # those that no note has yet, and so nobody is told of
         self._written: set[str] = set()  # those whose note leaves with the next step
         self._silences: Mapping[str, Silence] = {}
+        route = receiver_route(options)
         self._lines = [
-            Line(name, row, kind_of(name, row), options.link, SERVICE_LOG, clock)
+            Line(name, row, kind_of(name, row), options.link, SERVICE_LOG, clock, route)
             for name, row in options.receivers.items()
         ]
         unwanted = notes.notes.all(_UNWANTED, _Unwanted, clock.wall_ns())

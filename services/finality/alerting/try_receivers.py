@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from secrets import token_hex
 from typing import NamedTuple
 
-from finality.alerting.http_post import Answer, http_post
+from finality.alerting.http_post import Answer, http_post, receiver_route
 from finality.alerting.news import News
 from finality.alerting.receivers.chosen import kind_of
 from finality.alerting.receivers.kind import Verdict
@@ -37,6 +37,7 @@ def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
     if name and name not in options.receivers:
         raise UsageError(f"there is no receiver {name!r}; configured are {', '.join(options.receivers)}")
     kinds = {known: kind_of(known, row) for known, row in options.receivers.items() if name in ("", known)}
+    route = receiver_route(options)
     for known, kind in kinds.items():
         opened = time.time_ns() // 10**6
         job = BrokenJob("test/finality/alerts/test/1", {"phase": "SUCCEEDED"}, {"phase": "FAILED"}, opened, 1)
@@ -60,7 +61,7 @@ def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
                 time.sleep(kind.rhythm.gap / 1000)
                 now = max(time.time_ns() // 10**6, opened + 1)
                 news = news._replace(turn=2, is_open=False, ended=now)
-            answer = http_post(kind.post(news, now), _TIMEOUT_S)
+            answer = http_post(kind.post(news, now), _TIMEOUT_S, route)
             yield Tried(known, message, kind.verdict(answer) is Verdict.TAKEN, _shown(answer))
 
 

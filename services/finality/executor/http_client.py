@@ -5,17 +5,14 @@ In a rehearsal what would change something is told and not sent.
 
 from __future__ import annotations
 
-import ssl
 from collections.abc import Mapping, Sequence
-from http.client import HTTPException, InvalidURL
 from typing import Any, NamedTuple
-from urllib.error import HTTPError, URLError
-from urllib.request import HTTPRedirectHandler, HTTPSHandler, ProxyHandler, Request, build_opener
 
 import msgspec
 
-from finality import __version__
-from finality.runtime.allowed_address import is_allowed
+from finality.outbound.messages import InvalidRequest, PossiblySent, Request, RequestFailed
+from finality.outbound.request import send
+from finality.outbound.route import Route
 
 __all__ = ["Answer", "Away", "Http", "Refused"]
 
@@ -58,25 +55,28 @@ class Answer(NamedTuple):
         return f"{self.status} {said[:_SHOWN]}".strip() if self.status else "not sent"
 
 
-class _Stays(HTTPRedirectHandler):
-    def redirect_request(self, *_: object) -> None:
-        """Nobody is sent elsewhere, with a token."""
-
-
 class Http:
-    """allowed: beginnings of addresses. ca_file: further authorities, "" = those of the machine. told: each request
-    that changes something, as people read it."""
+    """allowed: URL prefixes. route: the configured proxy and CAs; by default there are none. ca_file: the only CAs to
+    trust for this target, in place of the route's. told: each request that changes something, as people read it."""
 
-    def __init__(self, allowed: Sequence[str], timeout_s: float, is_rehearsal: bool = False, ca_file: str = "") -> None:
+    def __init__(
+        self,
+        allowed: Sequence[str],
+        timeout_s: float,
+        is_rehearsal: bool = False,
+        ca_file: str = "",
+        route: Route | None = None,
+    ) -> None:
         self.told: list[str] = []
         self.is_rehearsal = is_rehearsal
-        self._allowed = allowed
         self._timeout_s = timeout_s
-        try:
-            context = ssl.create_default_context(cafile=ca_file or None)
-        except (OSError, ssl.SSLError) as error:
-            raise Refused(f"authority {ca_file} cannot be used: {error}") from None
-        self._opener = build_opener(_Stays, ProxyHandler({}), HTTPSHandler(context=context))
+        self._route = (route or Route())._replace(allowed=tuple(allowed))
+        if ca_file:
+            self._route = self._route._replace(ca_file=ca_file, system_cas=False)
+            try:
+                self._route.tls_context()
+            except OSError as error:
+                raise Refused(f"authority {ca_file} cannot be used: {error}") from None
 
     def ask(self, method: str, url: str, headers: Mapping[str, str], body: Any = None) -> Answer:
         """A request that changes nothing, such as a sign-in. Raises `Away` and `Refused`."""
@@ -97,30 +97,26 @@ class Http:
         return self._send(method, url, headers, body, done)
 
     def _require(self, url: str) -> None:
-        if not is_allowed(url, self._allowed):
+        if not self._route.allows(url):
             raise Refused(f"{url} is not on the list: add its beginning to actions.targets in the configuration")
 
     def _send(self, method: str, url: str, headers: Mapping[str, str], body: Any, done: Sequence[int] = ()) -> Answer:
         self._require(url)
         data = None if body is None else msgspec.json.encode(body)
-        usual = {"User-Agent": f"finality/{__version__}", "Accept": "application/json"}
+        usual = {"Accept": "application/json"}
         if data is not None:
             usual["Content-Type"] = "application/json"
-        request = Request(url, data, {**usual, **headers}, method=method)
         try:
-            with self._opener.open(request, timeout=self._timeout_s) as answer:
-                return Answer(answer.status, answer.read(_LARGEST))
-        except HTTPError as error:
-            found = Answer(error.code, error.read(_LARGEST))
-            if error.code in done:
-                return found
-            if error.code in (408, 425, 429) or error.code >= 500:
-                after = error.headers.get("Retry-After", "")
-                raise Away(found.text, float(after) if after.isdigit() else 0, error.code >= 500) from None
-            raise Refused(found.text) from None
-        except URLError as error:  # before the whole request was sent
-            raise Away(str(error.reason)) from None
-        except (InvalidURL, ValueError):  # its text may hold a token
-            raise Refused("a header or the address holds a character that HTTP cannot carry there") from None
-        except (HTTPException, OSError) as error:
-            raise Away(str(error) or type(error).__name__, is_unsure=True) from None
+            response = send(Request(method, url, {**usual, **headers}, data), self._route, self._timeout_s, _LARGEST)
+        except InvalidRequest as error:
+            raise Refused(str(error)) from None
+        except RequestFailed as error:
+            raise Away(str(error), is_unsure=isinstance(error, PossiblySent)) from None
+        if response.is_success and response.body_error:
+            raise Away(response.body_error, is_unsure=True)
+        found = Answer(response.status, response.body)
+        if response.is_success or found.status in done:
+            return found
+        if found.status in (408, 425, 429) or found.status >= 500:
+            raise Away(found.text, response.retry_after_s or 0, found.status >= 500)
+        raise Refused(found.text)

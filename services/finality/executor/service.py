@@ -21,6 +21,7 @@ from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.group import KafkaGroupReader
 from finality.kafka.client.read_to_end import start_offsets
 from finality.kafka.notes_topic import FollowedNotes
+from finality.outbound.route import Route
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context
 from finality.site.leading import leading_site
@@ -45,6 +46,7 @@ def actions_of(context: Context) -> dict[tuple[str, str], Action]:
     folder = Path(context.path).parent / context.actions.folder
     if not folder.is_dir():
         raise UsageError(f"there is no folder {folder}: write actions there, or name another one as actions.folder")
+    Route(ca_file=context.actions.ca_file).checked("actions")
     return read_actions(folder)
 
 

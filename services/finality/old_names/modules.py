@@ -137,6 +137,7 @@ MODULES = {  # old path: new path
     "finality.ledger.redis": "finality.redis.vote_store",
     "finality.ledger.rows": "finality.redis.vote_text",
     "finality.ledger.server": "finality.redis.server",
+    "finality.runtime.allowed_address": "finality.outbound.allow_list",
     "finality.sources.kubernetes_argo": "finality.sources.kubernetes.argo",
     "finality.sources.kubernetes_states": "finality.sources.kubernetes.states",
     "finality.sources.payload": "finality.sources.reading.payload",

@@ -10,14 +10,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from http.client import HTTPException
 from typing import NamedTuple
-from urllib.error import HTTPError, URLError
-from urllib.request import HTTPRedirectHandler, ProxyHandler, Request, build_opener
 
-from finality import __version__
 from finality.core.contracts.contract import Contract, LivenessCheck
-from finality.runtime.allowed_address import is_allowed
+from finality.outbound.allow_list import is_allowed
+from finality.outbound.messages import Request, RequestFailed
+from finality.outbound.request import send
+from finality.outbound.route import DIRECT, Route
 
 __all__ = ["Probed", "Probes"]
 
@@ -44,31 +43,23 @@ class _Probe:
         return self.failures >= self.check.failure_threshold
 
 
-class _NoRedirects(HTTPRedirectHandler):
-    def redirect_request(self, *_: object) -> None:
-        """Nobody is sent elsewhere."""
-
-
-_opener = build_opener(_NoRedirects, ProxyHandler({}))
-
-
-def _ask(url: str) -> str:
-    """Why this is no sign of life, ""."""
+def _ask(url: str, route: Route) -> str:
+    """Why the probe failed, or "" if it succeeded."""
     try:
-        with _opener.open(Request(url, headers={"User-Agent": f"finality/{__version__}"}), timeout=_TIMEOUT_S):
-            return ""
-    except HTTPError as error:
-        error.close()
-        return "" if error.code < 400 else f"HTTP {error.code}"
-    except (URLError, HTTPException, OSError, ValueError) as error:
-        return str(getattr(error, "reason", None) or error or type(error).__name__)
+        status = send(Request("GET", url), route, _TIMEOUT_S, max_bytes=0).status
+    except RequestFailed as error:
+        return str(error)
+    return "" if status < 400 else f"HTTP {status}"
 
 
 class Probes:
-    """allowed: addresses that may be asked. pool: asks them."""
+    """allowed: URL prefixes that may be probed. pool: sends the requests. Raises `UsageError` for a bad ca_file."""
 
-    def __init__(self, allowed: Sequence[str], pool: ThreadPoolExecutor) -> None:
+    def __init__(
+        self, allowed: Sequence[str], pool: ThreadPoolExecutor, proxy: str = DIRECT, ca_file: str = ""
+    ) -> None:
         self._allowed = allowed
+        self._route = Route(proxy, ca_file, tuple(allowed)).checked("alerts")
         self._pool = pool
         self._probes: dict[tuple[str, str], _Probe] = {}
 
@@ -103,5 +94,5 @@ class Probes:
                     found.append(Probed(*key, trouble))
             elif probe.asked is None and now >= probe.due:
                 probe.due = now + probe.check.period
-                probe.asked = self._pool.submit(_ask, probe.check.url)
+                probe.asked = self._pool.submit(_ask, probe.check.url, self._route)
         return found

@@ -114,7 +114,7 @@ class ValidatorService:
         self._index = FollowedIndex(context, site, options.file, self._ears)
         self._problems = Problems(self._index.jobs, alerting)
         self._pool = ThreadPoolExecutor(8, "probe")
-        self._probes = Probes(context.alerts.probes, self._pool)
+        self._probes = Probes(context.alerts.probes, self._pool, context.alerts.probe_proxy, context.alerts.ca_file)
         self._failing: dict[tuple[str, str], str] = {}
         self._leader = KeptAnswer("the site that leads", lambda: leading_site(context).name, self._pool, _FRESH_S)
         self._contracts = KeptAnswer("contracts", self._read_contracts, self._pool, _FRESH_S)

@@ -10,10 +10,10 @@ from finality.alerting.http_post import Answer, Post
 from finality.alerting.news import News, iso, words_of
 from finality.alerting.receivers.kind import Rhythm, Verdict, verdict_of
 from finality.core.hashing import encode
+from finality.options import PAGERDUTY_URL
 
 __all__ = ["PagerDuty"]
 
-_URL = "https://events.pagerduty.com/v2/enqueue"
 _SUMMARY = 1_024
 _SEVERITY = {"PROBE": "critical", "VIOLATED": "error", "EXPIRED": "error"}  # else a warning
 
@@ -24,7 +24,7 @@ class PagerDuty:
     rhythm = Rhythm(gap=500, calm=60_000, renew=900_000)
 
     def __init__(self, url: str, key: str) -> None:
-        self.url = url or _URL
+        self.url = url or PAGERDUTY_URL
         self._key = key
 
     def post(self, news: News, now: int) -> Post:

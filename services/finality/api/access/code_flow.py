@@ -12,18 +12,18 @@ from __future__ import annotations
 import secrets
 from base64 import b64encode, urlsafe_b64encode
 from hashlib import sha256
-from http.client import HTTPException
 from typing import NamedTuple, Protocol
-from urllib.error import HTTPError, URLError
 from urllib.parse import quote, quote_plus, unquote, urlencode
-from urllib.request import HTTPRedirectHandler, Request, build_opener
 
 import msgspec
 
 from finality.core.errors import DependencyError, Retry
+from finality.outbound.messages import Request, RequestFailed
+from finality.outbound.request import send
+from finality.outbound.route import Route
 from finality.settings import IssuerOptions, is_protected
 
-__all__ = ["Attempt", "Endpoints", "People", "exchanged", "is_own_place", "way_there"]
+__all__ = ["Attempt", "Endpoints", "People", "exchanged", "is_own_place", "issuer_route", "way_there"]
 
 _TIMEOUT_S = 10.0
 _LARGEST = 1_000_000
@@ -100,9 +100,9 @@ def way_there(options: IssuerOptions, there: Endpoints, attempt: Attempt) -> str
     return f"{there.authorization}{'&' if '?' in there.authorization else '?'}{urlencode(asked)}"
 
 
-class _Stays(HTTPRedirectHandler):
-    def redirect_request(self, *_: object) -> None:
-        """Nobody else gets the code."""
+def issuer_route(options: IssuerOptions) -> Route:
+    """How the issuer's endpoints are reached."""
+    return Route(options.proxy, options.ca_file, options.targets or None)
 
 
 def exchanged(options: IssuerOptions, there: Endpoints, attempt: Attempt, code: str) -> str:
@@ -116,20 +116,24 @@ def exchanged(options: IssuerOptions, there: Endpoints, attempt: Attempt, code: 
         "client_id": options.client_id,
         "code_verifier": attempt.verifier,
     }
-    request = Request(there.token, urlencode(asked).encode(), {"Accept": "application/json"})
+    route = issuer_route(options)
+    if not route.allows(there.token):
+        raise DependencyError(f"{there.token} is not on the allow-list; add it to api.oidc.targets")
+    headers = {"Accept": "application/json", "Content-Type": "application/x-www-form-urlencoded"}
     if options.client_secret:
         pair = f"{quote_plus(options.client_id)}:{quote_plus(options.client_secret)}"
-        request.add_header("Authorization", f"Basic {b64encode(pair.encode()).decode()}")
+        headers["Authorization"] = f"Basic {b64encode(pair.encode()).decode()}"
     try:
-        with build_opener(_Stays).open(request, timeout=_TIMEOUT_S) as answer:
-            document = msgspec.json.decode(answer.read(_LARGEST), type=dict[str, object])
-    except HTTPError as error:
-        error.close()
-        if error.code in (400, 401):
-            return ""
-        raise DependencyError(f"the issuer answered {error.code}; try again in a moment") from None
-    except URLError as error:
-        raise DependencyError(f"the issuer does not answer: {error.reason}") from None
-    except (OSError, ValueError, HTTPException, msgspec.MsgspecError) as error:
-        raise DependencyError(f"the issuer's answer cannot be read: {type(error).__name__}") from None
+        response = send(Request("POST", there.token, headers, urlencode(asked).encode()), route, _TIMEOUT_S, _LARGEST)
+    except RequestFailed as error:
+        raise DependencyError(f"the issuer does not answer: {error}") from None
+    if response.status in (400, 401):
+        return ""
+    if not response.is_success:
+        raise DependencyError(f"the issuer answered {response.status}; try again in a moment")
+    try:
+        document = msgspec.json.decode(response.body, type=dict[str, object])
+    except (ValueError, msgspec.MsgspecError) as error:
+        reason = response.body_error or type(error).__name__
+        raise DependencyError(f"the issuer's answer cannot be read: {reason}") from None
     return str(document.get("id_token", ""))

@@ -10,20 +10,20 @@ Source: OpenID Connect Discovery 1.0, section 4; RFC 7517 (keys); RFC 8725 (what
 from __future__ import annotations
 
 from collections.abc import Mapping
-from http.client import HTTPException
 from time import monotonic
 from typing import Any, cast, get_args
-from urllib.error import URLError
 from urllib.parse import urlsplit
-from urllib.request import HTTPRedirectHandler, build_opener
 
 import jwt
 import msgspec
 
-from finality.api.access.code_flow import Attempt, Endpoints, exchanged, way_there
+from finality.api.access.code_flow import Attempt, Endpoints, exchanged, issuer_route, way_there
 from finality.api.access.register import Guest
 from finality.api.visitor import Role, Visitor
 from finality.core.errors import DependencyError, Retry
+from finality.outbound.messages import Request, RequestFailed
+from finality.outbound.request import send
+from finality.outbound.route import Route
 from finality.settings import IssuerOptions, is_protected
 
 __all__ = ["Issuer"]
@@ -43,6 +43,7 @@ class Issuer:
     def __init__(self, options: IssuerOptions) -> None:
         self.trouble = ""
         self._options = options
+        self._route = issuer_route(options).checked("api.oidc")
         self._keys: dict[str, jwt.PyJWK] = {}
         self._there = Endpoints("", "")
         self._asked_at = -_RENEWED_S
@@ -118,11 +119,11 @@ class Issuer:
 
     def _fetched(self) -> dict[str, jwt.PyJWK]:
         issuer = self._options.issuer
-        description = _document(f"{issuer.rstrip('/')}/.well-known/openid-configuration")
+        description = _document(f"{issuer.rstrip('/')}/.well-known/openid-configuration", self._route)
         if description.get("issuer") != issuer:
             raise DependencyError(f"it calls itself {description.get('issuer')!r}: write api.oidc.issuer so")
         self._there = Endpoints(*(str(description.get(f"{name}_endpoint", "")) for name in Endpoints._fields))
-        keys = jwt.PyJWKSet.from_dict(_document(str(description.get("jwks_uri"))))
+        keys = jwt.PyJWKSet.from_dict(_document(str(description.get("jwks_uri")), self._route))
         return {key.key_id or "": key for key in keys if key.algorithm_name in _PUBLIC and key.public_key_use != "enc"}
 
 
@@ -131,21 +132,15 @@ def _words(claim: Any) -> frozenset[str]:
     return frozenset([claim] if isinstance(claim, str) else map(str, claim) if isinstance(claim, list) else ())
 
 
-class _Stays(HTTPRedirectHandler):
-    """What an address answers itself, and no other one that it names."""
-
-    def redirect_request(self, *_: Any) -> None:
-        """See the base class: None makes the redirection an error."""
-
-
-def _document(address: str) -> dict[str, Any]:
+def _document(address: str, route: Route) -> dict[str, Any]:
     if not is_protected(address):
         raise DependencyError(f"{address!r} must begin with https://")
+    if not route.allows(address):
+        raise DependencyError(f"{address} is not on the allow-list; add it to api.oidc.targets")
     try:
-        with build_opener(_Stays).open(address, timeout=_TIMEOUT_S) as answer:
-            body = answer.read(_LARGEST)
-        return msgspec.json.decode(body, type=dict[str, Any])
-    except URLError as error:
-        raise DependencyError(f"{address}: {error.reason}") from None
-    except (OSError, ValueError, HTTPException, msgspec.MsgspecError) as error:
+        response = send(Request("GET", address), route, _TIMEOUT_S, _LARGEST)
+        if not response.is_success or response.body_error:
+            raise DependencyError(f"{address}: {response.body_error or f'HTTP {response.status}'}")
+        return msgspec.json.decode(response.body, type=dict[str, Any])
+    except (RequestFailed, ValueError, msgspec.MsgspecError) as error:
         raise DependencyError(f"{address}: {error}") from None

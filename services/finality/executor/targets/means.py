@@ -14,6 +14,7 @@ from finality.executor.action import Secret, Spec
 from finality.executor.fill import fill, fill_address, fill_tree, values_of
 from finality.executor.http_client import Http, Refused
 from finality.executor.order import Order
+from finality.outbound.route import Route
 from finality.settings import ActionOptions
 
 __all__ = ["Means", "Ran", "secret_text"]
@@ -62,7 +63,8 @@ class Means:
 
     def http(self, ca_file: str = "") -> Http:
         """A client for the target's requests."""
-        http = Http(self._options.targets, self.timeout_s, self.is_rehearsal, ca_file)
+        route = Route(self._options.proxy, self._options.ca_file)
+        http = Http(self._options.targets, self.timeout_s, self.is_rehearsal, ca_file, route)
         http.told = self.told
         return http
 

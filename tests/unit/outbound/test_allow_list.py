@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from finality.runtime.allowed_address import is_allowed
+from finality.outbound.allow_list import is_allowed
 
 
 @pytest.mark.parametrize(
