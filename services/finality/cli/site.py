@@ -12,7 +12,7 @@ from finality.cli.output import show_json, show_table
 from finality.cli.site_failback import failback
 from finality.cli.site_fork import fork
 from finality.cli.site_option import chosen_site
-from finality.cli.site_takeover import takeover
+from finality.cli.site_takeover import failover, switchover, takeover
 from finality.cli.site_watch import watch
 from finality.core.errors import DependencyError, Failed, IntegrityFault, UsageError
 from finality.core.log.commands import CommandRecord
@@ -29,6 +29,8 @@ __all__ = ["app", "judge", "lag", "lag_of"]
 
 app = typer.Typer(no_args_is_help=True, help="Sites: how they stand, who votes, which fold rules.")
 app.command("fork")(fork)
+app.command("switchover")(switchover)
+app.command("failover")(failover)
 app.command("takeover")(takeover)
 app.command("watch")(watch)
 app.command("failback")(failback)

@@ -1,4 +1,4 @@
-"""`finality site takeover`: another site leads from now on."""
+"""`finality site switchover`, `failover` and `takeover`: make another site the active one."""
 
 from __future__ import annotations
 
@@ -11,7 +11,56 @@ from finality.cli.output import show_json
 from finality.runtime.notes import note
 from finality.site.takeover import Wanted, take_over
 
-__all__ = ["takeover"]
+__all__ = ["failover", "switchover", "takeover"]
+
+_To = Annotated[str, typer.Option(help="The site to make active. Default: the other site.")]
+_Wait = Annotated[float, typer.Option(help="Seconds to wait until every partition has a leader.", min=0)]
+_DryRun = Annotated[bool, typer.Option("--dry-run", help="Run all checks without changing anything.")]
+_Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
+
+
+def switchover(
+    ctx: typer.Context,
+    to: _To = "",
+    behind: Annotated[int, typer.Option(help="Largest replication lag to accept, in records.", min=0)] = 10_000,
+    wait: _Wait = 60,
+    dry_run: _DryRun = False,
+    json: _Json = False,
+) -> None:
+    """Make the standby site active while both sites are running. No data is lost.
+
+    This is the same as 'finality site takeover --planned'. If it is interrupted, run it again with --to.
+
+    Exits with 1 if the sites are not ready or a partition has no leader yet, 3 if a site is unreachable, 4 if the
+    standby's data is inconsistent, and 5 if another switchover or failover came first.
+
+    Example: finality site switchover --to dr
+    """
+    takeover(ctx, planned=True, to=to, behind=behind, wait=wait, dry_run=dry_run, json=json)
+
+
+def failover(
+    ctx: typer.Context,
+    to: _To = "",
+    fenced: Annotated[str, typer.Option(help="How you made sure that the old site is stopped. This is recorded.")] = "",
+    accept_fork: Annotated[
+        bool, typer.Option("--accept-fork", help="Continue even though the old site may still be running.")
+    ] = False,
+    wait: _Wait = 60,
+    dry_run: _DryRun = False,
+    json: _Json = False,
+) -> None:
+    """Make the standby site active because the active site is down or unreachable.
+
+    This is the same as 'finality site takeover --forced'. It requires --fenced or --accept-fork. If it is interrupted,
+    run it again with --to. To recover events that were not replicated, run 'finality run ingest --from OLD --site NEW'.
+
+    Exits with 1 if the standby is not ready, the old site is still running or a partition has no leader yet, 3 if the
+    standby is unreachable, 4 if its data is inconsistent, and 5 if another switchover or failover came first.
+
+    Example: finality site failover --fenced 'powered off, ticket 4711'
+    """
+    takeover(ctx, forced=True, to=to, fenced=fenced, accept_fork=accept_fork, wait=wait, dry_run=dry_run, json=json)
 
 
 def takeover(

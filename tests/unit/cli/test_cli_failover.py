@@ -1,0 +1,107 @@
+"""`finality site switchover` and `failover` do exactly what `site takeover --planned` and `--forced` do."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import pytest
+from typer.testing import CliRunner, Result
+
+from finality.cli import site_takeover
+from finality.cli.main import command_line
+from finality.core.errors import UsageError
+from finality.core.interfaces import ActiveSite
+from finality.site.takeover import Wanted
+from finality.site.takeover.judge import Seen, judge
+
+CONFIGURATION = """
+[sites.primary]
+kafka = {"bootstrap.servers" = "primary.invalid:9092"}
+[sites.dr]
+kafka = {"bootstrap.servers" = "dr.invalid:9092"}
+"""
+ACTIVE = ActiveSite(1, "primary", 1)
+SITES = {"primary": Seen(leads=ACTIVE), "dr": Seen(leads=ACTIVE, voters={"r1": 2})}
+
+
+class Call(NamedTuple):
+    """The arguments that a command passed to `take_over`."""
+
+    wanted: Wanted
+    wait: float
+    dry_run: bool
+
+
+Run = Callable[..., tuple[Result, list[Call]]]
+
+
+@pytest.fixture
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
+    """Runs `finality site ...` with the real precondition checks, against two sites that exist only in memory."""
+    path = tmp_path / "finality.toml"
+    path.write_text(CONFIGURATION)
+
+    def run(*arguments: str) -> tuple[Result, list[Call]]:
+        calls = []
+
+        def take_over(context: object, wanted: Wanted, wait: float, note: object, dry_run: bool) -> dict[str, Any]:
+            calls.append(Call(wanted, wait, dry_run))
+            move = judge(wanted, SITES)
+            moved = {"from": move.old, "to": move.target.site, "epoch": move.target.epoch, "ordered": not dry_run}
+            return {**moved, "kind": "planned" if move.planned else "forced", "phases": [], "debts": []}
+
+        monkeypatch.setattr(site_takeover, "take_over", take_over)
+        return CliRunner().invoke(command_line("site"), ["--config", str(path), "site", *arguments]), calls
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("command", "flag", "options"),
+    [
+        ("switchover", "--planned", ()),
+        ("switchover", "--planned", ("--to", "dr", "--behind", "60000", "--wait", "5", "--dry-run", "--json")),
+        ("failover", "--forced", ("--fenced", "powered off")),
+        ("failover", "--forced", ("--to", "dr", "--accept-fork", "--wait", "5", "--dry-run", "--json")),
+    ],
+)
+def test_the_command_matches_takeover(site: Run, command: str, flag: str, options: tuple[str, ...]) -> None:
+    new, new_calls = site(command, *options)
+    old, old_calls = site("takeover", flag, *options)
+    assert (new.exit_code, len(new_calls)) == (0, 1), new.output
+    assert (new_calls, new.output) == (old_calls, old.output)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "kind"), [(("switchover",), "planned"), (("failover", "--accept-fork"), "forced")]
+)
+def test_the_other_site_becomes_active(site: Run, arguments: tuple[str, ...], kind: str) -> None:
+    document = json.loads(site(*arguments, "--json")[0].stdout)
+    assert (document["kind"], document["from"], document["to"], document["epoch"]) == (kind, "primary", "dr", 2)
+
+
+def test_failover_requires_fencing_or_an_accepted_fork(site: Run) -> None:
+    result, _ = site("failover")
+    assert isinstance(result.exception, UsageError)
+    assert "--fenced" in str(result.exception)
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ("switchover", "--forced"),
+        ("switchover", "--accept-fork"),
+        ("switchover", "--fenced", "powered off"),
+        ("switchover", "--behind", "-1"),
+        ("failover", "--accept-fork", "--planned"),
+        ("failover", "--accept-fork", "--behind", "5"),
+        ("failover", "--accept-fork", "--wait", "-1"),
+    ],
+    ids=" ".join,
+)
+def test_an_option_that_does_not_apply_is_rejected(site: Run, arguments: tuple[str, ...]) -> None:
+    result, calls = site(*arguments)
+    assert (result.exit_code, calls) == (2, [])
