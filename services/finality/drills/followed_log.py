@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from finality.core.errors import DependencyError
-from finality.core.log.read_entries import LogView
 from finality.core.log.source_places import marks_of
+from finality.site.log_reader import LogReader, open_log
 from finality.site.open_site import OpenSite
 
 __all__ = ["Followed"]
@@ -27,9 +27,8 @@ class Followed:
         self, site: OpenSite, truth: Mapping[str, tuple[str, str]], sources: Mapping[tuple[str, int], int]
     ) -> None:
         partitions = range(site.genesis.partitions)
-        starts = dict.fromkeys(partitions, 0)
-        self._views = {partition: LogView(site.genesis_value, partition, site.home) for partition in partitions}
-        self._log, self._input = site.reader("log", starts), site.reader("input", starts)
+        self._log = LogReader(*open_log(site, dict.fromkeys(partitions)))
+        self._input = site.reader("input", dict.fromkeys(partitions, 0))
         self._truth = truth
         self.missing = {job for job, words in truth.items() if words[1]}
         self.unread = dict(sources)
@@ -38,8 +37,8 @@ class Followed:
     def step(self) -> None:
         """Read on."""
         with suppress(DependencyError):  # asked again next time
-            for record in self._log.poll(_BATCH, 0.05):
-                for entry in self._views[record.partition].read(record):
+            for read in self._log.poll(_BATCH, 0.05):
+                for entry in read.entries:
                     self._hear(entry.decoded())
                     self.moved_at = time.monotonic()
             for place, at in marks_of(self._input.poll(_BATCH, 0.05)).items():

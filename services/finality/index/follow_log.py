@@ -20,6 +20,7 @@ from finality.index.tables import open_tables
 from finality.index.write_index import Change, Ended, IndexWriter, Mark, change_of, ended_of, remembered
 from finality.kafka.client.read_to_end import end_offsets
 from finality.site.log_origin import origin_of
+from finality.site.log_reader import LogReader, open_log, start_at, view_of
 from finality.site.open_site import OpenSite
 
 __all__ = ["LogFollower", "follow_site", "history_id"]
@@ -50,20 +51,19 @@ class LogFollower:
         other: Other = lambda partition, entry: None,
     ) -> None:
         self._writer = writer
-        self._views = dict(views)
-        self._log = log
+        self._log = LogReader(views, log)
         self._tell = tell
         self._other = other
 
     def step(self, timeout_s: float = 0.25) -> int:
         """Read, write, tell. How many log records that were. Raises as `RecordReader.poll` does, and goes on after."""
-        records = self._log.poll(_RECORDS, timeout_s)
+        count = 0
         newest: dict[str, Change] = {}
         marks: dict[int, Mark] = {}
         ended: dict[Ended, Achieved] = {}
-        for record in records:
-            view = self._views[record.partition]
-            for attested in view.read(record):
+        for record, entries, tip in self._log.poll(_RECORDS, timeout_s):
+            count += 1
+            for attested in entries:
                 change = change_of(attested, record.partition, record.timestamp)
                 if change is None:
                     self._other(record.partition, attested)
@@ -74,12 +74,12 @@ class LogFollower:
                     ended[place] = Achieved(before.met + more.met, before.missed + more.missed)
                 newest.pop(change.said.job, None)
                 newest[change.said.job] = change
-            mark = encode_checkpoint(Checkpoint("", record.offset + 1, view.tip))
-            marks[record.partition] = Mark(mark, record.timestamp, view.tip.index)
+            mark = encode_checkpoint(Checkpoint("", record.offset + 1, tip))
+            marks[record.partition] = Mark(mark, record.timestamp, tip.index)
         if marks:
             self._writer.write(newest.values(), marks, ended)
             self._tell(list(newest.values()), {partition: mark.number for partition, mark in marks.items()})
-        return len(records)
+        return count
 
     @property
     def rows(self) -> int:
@@ -88,27 +88,24 @@ class LogFollower:
 
     def numbers(self) -> dict[int, int]:
         """The newest entry that was read, by partition."""
-        return {partition: view.tip.index for partition, view in self._views.items()}
+        return {partition: view.tip.index for partition, view in self._log.views.items()}
 
     def epoch(self) -> int:
         """That all partitions have reached."""
-        return min((view.tip.epoch for view in self._views.values()), default=1)
+        return min((view.tip.epoch for view in self._log.views.values()), default=1)
 
     def leads(self) -> bool:
         """The log says that its own site leads."""
-        return all(view.tip.active == view.home for view in self._views.values())
+        return all(view.tip.active == view.home for view in self._log.views.values())
 
     def behind(self) -> int:
         """Log records that are known to be there and not read, -1 when the end is not known."""
-        ends = {partition: self._log.end(partition) for partition in self._views}
-        if any(end is None for end in ends.values()):
-            return -1
-        return sum(max(0, end.offset - self._log.position(partition)) for partition, end in ends.items() if end)
+        lag = self._log.lag()
+        return -1 if lag is None else lag
 
     def heard_s(self) -> float:
         """When the brokers last said where the log ends, by a clock that never goes back; 0 before that."""
-        ends = [self._log.end(partition) for partition in self._views]
-        return min((end.fetched_at / 1e9 if end is not None else 0.0 for end in ends), default=0.0)
+        return self._log.ends_fetched_at() / 1e9
 
     def close(self) -> None:
         """Free the connection and the file."""
@@ -130,11 +127,9 @@ def follow_site(site: OpenSite, path: Path, tell: Tell, other: Other = lambda pa
     writer = IndexWriter(open_tables(path, history))
     partitions = range(site.genesis.partitions)
     known, ends = writer.marks(), end_offsets(site.kafka, site.names.topic("log"), partitions)
-    views: dict[int, LogView] = {}
-    starts: dict[int, int] = {}
+    starts: dict[int, LogStart | None] = {}
     for partition in partitions:
-        first = LogView(site.genesis_value, partition, site.home)
-        mark = decode_checkpoint(known.get(partition, b""), first.tip.stream)
+        mark = decode_checkpoint(known.get(partition, b""), view_of(site, partition).tip.stream)
         is_kept = mark is not None and (mark.offset <= ends[partition] or site.is_mirrored)
         origin = origin_of(site, partition, mark.offset if mark is not None and is_kept else 0)
         if origin is not None or not is_kept:
@@ -146,12 +141,8 @@ def follow_site(site: OpenSite, path: Path, tell: Tell, other: Other = lambda pa
             for some in _parts(changes):
                 writer.write(some, {})
             writer.write((), {partition: Mark(encode_checkpoint(mark), 0, mark.tip.index)})
-        starts[partition] = mark.offset if mark is not None else 0
-        start = LogStart(mark.tip, mark.offset) if mark is not None else None
-        views[partition] = LogView(site.genesis_value, partition, site.home, start)
-    log = site.reader("log", starts)
-    for partition, offset in starts.items():
-        log.seek(partition, offset)  # a mirrored log is read from its first record on
+        starts[partition] = start_at(mark)
+    views, log = open_log(site, starts)
     return LogFollower(writer, views, log, tell, other)
 
 

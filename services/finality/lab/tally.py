@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from finality.core.log.read_entries import CertifiedEntry, LogView
 from finality.core.records import Record
+from finality.site.log_reader import certify
 
 __all__ = ["Proven", "Tally"]
 
@@ -55,8 +56,7 @@ class Tally:
     def read(self, records: Iterable[Record]) -> bool:
         """Take in what was read. Returns whether a block was among it."""
         before = len(self.blocks)
-        for record in records:
-            entries = self._views[record.partition].read(record)
+        for record, entries, _ in certify(self._views, records):
             if entries:
                 self.blocks.append((record.partition, entries[-1].position, record.timestamp))
             for attested in entries:

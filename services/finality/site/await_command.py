@@ -7,10 +7,11 @@ from collections.abc import Callable, Mapping
 from itertools import islice
 from typing import Any
 
-from finality.core.log.read_entries import LogStart, LogView
-from finality.kafka.client.read_to_end import read_to_end, start_offsets
+from finality.core.log.read_entries import LogStart
+from finality.kafka.client.read_to_end import start_offsets
 from finality.kafka.log_start import resume_log
 from finality.kafka.read_backwards import blocks_before
+from finality.site.log_reader import PartitionScan
 from finality.site.open_site import OpenSite
 
 __all__ = ["Answers", "await_command"]
@@ -30,19 +31,16 @@ def await_command(
     partitions = range(site.genesis.partitions)
     firsts = start_offsets(site.kafka, site.names.topic("log"), partitions) if wait else {}
     starts = {partition: _lately(site, partition) for partition, first in firsts.items() if first}
-    views = {one: LogView(site.genesis_value, one, site.home, starts.get(one)) for one in partitions}
-    offsets = {one: starts[one].first if one in starts else 0 for one in partitions}
+    scans = {one: PartitionScan(site, one, starts.get(one), raw=True) for one in partitions}
     answers: dict[int, dict[str, Any]] = {}
     while wait and len(answers) < len(partitions) and not enough(answers):
         for partition in partitions:
             if partition in answers:
                 continue
-            for record in read_to_end(site.kafka, site.names.topic("log"), partition, offsets[partition]):
-                offsets[partition] = record.offset + 1
-                for attested in views[partition].read(record):
-                    document: dict[str, Any] = attested.decoded()
-                    if document["kind"] == "control" and (document["epoch"], document["number"]) >= place:
-                        answers.setdefault(partition, document)
+            for attested in scans[partition].entries():
+                document: dict[str, Any] = attested.decoded()
+                if document["kind"] == "control" and (document["epoch"], document["number"]) >= place:
+                    answers.setdefault(partition, document)
         if time.monotonic() > deadline:
             break
         time.sleep(0.2 if len(answers) < len(partitions) else 0)

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from finality.core.errors import FinalityError
 from finality.core.log.accept_blocks import Block, decode_log_record
-from finality.core.log.read_entries import CertifiedEntry, LogStart, LogView, entries_of
+from finality.core.log.read_entries import CertifiedEntry, LogStart, entries_of
 from finality.core.results.job_filter import FoundJob
 from finality.core.results.read_model import (
     Checkpoint,
@@ -29,6 +29,7 @@ from finality.kafka.client.read_to_end import RecordPicker, end_offsets
 from finality.kafka.read_backwards import blocks_before
 from finality.redis.read_model_store import Head, RedisReadModel
 from finality.site.log_origin import origin_of
+from finality.site.log_reader import LogReader, PartitionScan, open_log, start_at, view_of
 from finality.site.open_site import OpenSite, read_model_of
 
 __all__ = ["Coverage", "JobFeed", "LatestEntries", "certified_entries", "entries_left", "history_of", "latest_entries"]
@@ -88,10 +89,7 @@ class LatestEntries(NamedTuple):
 
 def certified_entries(site: OpenSite, partition: int, mark: Checkpoint | None = None) -> Iterator[CertifiedEntry]:
     """Every certified entry of a partition, in index order. mark: begin there."""
-    start = LogStart(mark.tip, mark.offset) if mark is not None else None
-    view = LogView(site.genesis_value, partition, site.home, start)
-    for record in site.records("log", partition, start.offset if start is not None else 0):
-        yield from view.read(record)
+    yield from PartitionScan(site, partition, start_at(mark)).entries()
 
 
 def entries_left(site: OpenSite, partition: int) -> Iterator[CertifiedEntry]:
@@ -124,16 +122,13 @@ def latest_entries(site: OpenSite) -> LatestEntries:
                 mark, found = _remembered(site, partition)
             words.jobs.update(found)
             end = mark.tip.index if mark is not None else 0
-            start = LogStart(mark.tip, mark.offset) if mark is not None else None
-            view, offset = LogView(site.genesis_value, partition, site.home, start), start.offset if start else 0
-            for record in site.records("log", partition, offset):
-                offset = record.offset + 1
-                for attested in view.read(record):
-                    end = attested.number
-                    job, word = latest_entry_of(attested)
-                    if word is not None:
-                        words.jobs[job] = (partition, word)
-            words.resume[partition] = LogStart(view.tip, offset)
+            scan = PartitionScan(site, partition, start_at(mark))
+            for attested in scan.entries():
+                end = attested.number
+                job, word = latest_entry_of(attested)
+                if word is not None:
+                    words.jobs[job] = (partition, word)
+            words.resume[partition] = scan.position
             words.coverage.append(Coverage(partition, true_to, end, mark.since if mark is not None else 0))
     finally:
         model.close()
@@ -179,7 +174,7 @@ def _fit(site: OpenSite, partition: int, head: Head, whole: bool) -> Checkpoint:
     """The mark of a model that can be used. whole: no job may be missing."""
     if not head.mark:
         raise _Unfit(_NONE)
-    mark = decode_checkpoint(head.mark, LogView(site.genesis_value, partition, site.home).tip.stream)
+    mark = decode_checkpoint(head.mark, view_of(site, partition).tip.stream)
     if mark is None and is_being_begun(head.mark, ""):
         raise _Unfit("it is being built")
     if mark is None:
@@ -258,20 +253,15 @@ class JobFeed:
     """Goes on where a listing ended: what is said of jobs from then on."""
 
     def __init__(self, site: OpenSite, listed: LatestEntries) -> None:
-        starts = listed.resume
-        self._views = {
-            partition: LogView(site.genesis_value, partition, site.home, start) for partition, start in starts.items()
-        }
-        self.reader = site.reader("log", {partition: start.offset for partition, start in starts.items()})
-        for partition, start in starts.items():
-            self.reader.seek(partition, start.offset)  # a mirrored log is read from its first record on
+        views, self.reader = open_log(site, listed.resume)
+        self._log = LogReader(views, self.reader)
 
     def poll(self, timeout_s: float) -> list[FoundJob]:
         """New words, in the order in which each partition says them. Raises `DependencyError` while brokers are away:
         the next call goes on."""
         found = []
-        for record in self.reader.poll(1_000, timeout_s):
-            for attested in self._views[record.partition].read(record):
+        for record, entries, _ in self._log.poll(1_000, timeout_s):
+            for attested in entries:
                 job, word = latest_entry_of(attested)
                 if word is not None:
                     found.append(FoundJob(job, record.partition, word))
@@ -279,4 +269,4 @@ class JobFeed:
 
     def close(self) -> None:
         """Free the connection."""
-        self.reader.close()
+        self._log.close()

@@ -14,8 +14,9 @@ from litestar.testing import TestClient
 from finality.api.visitor import Visitor
 from finality.core.hashing import chain_next, entry_hash
 from finality.core.job_key import job_key
+from finality.core.log.read_entries import LogView
 from support.api.api_case import CONTRACT, ApiCase, model_events
-from support.histories.borg_history import Written
+from support.histories.borg_history import HOME, Written
 
 KEYS = [
     job_key("acme", "canonical", "here", "a/b", "100%"),
@@ -129,7 +130,7 @@ def test_the_proof_can_be_computed_again(case: ApiCase, client: TestClient[Any])
     proof = state["proof"]
     entry = proof["entry"].encode()
     assert entry_hash(entry).hex() == proof["entry_hash"]
-    stream = case.follower._views[0].tip.stream
+    stream = LogView(case.genesis, 0, HOME).tip.stream
     fold = case.follower._views[0].tip.fold
     previous = bytes.fromhex(proof["previous_chain"])
     chain = chain_next(stream, proof["index"], previous, proof["position"], proof["ordinal"], fold, entry)
