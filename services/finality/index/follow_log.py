@@ -19,8 +19,7 @@ from finality.core.results.read_model import Checkpoint, decode_checkpoint, enco
 from finality.index.tables import open_tables
 from finality.index.write_index import Change, Ended, IndexWriter, Mark, change_of, ended_of, remembered
 from finality.kafka.client.read_to_end import end_offsets
-from finality.site.log_origin import origin_of
-from finality.site.log_reader import LogReader, open_log, start_at, view_of
+from finality.site.log_reader import LogReader, open_log, origin_of, start_at, view_of
 from finality.site.open_site import OpenSite
 
 __all__ = ["LogFollower", "follow_site", "history_id"]

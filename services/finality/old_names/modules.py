@@ -138,6 +138,7 @@ MODULES = {  # old path: new path
     "finality.ledger.rows": "finality.redis.vote_text",
     "finality.ledger.server": "finality.redis.server",
     "finality.runtime.allowed_address": "finality.outbound.allow_list",
+    "finality.site.log_origin": "finality.site.log_reader",
     "finality.sources.kubernetes_argo": "finality.sources.kubernetes.argo",
     "finality.sources.kubernetes_states": "finality.sources.kubernetes.states",
     "finality.sources.payload": "finality.sources.reading.payload",

@@ -17,7 +17,7 @@ from finality.runtime.build import slot_of
 from finality.runtime.run_loop import Loop, Together
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_start
-from finality.site.log_origin import origin_of
+from finality.site.log_reader import origin_of
 from finality.site.open_site import OpenSite, read_model_of
 from finality.workers.projector import Projector
 from finality.workers.read_model_writer import ReadModelWriter

@@ -28,8 +28,7 @@ from finality.core.results.read_model import (
 from finality.kafka.client.read_to_end import RecordPicker, end_offsets
 from finality.kafka.read_backwards import blocks_before
 from finality.redis.read_model_store import Head, RedisReadModel
-from finality.site.log_origin import origin_of
-from finality.site.log_reader import LogReader, PartitionScan, open_log, start_at, view_of
+from finality.site.log_reader import LogReader, PartitionScan, open_log, origin_of, start_at, view_of
 from finality.site.open_site import OpenSite, read_model_of
 
 __all__ = ["Coverage", "JobFeed", "LatestEntries", "certified_entries", "entries_left", "history_of", "latest_entries"]

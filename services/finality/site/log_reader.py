@@ -13,12 +13,14 @@ from finality.core.interfaces import RecordReader, unread_of
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import CertifiedEntry, LogStart, LogView
 from finality.core.records import Record
-from finality.core.results.read_model import Checkpoint
-from finality.kafka.client.read_to_end import read_to_end
+from finality.core.results.read_model import Checkpoint, ReadModelStart
+from finality.core.results.remembered_jobs import entries_of_state
+from finality.kafka.client.read_to_end import read_to_end, start_offsets
 from finality.kafka.client.reader import KafkaReader
+from finality.kafka.log_start import last_state
 from finality.site.open_site import OpenSite
 
-__all__ = ["LogReader", "LogRecord", "PartitionScan", "certify", "open_log", "start_at", "view_of"]
+__all__ = ["LogReader", "LogRecord", "PartitionScan", "certify", "open_log", "origin_of", "start_at", "view_of"]
 
 
 class LogRecord(NamedTuple):
@@ -32,6 +34,18 @@ class LogRecord(NamedTuple):
 def start_at(checkpoint: Checkpoint | None) -> LogStart | None:
     """The position of a checkpoint. In this module, None stands for the start of a partition."""
     return None if checkpoint is None else LogStart(checkpoint.tip, checkpoint.offset)
+
+
+def origin_of(site: OpenSite, partition: int, offset: int = 0) -> ReadModelStart | None:
+    """Where to begin with what is known of jobs when the log no longer holds an offset, None while it does.
+
+    Raises as `last_state` does.
+    """
+    if site.is_mirrored or start_offsets(site.kafka, site.names.topic("log"), (partition,))[partition] <= offset:
+        return None
+    found = last_state(site.kafka, site.names, site.genesis_value, site.home, partition, needed=True)
+    assert found is not None
+    return ReadModelStart(found.block.before, found.block.offset, entries_of_state(found.state, found.marker.index))
 
 
 def view_of(site: OpenSite, partition: int, start: LogStart | None = None) -> LogView:

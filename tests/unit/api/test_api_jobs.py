@@ -131,7 +131,7 @@ def test_the_proof_can_be_computed_again(case: ApiCase, client: TestClient[Any])
     entry = proof["entry"].encode()
     assert entry_hash(entry).hex() == proof["entry_hash"]
     stream = LogView(case.genesis, 0, HOME).tip.stream
-    fold = case.follower._views[0].tip.fold
+    fold = LogView(case.genesis, 0, HOME).tip.fold
     previous = bytes.fromhex(proof["previous_chain"])
     chain = chain_next(stream, proof["index"], previous, proof["position"], proof["ordinal"], fold, entry)
     assert chain.hex() == proof["chain"]
