@@ -9,7 +9,7 @@ import tarfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 
@@ -26,13 +26,55 @@ SERVICES = (
     ("copier", "--site", "dr", "--from", "primary"),
     ("standby", "--site", "dr"),
 )
-LAST = "acme/canonical/later/run/last"
-OPEN, NEW = "acme/canonical/later/run/h0-0", "acme/canonical/later/run/new"  # one that was open in the store
-EVENTS = [
-    {"job": NEW, "phase": "RUNNING", "at": "2026-12-21T14:00:00Z"},
-    {"job": NEW, "phase": "SUCCEEDED", "at": "2026-12-21T14:01:00Z"},
-    {"job": OPEN, "phase": "SUCCEEDED", "at": "2026-12-21T14:02:00Z"},
-]
+RUNS = "acme/canonical/later/run"
+NEW, LAST = f"{RUNS}/new", f"{RUNS}/last"
+LISTS = {  # file of the sample: the key of its records, and the command that printed it
+    "jobs.json": ("jobs", "jobs list --limit 0"),
+    "dead-letters.json": ("letters", "dead-letters list"),
+    "contracts.json": ("contracts", "contracts list"),
+    "silences.json": ("silences", "alerts silences"),
+    "tokens.json": ("tokens", "api token list"),
+}
+
+
+class Sample(NamedTuple):
+    """lists: its files of expected answers. events: new ones to send. outcomes: (contract, outcome) that they cause."""
+
+    fold_version: int
+    lists: tuple[str, ...]
+    events: list[dict[str, Any]]
+    outcomes: dict[str, tuple[str, str]]
+
+
+SAMPLES = {
+    "2a43e19": Sample(
+        1,
+        ("jobs.json", "dead-letters.json"),
+        [
+            {"job": NEW, "phase": "RUNNING", "at": "2026-12-21T14:00:00Z"},
+            {"job": NEW, "phase": "SUCCEEDED", "at": "2026-12-21T14:01:00Z"},
+            {"job": f"{RUNS}/h0-0", "phase": "SUCCEEDED", "at": "2026-12-21T14:02:00Z"},  # open in the sample
+        ],
+        {NEW: ("default", "SATISFIED"), f"{RUNS}/h0-0": ("default", "SATISFIED")},
+    ),
+    "7594eb5": Sample(
+        2,
+        tuple(LISTS),
+        [
+            {"job": NEW, "phase": "RUNNING", "at": "2026-12-25T18:32:00Z"},
+            {"job": NEW, "phase": "SUCCEEDED", "at": "2026-12-25T18:32:10Z"},
+            {"job": f"{RUNS}/open-0", "phase": "SUCCEEDED", "at": "2026-12-25T18:32:20Z"},  # open in the sample
+            {"job": f"{RUNS}/failed", "name": "orders-etl", "phase": "FAILED", "at": "2026-12-25T18:32:20Z"},
+            {"job": f"{RUNS}/mail", "name": "invoice-mail", "phase": "SUCCEEDED", "at": "2026-12-25T18:32:20Z"},
+        ],
+        {
+            NEW: ("default", "SATISFIED"),
+            f"{RUNS}/open-0": ("default", "SATISFIED"),
+            f"{RUNS}/failed": ("orders-etl", "VIOLATED"),  # a stored contract still applies
+            f"{RUNS}/mail": ("default", "SATISFIED"),  # a removed one does not
+        },
+    ),
+}
 
 
 def ask(folder: Path, *words: str) -> Ended:
@@ -73,26 +115,38 @@ def copied(folder: Path) -> bool:
     return not any(row["behind"] for row in found["partitions"])
 
 
-@pytest.mark.parametrize("version", ["2a43e19"])
+def check_stored_answers(folder: Path, stored: Path, sample: Sample) -> None:
+    """Before any service runs, every list is the one that the release printed, and both sites' logs verify."""
+    assert {path.name for path in stored.glob("*.json")} == set(sample.lists)
+    for name in sample.lists:
+        rows, command = LISTS[name]
+        old, new = json.loads((stored / name).read_text()), ask(folder, *command.split(), "--json").document
+        assert old[rows], name
+        assert len(new[rows]) == len(old[rows]), name
+        assert lacking(old[rows], new[rows]) == [], name
+        assert "total" not in old or new["total"] == old["total"], name
+    assert ask(folder, "verify", "--json").document["ok"]
+    assert ask(folder, "verify", "--against", "dr", "--json").document["ok"]
+
+
+@pytest.mark.parametrize("version", SAMPLES)
 def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Path, tmp_path: Path) -> None:
+    """The drill report of a sample needs no server: see `tests/unit/released/test_released_drill.py`."""
+    sample = SAMPLES[version]
     stored = outside_data / "stored" / version
     with tarfile.open(stored / "stack.tgz") as packed:
         packed.extractall(tmp_path, filter="data")
     stack = Folder(tmp_path)
     try:
         stack.run("up", "--timeout", str(SECONDS))
-        for name, rows, words in (
-            ("jobs.json", "jobs", ("jobs", "list", "--limit", "0", "--json")),
-            ("dead-letters.json", "letters", ("dead-letters", "list", "--json")),
-        ):
-            old = json.loads((stored / name).read_text())
-            assert lacking(old[rows], ask(tmp_path, *words).document[rows]) == []
+        check_stored_answers(tmp_path, stored, sample)
 
-        (tmp_path / "new.ndjson").write_text("".join(json.dumps(event) + "\n" for event in EVENTS))
+        (tmp_path / "new.ndjson").write_text("".join(json.dumps(event) + "\n" for event in sample.events))
         with services(tmp_path) as running:
             status = until(lambda: (said := finality("site", "status", folder=tmp_path)).code == 0 and said, "a voter")
-            assert "fold version 1" in status.out
-            ask(tmp_path, "site", "fold", "2")
+            assert f"fold version {sample.fold_version}" in status.out
+            if sample.fold_version == 1:
+                ask(tmp_path, "site", "fold", "2")
             back = until(
                 lambda: (said := finality("site", "fold", "1", folder=tmp_path)).code != 3 and said, "a refusal"
             )
@@ -102,15 +156,15 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
             def told() -> bool:
                 assert [service.code for service in running] == [None] * len(running), [str(one) for one in running]
                 jobs = ask(tmp_path, "jobs", "list", "--limit", "0", "--json").document["jobs"]
-                found = {job["key"]: job["outcome"] for job in jobs}
-                return (found.get(NEW), found[OPEN]) == ("SATISFIED", "SATISFIED")
+                found = {job["key"]: (job["contract"], job["outcome"]) for job in jobs}
+                return {key: found.get(key) for key in sample.outcomes} == sample.outcomes
 
             until(told, "outcomes of the new events", patience_s=SECONDS)
             until(lambda: copied(tmp_path), "the copy", patience_s=SECONDS)
             ask(tmp_path, "site", "takeover", "--planned")
             until(lambda: running[0].code is not None, "the end of the old site's ingest")
             with later(tmp_path, "ingest", "--from", "primary", "--site", "dr"):
-                (tmp_path / "last.ndjson").write_text(json.dumps({**EVENTS[1], "job": LAST}) + "\n")
+                (tmp_path / "last.ndjson").write_text(json.dumps({**sample.events[1], "job": LAST}) + "\n")
                 ask(tmp_path, "replay", "last.ndjson", "--source", "canonical", "--site", "primary")
                 until(lambda: LAST in ask(tmp_path, "jobs", "list", "--limit", "0").out, "the outcome at the new site")
         assert ask(tmp_path, "verify", "--json").document["ok"]

@@ -11,25 +11,54 @@ from typing import Any
 import pytest
 
 from finality.old_names import MODULES, NAMES
-from support.visible import missing, visible
+from support.visible import PARTS, broken_calls, missing, parameters_of, signature
 
-RECORDS = sorted(Path(__file__).parent.glob("*.json"))
-PARTS = ("commands", "offline", "schemas", "topics", "plain topics", "redis", "settings")
-now = cache(visible)
+RECORDS = {path.stem: json.loads(path.read_text("utf-8")) for path in sorted(Path(__file__).parent.glob("*.json"))}
+ADDED_LATER = {"2a43e19": {"services", "routes", "chart values", "signatures"}}  # parts that a record lacks
 
 
-@pytest.mark.parametrize("part", PARTS)
-@pytest.mark.parametrize("record", RECORDS, ids=lambda path: path.stem)
-def test_nothing_of_a_release_is_gone(record: Path, part: str) -> None:
+def releases_with(part: str) -> list[str]:
+    return [release for release in RECORDS if part not in ADDED_LATER.get(release, ())]
+
+
+@cache
+def present(part: str) -> Any:
+    return PARTS[part]()
+
+
+@pytest.mark.parametrize(("release", "part"), [(release, part) for part in PARTS for release in releases_with(part)])
+def test_nothing_of_a_release_is_gone(release: str, part: str) -> None:
     """New things are welcome; a wrong result that was corrected is taken from the record, with its reason."""
-    released: dict[str, Any] = json.loads(record.read_text("utf-8"))
-    assert list(missing(released[part], now()[part])) == []
+    assert RECORDS[release][part]
+    assert list(missing(RECORDS[release][part], present(part))) == []
 
 
-@pytest.mark.parametrize("record", RECORDS, ids=lambda path: path.stem)
-def test_names_that_programs_import_are_there(record: Path) -> None:
-    modules: dict[str, list[str]] = json.loads(record.read_text("utf-8"))["modules"]
+@pytest.mark.parametrize("release", releases_with("modules"))
+def test_names_that_programs_import_are_there(release: str) -> None:
+    modules: dict[str, list[str]] = RECORDS[release]["modules"]
     assert [f"{name}.{own}" for name, all_own in modules.items() for own in all_own if not _has(name, own)] == []
+
+
+@pytest.mark.parametrize("release", releases_with("signatures"))
+def test_calls_of_the_supported_python_interface_still_work(release: str) -> None:
+    recorded = RECORDS[release]["signatures"]
+    assert "finality.client.finality:Finality.__init__" in recorded
+    assert [f"{place}: {why}" for place, was in recorded.items() for why in broken_calls(was, signature(place))] == []
+
+
+@pytest.mark.parametrize(
+    ("now", "reasons"),
+    [
+        (lambda a, b=1, *, c=1: None, []),
+        (lambda a=1, b=1, c=1, d=1: None, []),
+        (lambda a, b=1: None, ["c is gone"]),
+        (lambda a, d=1, b=1, *, c=1: None, ["b has moved"]),
+        (lambda a, *, b=1, c=1: None, ["b has moved"]),
+        (lambda a, b, *, c=1, d: None, ["b is now required", "d is now required"]),
+    ],
+)
+def test_a_signature_that_breaks_callers_is_reported(now: Any, reasons: list[str]) -> None:
+    assert list(broken_calls(parameters_of(lambda a, b=1, *, c=1: None), parameters_of(now))) == reasons
 
 
 def _has(module: str, name: str) -> bool:
