@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import json
 import os
-import subprocess
-import sys
+import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import jsonschema_rs
 
+from support.forking.product import COMMAND, start
 from support.tree import ROOT
 
 SECONDS = 180  # for one command on a busy machine
@@ -31,20 +31,30 @@ class Ended(NamedTuple):
 
 
 def finality(
-    *words: object, folder: Path, through: Sequence[str] = (), seconds: float = SECONDS, **environment: str
+    *words: object,
+    folder: Path,
+    through: Sequence[str] = (),
+    seconds: float = SECONDS,
+    fresh: bool = False,
+    **environment: str,
 ) -> Ended:
-    """Run a command in a folder. through: a command that runs it, such as one that enters another network."""
+    """Run a command in a folder.
+
+    through: a command that runs it, such as one that enters another network. fresh: start a new Python instead of
+    forking, for tests of startup, imports or memory.
+    """
     clean = {name: value for name, value in os.environ.items() if not name.startswith("FINALITY_")}
-    done = subprocess.run(
-        [*through, sys.executable, "-m", "finality", *map(str, words)],
-        cwd=folder,
-        env={**clean, **environment},
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        timeout=seconds,
-        check=False,
-    )
-    return Ended(done.returncode, done.stdout.decode(), done.stderr.decode())
+    command = [*through, *COMMAND, *map(str, words)]
+    with tempfile.TemporaryFile("a+b") as out, tempfile.TemporaryFile("a+b") as err:
+        process = start(command, out.fileno(), err.fileno(), folder, {**clean, **environment}, fresh)
+        try:
+            code = process.wait(seconds)
+        finally:
+            process.kill()
+            process.wait()
+        out.seek(0)
+        err.seek(0)
+        return Ended(code, out.read().decode(), err.read().decode())
 
 
 def faults_of(name: str, document: Any) -> list[str]:

@@ -6,22 +6,22 @@ it waited for when its generous time is over.
 
 from __future__ import annotations
 
-import os
 import signal
 import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 
+from support.forking.product import COMMAND, LAUNCHER, start
 from support.waiting import until
 
 __all__ = ["Running", "finality", "launch"]
 
-_LAUNCHER = Path(__file__).with_name("launch.py")
-
 
 class Running:
-    """A child process whose output goes to a file. name: for messages; folder, variables: this process's by default."""
+    """A process whose output goes to a file. name: for messages; folder, variables: this process's by default.
+
+    The product's command and the launcher are forked, unless `fresh` asks for a new Python.
+    """
 
     def __init__(
         self,
@@ -30,13 +30,12 @@ class Running:
         log: Path,
         folder: Path | None = None,
         variables: dict[str, str] | None = None,
+        fresh: bool = False,
     ) -> None:
         self.name = name
         self.log = log
         with log.open("wb") as output:
-            self._process = subprocess.Popen(
-                command, cwd=folder, env=variables, stdin=subprocess.DEVNULL, stdout=output, stderr=output
-            )
+            self._process = start(command, output.fileno(), output.fileno(), folder, variables, fresh)
 
     @property
     def pid(self) -> int:
@@ -57,8 +56,9 @@ class Running:
         """Wait until it has printed a line that begins so."""
 
         def found() -> bool:
+            code = self.code  # Read this first: the process may print the line and exit between the two reads.
             there = any(row.startswith(line) for row in self.said.splitlines())
-            assert there or self.code is None, f"{self} ended with {self.code}"
+            assert there or code is None, f"{self} ended with {code}"
             return there
 
         until(found, lambda: f"{line!r} of {self}", meanwhile)
@@ -79,8 +79,7 @@ class Running:
 
     def signal(self, number: signal.Signals) -> None:
         """Send a signal, if it still runs."""
-        if self.code is None:
-            os.kill(self.pid, number)
+        self._process.send_signal(number)
 
     def kill(self) -> None:
         """SIGKILL, and wait for the end."""
@@ -103,10 +102,10 @@ class Running:
 
 def launch(log: Path, service: str, config: Path, *words: str) -> Running:
     """A service under the launcher, see `launch.py`."""
-    command = [sys.executable, str(_LAUNCHER), service, "--config", str(config), *words]
+    command = [*LAUNCHER, service, "--config", str(config), *words]
     return Running(service, command, log)
 
 
-def finality(log: Path, config: Path, *words: str) -> Running:
+def finality(log: Path, config: Path, *words: str, fresh: bool = False) -> Running:
     """The product's own command."""
-    return Running(" ".join(words[:2]), [sys.executable, "-m", "finality", "--config", str(config), *words], log)
+    return Running(" ".join(words[:2]), [*COMMAND, "--config", str(config), *words], log, fresh=fresh)

@@ -1,0 +1,55 @@
+"""Starts the `finality` command and the service launcher: forked where that is equivalent, otherwise as a new Python.
+
+All processes of one fork server share its hash seed. Replicas must agree whatever their seeds are, so consecutive
+services of the launcher come from different servers.
+"""
+
+from __future__ import annotations
+
+import itertools
+import os
+import subprocess
+import sys
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from support.forking.client import Forked, ForkServer, can_fork
+
+__all__ = ["COMMAND", "LAUNCHER", "Process", "start"]
+
+Process = subprocess.Popen[bytes] | Forked
+
+COMMAND = [sys.executable, "-m", "finality"]
+LAUNCHER = [sys.executable, str(Path(__file__).resolve().parents[1] / "cases" / "launch.py")]
+_COMMAND_SERVER = ForkServer()
+_LAUNCHER_SERVERS = itertools.cycle([ForkServer() for _ in range(3)])
+
+
+def start(
+    command: Sequence[str],
+    out: int,
+    err: int,
+    folder: Path | None = None,
+    environment: Mapping[str, str] | None = None,
+    fresh: bool = False,
+) -> Process:
+    """Start any command without standard input. With `fresh`, it is never forked."""
+    environment = os.environ if environment is None else environment
+    if not fresh and can_fork(environment):
+        common = {"folder": folder or Path.cwd(), "environment": environment, "out": out, "err": err}
+        if list(command[:3]) == COMMAND:
+            return _COMMAND_SERVER.start("finality", command[3:], preload=_modules_for(command[3:]), **common)
+        if list(command[:2]) == LAUNCHER:
+            server = next(_LAUNCHER_SERVERS)
+            return server.start("support.forking.launched", command[2:], preload=["support.cases.launch"], **common)
+    return subprocess.Popen(command, cwd=folder, env=environment, stdin=subprocess.DEVNULL, stdout=out, stderr=err)
+
+
+def _modules_for(words: Sequence[str]) -> list[str]:
+    """The modules to import before the fork. The server loads the HTTP libraries only when a service needs them."""
+    from finality.cli.main import COMMANDS
+
+    modules = ["finality.cli.main", *(f"finality.cli.{COMMANDS[word][0]}" for word in words if word in COMMANDS)]
+    if "serve" in words or ("run" in words and {"api", "validator", "scaler", "fleet", "executor"} & set(words)):
+        modules += ["finality.api.*", "finality.validator.*", "finality.executor.*", "finality.scaling.*"]
+    return modules
