@@ -76,7 +76,7 @@ class Doomed:
 
     def _next(self) -> Running:
         self._began = time.monotonic()
-        options = ["--lease-ms", "1000"] if self._service == "reconciler" else []
+        options = ["--lease-ms", "1000", "--session-ms", "6000"]  # Each successor waits for one of these to expire.
         if not self._left:
             return self._here.launch(self._service, *options)
         step = self._left[0]

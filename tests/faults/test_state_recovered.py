@@ -80,14 +80,14 @@ def test_a_new_machine_goes_on_from_kafka_alone(case: Callable[..., Case], stack
     """Redis wiped, nothing local, and what lay in input and log before the flush is gone."""
     here = case(digest_every=50)
     load = here.feed_load(Workload(borg_rows(LASTING)), each=4)
-    first = here.launch("reconciler")
+    first = here.launch("reconciler", "--lease-ms", "1000")
     flush(here, first, load, 200)
     first.kill()
     assert not load.is_done
     redis.Redis.from_url(stack1.redis_url).flushall()
     expire_input(here, range(2))
     expire_log(here, 1)
-    second = here.launch("reconciler")
+    second = here.launch("reconciler", "--lease-ms", "1000")
     second.says("recovered 2 partitions")
     assert "2 from the state" in second.said
     judge(here, load)
@@ -97,7 +97,7 @@ def test_a_new_machine_goes_on_from_kafka_alone(case: Callable[..., Case], stack
     early = here.finality("contracts", "apply", str(contract), "--wait", "1")
     early.ends(3)
     assert "not folded everywhere after 1 s" in early.said
-    here.launch("reconciler").says("ready")
+    here.launch("reconciler", "--lease-ms", "1000").says("ready")
     applied = here.finality("contracts", "apply", str(contract))
     applied.ends(0)
     assert "folded by 2 of 2 partitions" in applied.said
@@ -110,19 +110,19 @@ def test_a_spoilt_state_is_named_and_mended_or_refused(case: Callable[..., Case]
     """While the input is whole, it is folded again, and the next flush mends the state. Then there is no way on."""
     here = case(digest_every=50, partitions=4)
     load = here.feed_load(Workload(borg_rows(LASTING)), each=20)
-    first = here.launch("reconciler")
+    first = here.launch("reconciler", "--lease-ms", "1000")
     flush(here, first, load, 60)
     first.stop()
     faults = ("flipped", "lost", "foreign")
     for partition, how in enumerate(faults):
         here.spoil_state(partition, how)
-    second = here.launch("reconciler")
+    second = here.launch("reconciler", "--lease-ms", "1000")
     second.says("recovered 4 partitions")
     assert "1 from the state" in second.said
     assert "from genesis because of" in second.said
     flush(here, second, load, 1 + max(marker.position for one in range(4) if (marker := here.marker(one)) is not None))
     second.stop()
-    third = here.launch("reconciler")
+    third = here.launch("reconciler", "--lease-ms", "1000")
     third.says("recovered 4 partitions")
     assert "4 from the state" in third.said
     judge(here, load)

@@ -22,7 +22,7 @@ from support.waiting import until
 
 def running(here: SiteCase, work: Workload) -> tuple[Load, list[Running]]:
     """Both sites at work, with some events through; the load, and the services of the first site."""
-    near = [here.launch("reconciler", "--lease-ms", "1000"), here.launch("ingest")]
+    near = [here.launch("reconciler", "--lease-ms", "1000"), here.launch("ingest", "--session-ms", "6000")]
     here.copier()
     here.launch("reconciler", "--site", "dr", "--lease-ms", "1000")
     load = here.raw_load(work, each=5)

@@ -3,10 +3,22 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterable
 
+from finality.core.records import Record
+from finality.site.open_site import OpenSite
 from finality.verify import Finding, LogReport
+from finality.verify.refold import Refold
 
-__all__ = ["Verdict"]
+__all__ = ["Verdict", "entries_of"]
+
+
+def entries_of(site: OpenSite, partition: int, records: Iterable[Record]) -> int:
+    """How many entries these input records make, according to the refold."""
+    refold = Refold(site.genesis_value, partition, site.home.site, site.home.generation)
+    for record in records:
+        refold.feed_input(record.key, record.value, record.headers)
+    return refold.index
 
 
 class Verdict:

@@ -32,9 +32,10 @@ from finality.runtime.build import state_sink_of
 from finality.settings import load_context
 from finality.site.open_site import OpenSite, open_site
 from finality.site.voter_keys import make_key, public_key
-from finality.verify import Finding, check_log, check_outcomes, check_sent, said_of_jobs
-from support.cases.case_verdict import Verdict
+from finality.verify import Finding, LogReport, check_log, check_outcomes, check_sent, said_of_jobs
+from support.cases.case_verdict import Verdict, entries_of
 from support.cases.log_watch import Watch
+from support.cases.partition_reader import PartitionReader
 from support.cases.running import Running, finality, launch
 from support.cases.workload import SOURCE as BORG
 from support.cases.workload import Load, Workload
@@ -111,6 +112,7 @@ class Case:
         self.config = self.context("context", redis)
         self.site = open_site(load_context(str(self.config)), "primary")
         self.watch = Watch(self.site)
+        self._reader = PartitionReader(self.kafka)
         self._input = KafkaAppender(self.kafka, names.topic("input"), message_timeout_s=90)
         self._raw = KafkaAppender(self.kafka, names.raw(BORG), message_timeout_s=90)
         self._before: dict[int, Coordinate] = {}
@@ -147,6 +149,7 @@ class Case:
         for service in self._services:
             service.kill()
         self.watch.close()
+        self._reader.close()
         self._input.close()
         self._raw.close()
         for servers in (self._servers, *[row[0] for row in self._standbys.values()]):
@@ -271,7 +274,7 @@ class Case:
 
     def records(self, kind: str, partition: int, upto: int | None = None) -> list[Record]:
         """All records of a partition of `input`, `log` or `raw.SOURCE`, with those that `expire` took out of Kafka."""
-        there = read_to_end(self.kafka, self.site.names.topic(kind), partition, upto=upto)
+        there = self._reader.records(self.site.names.topic(kind), partition, upto)
         return [*self._expired.get((kind, partition), ()), *there]
 
     def expire(self, kind: str, partition: int, before: int) -> None:
@@ -331,17 +334,23 @@ class Case:
         self.flush()
         until(lambda: not self._unread(work), lambda: f"ingest to have read every row: {self._unread(work)[:3]}")
         self.stop()
-        self._publish_the_rest()
-        partitions = range(self.site.genesis.partitions)
-        inputs = {partition: self.records("input", partition) for partition in partitions}
-        genesis, home = self.site.genesis_value, self.site.home
-        logs = [check_log(genesis, one, home, inputs[one], self.records("log", one)) for one in partitions]
+        inputs, logs = self._check_logs()
+        if any(report.findings for report in logs):  # The log may only lag behind the input.
+            self._publish_the_rest()
+            inputs, logs = self._check_logs()
         findings = [finding for report in logs for finding in report.findings]
         lost, dropped = check_sent(self._sent(work), inputs)
         said = said_of_jobs(row.entry for report in logs for row in report.attested)
         findings += lost + check_outcomes(work.outcomes, said)
         assert not findings, "\n".join(map(str, findings[:20]))
+        for partition, report in enumerate(logs):  # Callers go on to look at `watch`.
+            self.await_index(partition, len(report.attested))
         return Verdict(findings, logs, dropped)
+
+    def _check_logs(self) -> tuple[dict[int, list[Record]], list[LogReport]]:
+        inputs = {partition: self.records("input", partition) for partition in range(self.site.genesis.partitions)}
+        genesis, home = self.site.genesis_value, self.site.home
+        return inputs, [check_log(genesis, one, home, inputs[one], self.records("log", one)) for one in inputs]
 
     def _unread(self, work: Workload) -> list[Finding]:
         """The last rows may change no outcome. One input partition may be ahead of another, which looks like a hole."""
@@ -351,7 +360,7 @@ class Case:
     def _publish_the_rest(self) -> None:
         """Ticks may stand in the input behind the last block: publish what they cause, by a quorum, and stop again."""
         ends = end_offsets(self.kafka, self.site.names.topic("input"))
-        wanted = {p: self._entries(p, end) for p, end in ends.items()}
+        wanted = {p: entries_of(self.site, p, self.records("input", p, end)) for p, end in ends.items()}
 
         def published() -> bool:
             self.watch.read()
@@ -367,15 +376,6 @@ class Case:
         until(published, lambda: f"the rest of the log; {helpers[0]}")
         self.stop()
         self._publish_the_rest()  # the helpers wrote ticks of their own, which seldom cause an entry
-
-    def _entries(self, partition: int, end: int) -> int:
-        """How many entries the input up to an end makes, by the refold."""
-        from finality.verify.refold import Refold
-
-        refold = Refold(self.site.genesis_value, partition, self.site.home.site, self.site.home.generation)
-        for record in self.records("input", partition, end):
-            refold.feed_input(record.key, record.value, record.headers)
-        return refold.index
 
     def _sent(self, work: Workload) -> dict[tuple[str, int], list[tuple[Coordinate, bytes]]]:
         """What was sent, by source partition, from the raw topic itself and from what was fed directly."""

@@ -32,6 +32,7 @@ def read_plain(servers: str, topic: str, partition: int) -> list[PlainRecord]:
             "enable.auto.commit": False,
             "auto.offset.reset": "earliest",
             "enable.partition.eof": True,
+            "fetch.wait.max.ms": 20,  # The end of the partition is reported only after a fetch has waited in vain.
         }
     )
     try:

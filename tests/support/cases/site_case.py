@@ -23,6 +23,7 @@ from finality.settings import load_context
 from finality.site.open_site import OpenSite, open_site
 from finality.verify import CopyReport, Finding, check_copy, check_log, check_outcomes, check_sent, said_of_jobs
 from support.cases.fault_case import Case
+from support.cases.partition_reader import PartitionReader
 from support.cases.running import Running
 from support.cases.workload import Workload
 from support.command import finality
@@ -46,6 +47,13 @@ class SiteCase(Case):
         standbys = {"dr": (servers or stack.dr.bootstrap, stack.redis_urls["dr"], fed_by)}
         super().__init__(folder, stack.primary.bootstrap, stack.redis_url, standbys=standbys, **options)
         self.dr: OpenSite = open_site(load_context(str(self.config)), "dr")
+        self._readers = {self.kafka.servers: self._reader, self.dr.kafka.servers: PartitionReader(self.dr.kafka)}
+
+    def close(self) -> None:
+        """See `Case.close`."""
+        for reader in self._readers.values():
+            reader.close()
+        super().close()
 
     def copier(self, *words: str) -> Running:
         """A copier with traps."""
@@ -76,7 +84,12 @@ class SiteCase(Case):
 
     def site_records(self, site: OpenSite, kind: str, partition: int) -> list[Record]:
         """All records of a partition at a site."""
-        return list(site.records(kind, partition))
+        reader = self._readers.get(site.kafka.servers)
+        if reader is None or site.is_mirrored:
+            return list(site.records(kind, partition))
+        records = reader.records(site.names.topic(kind), partition)
+        is_whole = bool(records) and records[0].offset == 0  # Otherwise the product reports what retention removed.
+        return records if is_whole else list(site.records(kind, partition))
 
     def compare(self, kind: str, partition: int) -> CopyReport:
         """The copy of a partition against its source."""

@@ -26,14 +26,16 @@ _OUTCOMES = {"SUCCEEDED": "SATISFIED", "FAILED": "VIOLATED", "CANCELLED": "CANCE
 
 
 @cache
-def _all_rows() -> tuple[bytes, ...]:
-    return tuple(unpack_rows((files("finality") / "data" / "borg-jobs.csv.gz").read_bytes()))
+def _all_rows() -> tuple[tuple[int, bytes], ...]:
+    """Every row with the ID of its job."""
+    rows = unpack_rows((files("finality") / "data" / "borg-jobs.csv.gz").read_bytes())
+    return tuple((int(row.split(b",")[2]), row) for row in rows)
 
 
 def borg_rows(jobs: int, part: int = 0) -> list[bytes]:
     """All rows of about that many jobs, in the trace's order. part: another number gives other jobs."""
     every = 54_042 // jobs
-    return [row for row in _all_rows() if int(row.split(b",")[2]) // 5 % every == part % every]
+    return [row for job, row in _all_rows() if job // 5 % every == part % every]
 
 
 class Workload:
