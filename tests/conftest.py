@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from support.histories.fuzz import draw_alike_everywhere
 from support.outside_data import outside_data, pytest_collection_modifyitems, pytest_configure, pytest_terminal_summary
-from support.servers.stack_fixture import broker_pid, kafka, pytest_itemcollected, stack1, stack3
+from support.servers.stack_fixture import (
+    broker_pid,
+    kafka,
+    pytest_itemcollected,
+    pytest_runtest_makereport,
+    stack1,
+    stack3,
+)
 from support.timing import pytest_runtest_protocol
 
 __all__ = [
@@ -14,6 +21,7 @@ __all__ = [
     "pytest_collection_modifyitems",
     "pytest_configure",
     "pytest_itemcollected",
+    "pytest_runtest_makereport",
     "pytest_runtest_protocol",
     "pytest_terminal_summary",
     "stack1",

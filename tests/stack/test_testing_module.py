@@ -49,8 +49,8 @@ def test_on_servers_that_are_there(stack1: Stack) -> None:
     check(kafka=stack1.primary.bootstrap, redis=stack1.redis_url)
 
 
-@pytest.mark.chaos
 def test_on_a_stack_of_its_own() -> None:
+    """This is the real job that `make test` runs."""
     check(where="stack")
 
 

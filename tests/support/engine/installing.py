@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from hashlib import sha256
 from pathlib import Path
 
+from support.machine_lock import machine_lock
 from support.tree import ROOT
 
 __all__ = ["PATH", "compose_home", "install_packages", "install_programs"]
@@ -25,7 +26,7 @@ PACKAGES = {
     "ip": "iproute2",
     "nsenter": "util-linux",
 }
-SECONDS = 300  # for one installation on a busy machine
+SECONDS = 900  # for one installation on a busy machine
 
 
 def install_programs() -> None:
@@ -41,8 +42,9 @@ def install_programs() -> None:
 def install_packages(names: Sequence[str]) -> None:
     """Install Debian's packages; that needs root."""
     options = ["-q", "-y", "-o", "Acquire::Retries=5", "-o", "DPkg::Lock::Timeout=240"]
-    _run(["apt-get", *options, "update"])
-    _run(["apt-get", *options, "install", "--no-install-recommends", *names])
+    with machine_lock("apt"):
+        _run(["apt-get", *options, "update"])
+        _run(["apt-get", *options, "install", "--no-install-recommends", *names])
 
 
 def compose_home() -> Path:

@@ -15,6 +15,7 @@ import venv
 from hashlib import sha256
 from pathlib import Path
 
+from support.machine_lock import machine_lock
 from support.tree import ROOT
 
 __all__ = ["clean_variables", "install", "programs_of"]
@@ -27,8 +28,8 @@ SECONDS = 240  # for one installation on a busy machine
 
 
 def clean_variables() -> dict[str, str]:
-    """This process's variables without those that would steer a producer or Python."""
-    steering = ("AIRFLOW", "DBT", "FINALITY", "OPENLINEAGE", "PYTHON", "VIRTUAL_ENV")
+    """This process's variables without those that would steer a producer, pytest or Python."""
+    steering = ("AIRFLOW", "DBT", "FINALITY", "OPENLINEAGE", "PYTEST", "PYTHON", "VIRTUAL_ENV")
     return {name: value for name, value in os.environ.items() if not name.startswith(steering)}
 
 
@@ -37,11 +38,12 @@ def programs_of(producer: str) -> Path:
     lock = LOCKS / f"{producer}.txt"
     home = HOME / producer
     ready, wanted = home / ".lock", sha256(lock.read_bytes()).hexdigest()
-    if not ready.exists() or ready.read_text() != wanted:
-        shutil.rmtree(home, ignore_errors=True)
-        venv.create(home, symlinks=True)
-        install(home / "bin" / "python", *LOCKED, str(lock))
-        ready.write_text(wanted)
+    with machine_lock(f"environment-{producer}"):
+        if not ready.exists() or ready.read_text() != wanted:
+            shutil.rmtree(home, ignore_errors=True)
+            venv.create(home, symlinks=True)
+            install(home / "bin" / "python", *LOCKED, str(lock))
+            ready.write_text(wanted)
     return home / "bin"
 
 
@@ -52,8 +54,9 @@ def install(python: Path, *words: str) -> None:
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check"]
     uv = [str(tools / "bin" / "uv"), "pip", "install", "--system-certs", "--python", str(python)]
     said = ""
-    if not (tools / "bin" / "uv").exists():
-        said = _run([*pip, "install", "--target", str(tools), *LOCKED, str(own)])
+    with machine_lock("uv"):
+        if not (tools / "bin" / "uv").exists():
+            said = _run([*pip, "install", "--target", str(tools), *LOCKED, str(own)])
     for command in (uv, uv, [*pip, "--python", str(python), "install"]):
         said = _run([*command, *words])
         if not said:

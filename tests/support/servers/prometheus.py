@@ -19,6 +19,7 @@ from typing import Any
 
 from finality.lab.stack.tcp_ports import choose_ports
 from support.cases.running import Running
+from support.machine_lock import machine_lock
 from support.tree import ROOT
 from support.waiting import until
 
@@ -35,6 +36,7 @@ def tool(name: str) -> str:
 
 
 @cache
+@machine_lock("apt")
 def _fetched() -> Path:
     folder = Path(tempfile.gettempdir()) / "finality-prometheus"
     if not (folder / "whole").exists():

@@ -1,8 +1,8 @@
-"""Stacks of real Kafka and Redis for a whole test run: started when the first test asks, gone at the end.
+"""Stacks of real Kafka and Redis. Each pytest process starts one when a test first needs it and deletes it at the end.
 
-A case takes a namespace of its own on a shared stack. One that kills or freezes a server uses `stack3`, or puts things
-right before it ends. With FINALITY_TEST_STACK=FOLDER the stacks are looked for in that folder, started there if they do
-not run, and left running: a second run then saves their start.
+The tests of one process share its stack, each in a namespace of its own. They run one after the other, so a test may
+freeze, kill or empty a server without disturbing another test, provided that the server runs again when the test ends.
+With FINALITY_TEST_STACK=FOLDER, the stacks are kept running in that folder, which saves their start in the next run.
 """
 
 from __future__ import annotations
@@ -10,12 +10,13 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Generator, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import pytest
 
+from finality.core.errors import DependencyError
 from finality.kafka.client.connection import KafkaSettings
 from finality.lab.stack import Stack
 from support.servers.kafka_case import KafkaCase
@@ -33,7 +34,7 @@ def running_stack(name: str, brokers: int) -> Iterator[Stack]:
     try:
         stack = Stack.start(
             folder,
-            name,
+            name + os.environ.get("PYTEST_XDIST_WORKER", ""),
             brokers=brokers,
             session_timeout_ms=SESSION_TIMEOUT_MS,
             deadline_s=DEADLINE_S,
@@ -50,9 +51,21 @@ def running_stack(name: str, brokers: int) -> Iterator[Stack]:
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Mark who needs `stack3`, so that they can run as one group: its brokers take a fifth of a core when idle."""
+    """Mark the tests that need `stack3`, so that `-m` can select them."""
     if "stack3" in getattr(item, "fixturenames", ()):
         item.add_marker("three_brokers")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """A failed test may leave a server frozen or dead. Restore it, so that the next tests do not fail as well."""
+    report = yield
+    if report.failed:
+        for value in (getattr(item, "funcargs", None) or {}).values():
+            if isinstance(value, Stack) and value.home.exists():
+                with suppress(DependencyError):
+                    value.heal(DEADLINE_S)
+    return report
 
 
 @pytest.fixture(scope="session")

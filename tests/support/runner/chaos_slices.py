@@ -1,0 +1,47 @@
+"""The slices of the chaos tests that CI runs in rotation, and a pytest plugin that marks the tests of one slice.
+
+A slice lists prefixes of test IDs. With `--chaos-slice NAME`, the chaos tests that match get the marker `in_slice`.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+VARIABLE = "FINALITY_CHAOS_SLICE"
+SLICES: dict[str, tuple[str, ...]] = {
+    "none": (),
+    "upgrade": ("tests/containers/compose/test_upgrade.py",),
+    "secured": ("tests/containers/compose/test_secured.py",),
+}
+ROTATION = ("none",)
+
+
+def chosen_slice(root: Path) -> str:
+    """The slice that the environment names, or else the one for this commit. Raises `SystemExit` for a wrong name."""
+    name = os.environ.get(VARIABLE) or ROTATION[_commit_count(root) % len(ROTATION)]
+    if name not in SLICES:
+        raise SystemExit(f"{VARIABLE}={name} is not a chaos slice: choose one of {', '.join(SLICES)}")
+    return name
+
+
+def _commit_count(root: Path) -> int:
+    """The number of commits up to HEAD, or 0 outside a Git repository."""
+    try:
+        return int(subprocess.check_output(["git", "rev-list", "--count", "HEAD"], cwd=root, stderr=subprocess.DEVNULL))
+    except (OSError, subprocess.CalledProcessError):
+        return 0
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Add `--chaos-slice`."""
+    parser.addoption("--chaos-slice", choices=list(SLICES), default="none", help="Mark this slice as `in_slice`.")
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Mark the chaos tests of the chosen slice."""
+    if item.get_closest_marker("chaos") and item.nodeid.startswith(SLICES[item.config.getoption("chaos_slice")]):
+        item.add_marker("in_slice")

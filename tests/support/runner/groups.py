@@ -1,0 +1,152 @@
+"""Runs groups of tests as processes, retries failed server tests once, and prints the summary."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from support import timing
+from support.runner.results import not_passed
+
+__all__ = ["NEVER_RETRIED", "Group", "Run"]
+
+NEVER_RETRIED = ("tests/unit", "tests/property", "tests/simulation")  # They need no server, so a failure is a bug.
+TIMED_OUT = 124
+SLOWEST = 10
+
+
+class Group(NamedTuple):
+    """A command with a time limit. It starts when the groups named in `after` have ended, passed or not.
+
+    With `tests`, the command is pytest: `tests` selects what it runs, and `workers` is the number of its processes.
+    """
+
+    name: str
+    command: Sequence[str]
+    minutes: float
+    after: tuple[str, ...] = ()
+    tests: Sequence[str] = ()
+    workers: int = 1
+
+
+class Ended(NamedTuple):
+    """The result of a group. The CPU time includes the processes that the group waited for."""
+
+    group: Group
+    code: int
+    wall_s: float
+    cpu_s: float
+    not_passed: dict[str, str]
+
+    @property
+    def may_retry(self) -> bool:
+        """Only server tests are retried, and only if pytest itself worked."""
+        if self.code not in (1, TIMED_OUT) or not self.not_passed:
+            return False
+        return not any(test.startswith(NEVER_RETRIED) for test in self.not_passed)
+
+
+class Running:
+    """A group as a process. Its output goes to a file and is printed when the process has ended."""
+
+    def __init__(self, group: Group, root: Path, folder: Path, times: Path) -> None:
+        self.group = group
+        self._began = time.monotonic()
+        self._output, self._results = folder / f"{group.name}.log", folder / f"{group.name}.results"
+        command = list(group.command)
+        if group.tests:
+            command += [f"--results={self._results}", f"-n{group.workers if group.workers > 1 else 0}", *group.tests]
+        environment = {**os.environ, timing.VARIABLE: str(times)}
+        environment.pop("PYTHONDONTWRITEBYTECODE", None)  # Otherwise every worker compiles every test file again.
+        with self._output.open("wb") as output:
+            self._process = subprocess.Popen(
+                command,
+                cwd=root,
+                env=environment,
+                start_new_session=True,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+            )
+
+    def poll(self) -> Ended | None:
+        """The result, or None while the group runs. A group that exceeds its time limit is killed."""
+        wall_s, before = time.monotonic() - self._began, os.times()
+        code = self._process.poll()
+        if code is None and wall_s < self.group.minutes * 60:
+            return None
+        self.kill()
+        cpu_s = sum(os.times()[2:4]) - sum(before[2:4])
+        return Ended(self.group, TIMED_OUT if code is None else code, wall_s, cpu_s, not_passed(self._results))
+
+    def kill(self) -> None:
+        """Kill whatever is left of the group's processes, and print their output."""
+        with contextlib.suppress(ProcessLookupError, PermissionError):
+            os.killpg(self._process.pid, signal.SIGKILL)
+        self._process.wait()
+        print(f"== {self.group.name}\n{self._output.read_text('utf-8', 'replace')}", end="", flush=True)
+
+
+class Run:
+    """One run of groups in the project folder `root`. It keeps its temporary files in `folder`."""
+
+    def __init__(self, root: Path, folder: Path) -> None:
+        self._root = root
+        self._folder = folder
+        self._times = Path(os.environ.get(timing.VARIABLE) or folder).absolute() / f"run-{time.time_ns()}"
+        self._times.mkdir(parents=True)
+
+    def all(self, groups: Sequence[Group]) -> bool:
+        """Run the groups, then the retries one after the other. Return whether every test passed in the end."""
+        first = self._together(groups)
+        retries = {row.group.name: self._together([_retry_of(row)])[0] for row in first if row.may_retry}
+        print(f"\nThe {SLOWEST} slowest tests:\n  wall s   CPU s  test")
+        for row in sorted(self.times(), key=lambda row: -row["wall"])[:SLOWEST]:
+            print(f"{row['wall']:8.1f}{row['cpu']:8.1f}  {row['test']}")
+        print("\nRetried tests (each one is a defect):" if retries else "\nNo test was retried.")
+        for ended in first:
+            if retry := retries.get(ended.group.name):
+                for test in ended.not_passed:
+                    failed = test in retry.not_passed or (retry.code and not retry.not_passed)
+                    print(f"  {'failed again' if failed else 'passed on retry'}: {test}")
+        print(f"\n{'group':24}  minutes  CPU minutes  result")
+        for ended in (*first, *retries.values()):
+            result = {0: "ok", TIMED_OUT: "timed out"}.get(ended.code, f"failed ({ended.code})")
+            print(f"{ended.group.name:24}  {ended.wall_s / 60:7.1f}  {ended.cpu_s / 60:11.1f}  {result}")
+        sys.stdout.flush()
+        return not any(retries.get(ended.group.name, ended).code for ended in first)
+
+    def times(self) -> list[dict[str, Any]]:
+        """The wall and CPU seconds of every test so far."""
+        return [json.loads(line) for path in self._times.iterdir() for line in path.read_text("utf-8").splitlines()]
+
+    def _together(self, groups: Sequence[Group]) -> list[Ended]:
+        waiting, running, ended = list(groups), [], []
+        try:
+            while waiting or running:
+                unfinished = {group.name for group in (*waiting, *(one.group for one in running))}
+                for group in [group for group in waiting if unfinished.isdisjoint(group.after)]:
+                    waiting.remove(group)
+                    running.append(Running(group, self._root, self._folder, self._times))
+                time.sleep(0.1)
+                for one in list(running):
+                    if result := one.poll():
+                        running.remove(one)
+                        ended.append(result)
+        finally:
+            for one in running:
+                one.kill()
+        return ended
+
+
+def _retry_of(ended: Ended) -> Group:
+    tests = list(dict.fromkeys(ended.not_passed.values()))
+    return ended.group._replace(name=f"{ended.group.name}, retry", tests=tests, workers=1, after=())
