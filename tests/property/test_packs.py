@@ -94,12 +94,13 @@ def test_headers_that_do_not_fit_are_refused(name: str, content: bytes) -> None:
         read_pack(value, [*headers, (name, content)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("packed", [False, True])
 def test_most_events_of_a_real_cluster_go_the_short_way(packed: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     left = []
     rules = Fold._fold_event
     monkeypatch.setattr(Fold, "_fold_event", lambda fold, at, value: (left.append(value), rules(fold, at, value))[1])
-    events = sample_events()[:20_000]
+    events = sample_events(limit=20_000)
     first = msgspec.json.encode(msgspec.json.decode(genesis()) | {"fold_version": 2}, order="sorted")
     replica = Replica(first, 0, Home(*HOME))
     for record in [*head(first), *(pack_records(events) if packed else event_records(events))]:

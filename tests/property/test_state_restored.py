@@ -119,17 +119,27 @@ def same(one: Replica, other: Replica) -> None:
     assert list(one.fold.state.tombstones) == list(other.fold.state.tombstones)
 
 
-@effort(40)
-@given(histories(), seeds)
-def test_a_replica_can_begin_from_the_topic_at_any_moment(history: History, seed: int) -> None:
-    line = Line(history, random.Random(seed))
-    while line.fed < len(line.input):
-        line.go()
-        found = line.begin(line.topic.contents())
-        if isinstance(found, Replica):
-            same(found, line.replicas[0])
-        else:
-            assert found == "NO_FLUSH"
+def test_a_replica_can_begin_from_the_topic_at_any_moment() -> None:
+    """Only before the first flush is there nothing to restore. A short history may never get that far."""
+    restored: list[bool] = []
+
+    @effort(40)
+    @given(histories(), seeds)
+    def check(history: History, seed: int) -> None:
+        line, has_flush = Line(history, random.Random(seed)), False
+        while line.fed < len(line.input):
+            line.go()
+            has_flush = has_flush or any(record.key == MARKER for record in line.topic.records)
+            found = line.begin(line.topic.contents())
+            if has_flush:
+                assert isinstance(found, Replica), found
+                same(found, line.replicas[0])
+            else:
+                assert found == "NO_FLUSH"
+        restored.append(has_flush)
+
+    check()
+    assert any(restored), "no history was flushed"
 
 
 def flushed(seed: int) -> Line:

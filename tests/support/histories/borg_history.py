@@ -8,6 +8,7 @@ from __future__ import annotations
 import gzip
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
@@ -57,15 +58,17 @@ class Told(NamedTuple):
     jobs: dict[str, tuple[str, str]]  # job -> (phase, effective outcome), open jobs left out
 
 
-def sample_events(revisions: bool = True) -> list[Written]:
-    """All events of the sample, in file order.
+def sample_events(revisions: bool = True, limit: int | None = None) -> list[Written]:
+    """The events of the sample in file order: all of them, or the first `limit`, which is much faster.
 
     revisions: without them, these are the very bytes that stores of format version 1 hold.
     """
     source = GoogleBorg(SourceSettings())
     rows = gzip.decompress(SAMPLE.read_bytes()).splitlines()
     events = (event for row in rows for event in source.map(row, ()).events)
-    return [written(event if revisions else msgspec.structs.replace(event, revision="")) for event in events]
+    return [
+        written(event if revisions else msgspec.structs.replace(event, revision="")) for event in islice(events, limit)
+    ]
 
 
 def written(event: Event) -> Written:

@@ -39,7 +39,7 @@ class DashboardServer(ThreadingHTTPServer):
         self.streams: list[queue.SimpleQueue[Any]] = []
 
     def __enter__(self) -> DashboardServer:
-        threading.Thread(target=self.serve_forever, daemon=True).start()
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -43,7 +43,7 @@ class _Tokens(BaseHTTPRequestHandler):
 def token_server() -> Iterator[str]:
     """Its address."""
     server = HTTPServer(("127.0.0.1", 0), _Tokens)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
+    threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
     try:
         yield f"http://127.0.0.1:{server.server_port}/token"
     finally:

@@ -6,14 +6,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 
 import pytest
 
 from finality.alerting import postman
+from finality.alerting.http_post import Post
 from finality.core.figures import Figure
 from finality.runtime.service_log import SERVICE_LOG
 from support.api.alert_case import HOUR, KINDS, MINUTE, AlertCase, problem
-from support.waiting import until
+from support.waiting import PATIENCE_S, until
 from support.web.alert_receivers import Fault
 
 FAULTS = (Fault(429, after="30"), Fault(500), Fault(429), Fault(503), Fault(502))
@@ -89,20 +91,34 @@ def test_a_message_whose_answer_was_lost_is_the_same_message(cases: list[AlertCa
 def test_who_does_not_answer_delays_nobody_else(
     cases: list[AlertCase], kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """And gets it after the time-out, once by its own rule."""
+    """It gets the alert again after its request has failed, once by its own rule."""
     other = "webhook" if kind != "webhook" else "pagerduty"
     case = AlertCase(kind, other)
     cases.append(case)
     silent = case.servers[kind]
     silent.faults.append(Fault(0))
-    monkeypatch.setattr(postman, "_TIMEOUT_S", 1.0)
+    monkeypatch.setattr(postman, "_TIMEOUT_S", 10 * PATIENCE_S)
     case.alerting.broken(problem(1, case.now))
     until(lambda: words(case, other) == ["opened"], "the other receiver", case.alerting.step)
+    until(lambda: silent.requests == 1, "the request that gets no response", case.alerting.step)
+    assert case.alerting.is_sending
+    silent.release()
     case.settle()
-    monkeypatch.undo()
     assert words(case, kind) == []
     case.run(MINUTE)
     assert (words(case, kind), silent.requests) == (["opened"], 2)
+
+
+def test_a_request_that_gets_no_response_times_out(cases: list[AlertCase], monkeypatch: pytest.MonkeyPatch) -> None:
+    cases.append(AlertCase("webhook"))
+    silent = cases[0].servers["webhook"]
+    silent.faults.append(Fault(0))
+    monkeypatch.setattr(postman, "_TIMEOUT_S", 0.05)
+    with closing(postman.Postman("silent")) as sender:
+        sender.give(Post(silent.url, b"{}"))
+        answer = sender.answer(PATIENCE_S)
+    assert answer is not None
+    assert (answer.status, answer.text) == (0, "timed out")
 
 
 def test_what_pagerduty_refuses_is_not_sent_again_and_is_said(

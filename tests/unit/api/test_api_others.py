@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import csv
+import os
+import tempfile
 from collections.abc import Iterator
 from io import StringIO
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -155,12 +158,17 @@ def test_a_contract_is_checked_tried_and_applied(client: TestClient[Any], applie
 
 @pytest.mark.parametrize("events", ["", "nothing that anybody knows\n"])
 def test_events_that_nobody_reads_are_refused_without_a_path_of_the_machine(
-    client: TestClient[Any], events: str
+    client: TestClient[Any], events: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked = {"contract": msgspec.json.encode(CONTRACT).decode(), "events": events}
-    answer = client.post("/api/v1/contracts/dry-run", json=asked)
+    with tempfile.TemporaryDirectory() as folder:
+        monkeypatch.setattr(tempfile, "tempdir", folder)
+        os.utime(folder, (0, 0))
+        answer = client.post("/api/v1/contracts/dry-run", json=asked)
+        assert Path(folder).stat().st_mtime > 0, "the API did not use this folder for its temporary file"
     assert answer.status_code == 400
-    assert "finality-api-" not in answer.text
+    assert Path(folder).name not in answer.text
+    assert answer.json()["detail"].startswith("events: ")
 
 
 def test_takeovers_are_told_without_names_of_servers_to_who_sees_some_tenants(client: TestClient[Any]) -> None:

@@ -48,6 +48,7 @@ def test_what_is_no_contract_is_named(content: bytes, tmp_path: Path) -> None:
     assert (done.code, done.out.startswith("bad.yaml:"), done.err) == (2, True, "")
 
 
+@pytest.mark.slow
 def test_a_rehearsal_of_all_borg_jobs_gives_the_known_outcomes(tmp_path: Path) -> None:
     words = ("contracts", "dry-run", BORG, SHIPPED / "borg-jobs.csv.gz", "--source", "google-borg")
     done = finality(*words, "--json", folder=tmp_path)

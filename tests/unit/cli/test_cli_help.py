@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import shlex
 import sys
 from collections.abc import Iterator
+from contextlib import redirect_stdout
+from functools import reduce
+from io import StringIO
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 import typer
 from rich.cells import cell_len
-from typer.testing import CliRunner
 
 from finality import __version__
 from finality.cli.main import COMMANDS, command_line
@@ -22,12 +26,12 @@ from support.records.mapped_files import DATA
 from support.terminal import Terminal
 from support.tree import ROOT
 
-APP = command_line()
+TREE: Any = typer.main.get_command(command_line())  # takes a tenth of a second, so it is built once
 
 
 def commands() -> Iterator[tuple[str, ...]]:
     """The words of every command and group."""
-    yield from _below(typer.main.get_command(APP), ())
+    yield from _below(TREE, ())
 
 
 def _below(command: Any, words: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
@@ -44,10 +48,15 @@ def is_group(words: tuple[str, ...]) -> bool:
     return any(len(other) == len(words) + 1 and other[: len(words)] == words for other in ALL)
 
 
+def command_of(words: tuple[str, ...]) -> Any:
+    return reduce(lambda group, word: group.commands[word], words, TREE)
+
+
 def help_of(words: tuple[str, ...], width: int) -> str:
-    done = CliRunner().invoke(APP, [*words, "--help"], env={"COLUMNS": str(width), "NO_COLOR": "1"})
-    assert done.exit_code == 0, done.output
-    return done.output
+    page = StringIO()
+    with patch.dict(os.environ, COLUMNS=str(width), NO_COLOR="1"), redirect_stdout(page):
+        assert TREE.main([*words, "--help"], "finality", standalone_mode=False) == 0
+    return page.getvalue()
 
 
 def test_the_commands_that_people_rely_on_exist() -> None:
@@ -79,10 +88,7 @@ def test_help_fits_and_shows_an_example(words: tuple[str, ...]) -> None:
 
 @pytest.mark.parametrize("words", ALL, ids=lambda words: " ".join(words) or "finality")
 def test_every_option_says_what_it_is(words: tuple[str, ...]) -> None:
-    command = typer.main.get_command(APP)
-    for word in words:
-        command = command.commands[word]  # type: ignore[attr-defined]
-    assert [parameter.name for parameter in command.params if not getattr(parameter, "help", "")] == []
+    assert [parameter.name for parameter in command_of(words).params if not getattr(parameter, "help", "")] == []
 
 
 def test_the_version_is_the_package_s(tmp_path: Path) -> None:
@@ -117,10 +123,7 @@ def test_every_command_that_prints_a_document_has_its_schema() -> None:
     titles = " ".join(schema["title"] for schema in schemas)
     missing = []
     for words in ALL:
-        command = typer.main.get_command(APP)
-        for word in words:
-            command = command.commands[word]  # type: ignore[attr-defined]
-        if any("--json" in parameter.opts for parameter in command.params):
+        if any("--json" in parameter.opts for parameter in command_of(words).params):
             missing += [words] if f"'finality {' '.join(words)} " not in titles else []
     assert missing == []
 
@@ -144,6 +147,7 @@ def test_colours_are_for_terminals_and_can_be_turned_off(tmp_path: Path) -> None
     assert "\x1b" not in finality(*check, folder=tmp_path).out
 
 
+@pytest.mark.slow
 def test_long_work_shows_how_far_it_is_and_leaves_no_trace(tmp_path: Path) -> None:
     words = [
         sys.executable,

@@ -53,6 +53,7 @@ def borg_truth(path: Path, *id_columns: int, code: int) -> dict[str, str]:
     return {job: BORG[[what for _, what in sorted(rows) if what < 7][-1]] for job, rows in found.items()}
 
 
+@pytest.mark.slow
 def test_all_jobs_of_the_shipped_borg_sample(tmp_path: Path) -> None:
     path = SHIPPED / "borg-jobs.csv.gz"
     document = checked(path, tmp_path)
@@ -67,6 +68,7 @@ def test_rare_borg_jobs(tmp_path: Path) -> None:
     assert {job["id"]: job["phase"] for job in document["jobs"]} == borg_truth(path, 2, code=3)
 
 
+@pytest.mark.slow
 def test_borg_tasks(tmp_path: Path) -> None:
     path = DATA / "google-borg-2011" / "task-events.csv.gz"
     document = checked(path, tmp_path)
@@ -76,9 +78,9 @@ def test_borg_tasks(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("path", "id_columns", "code"),
     [
-        (SHIPPED / "borg-jobs.csv.gz", (2,), 3),
+        pytest.param(SHIPPED / "borg-jobs.csv.gz", (2,), 3, marks=pytest.mark.slow),
         (DATA / "google-borg-2011" / "job-events-rare.csv", (2,), 3),
-        (DATA / "google-borg-2011" / "task-events.csv.gz", (2, 3), 5),
+        pytest.param(DATA / "google-borg-2011" / "task-events.csv.gz", (2, 3), 5, marks=pytest.mark.slow),
     ],
     ids=["jobs", "rare jobs", "tasks"],
 )

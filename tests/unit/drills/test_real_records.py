@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from finality.cli.drills_for_real import run_for_real
 from finality.core.errors import DependencyError
 from finality.core.names import Names
 from finality.core.records import Record
-from finality.drills.real.kept import Extent, require_room
+from finality.drills.real import conduct, plan
+from finality.drills.real.kept import Extent
 from finality.drills.real.sources import speaks_of
 from finality.settings import Context, SourceOptions
 
@@ -31,9 +34,18 @@ def test_a_record_counts_if_ingest_makes_something_of_it(topic: str, value: byte
     assert speaks_of(context, names)(names.raw(topic), record) is speaks
 
 
-def test_no_site_is_switched_for_a_report_that_does_not_fit(tmp_path: Path) -> None:
+def test_no_site_is_switched_for_a_report_that_does_not_fit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     out = tmp_path / "not" / "there" / "yet"
-    require_room(out, Extent({}, 0))
+    conducted: list[int] = []
+
+    def drill(records: int) -> None:
+        planned = SimpleNamespace(extent=Extent({}, records), lines=[], last="dr")
+        monkeypatch.setattr(plan, "plan_of", lambda *_: planned)
+        monkeypatch.setattr(conduct, "conduct_real", lambda *_: conducted.append(records))
+        run_for_real("planned", Context(sites={}), "primary", "dr", out, None)
+
+    drill(0)
     with pytest.raises(DependencyError, match="make room, or name another folder with --out"):
-        require_room(out, Extent({}, 10**15))
+        drill(10**15)
+    assert conducted == [0]
     assert not (tmp_path / "not").exists()

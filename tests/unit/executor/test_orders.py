@@ -15,7 +15,7 @@ from finality.core.notes import note_key
 from finality.executor.memory import PAUSE, Memory
 from finality.site.promises.orders import Done, State, orders_in
 from support.api.order_case import Killed, OrderCase, action_of, order_of
-from support.waiting import until
+from support.waiting import PATIENCE_S, until
 from support.web.order_target import OrderTarget
 
 SECOND = 10**9
@@ -91,8 +91,9 @@ def test_a_target_that_is_away_is_asked_again_until_nobody_waits(target: OrderTa
     while case.now < ends:
         asked = len(target.seen)
         executor.step()
-        while any(task.running is not None and not task.running.done() for task in executor._tasks.values()):
-            pass
+        for task in executor._tasks.values():
+            if task.running is not None:
+                task.running.exception(PATIENCE_S)  # waits until the attempt is over
         executor.step()
         assert len(target.seen) - asked <= 2
         case.now += SECOND

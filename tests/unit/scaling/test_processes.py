@@ -9,10 +9,12 @@ import time
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from finality.core.errors import UsageError
+from finality.scaling import processes
 from finality.scaling.processes import Processes, stop_workers, workers_in
 from support.waiting import until
 
@@ -79,20 +81,26 @@ def test_one_that_does_not_listen_is_ended_after_its_grace(folder: Path) -> None
     until(lambda: not pids(folder), "its end", lambda: fleet.keep(0))
 
 
-def test_one_that_ended_is_replaced_and_one_that_fails_at_once_gets_pauses(folder: Path) -> None:
+def test_one_that_ended_is_replaced_and_one_that_fails_at_once_gets_pauses(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     fleet = workers(folder)
     fleet.keep(2)
     (first, *_) = pids(folder)
     os.kill(first, signal.SIGKILL)
     until(lambda: len(pids(folder) - {first}) == 2, "another one", lambda: fleet.keep(2))
 
-    count = folder.parent / "count"
-    failing = Processes("bad", ["sh", "-c", f"echo >> {count}"], folder.parent / "bad", folder.parent, 1)
-    until(count.exists, "the first try", lambda: failing.keep(1))
-    until_s = time.monotonic() + 2.5
-    while time.monotonic() < until_s:
+    now = 0.0
+    monkeypatch.setattr(processes, "time", SimpleNamespace(monotonic=lambda: now, time=lambda: now, sleep=time.sleep))
+    count, bad = folder.parent / "count", folder.parent / "bad"
+    failing = Processes("bad", ["sh", "-c", f"echo >> {count}"], bad, folder.parent, 1)
+    for tries, pause_s in enumerate((1, 2, 4), 1):
         failing.keep(1)
-    assert len(count.read_text()) <= 4
+        until(lambda: failing.there() == 0, "the end of the worker")
+        now += pause_s - 0.25
+        failing.keep(1)
+        assert (failing.there(), len(count.read_text())) == (0, tries)
+        now += 0.25
 
 
 def test_what_cannot_be_run_is_said_and_tried_again(folder: Path) -> None:

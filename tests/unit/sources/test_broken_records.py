@@ -67,6 +67,7 @@ def test_random_bytes_raise_nothing_but_a_rejection(name: str, value: bytes, hea
     hold(SOURCES[name], value)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 @FUZZ
 @given(data=st.data())
@@ -87,6 +88,7 @@ def test_a_real_record_with_bytes_changed_raises_nothing_but_a_rejection(name: s
 _TOKEN = re.compile(rb'"(?:[^"\\]|\\.)*"(?!\s*:)|-?[0-9]+(?:\.[0-9]+)?|true|false|null')
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in NAMES if name != "google-borg"])
 @FUZZ
 @given(data=st.data())

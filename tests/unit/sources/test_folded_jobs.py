@@ -84,6 +84,7 @@ def test_the_fold_ends_every_openlineage_run_as_the_table_says() -> None:
             assert (phase if phase in ENDED else "ACTIVE" if phase else "UNKNOWN") == row["expected"]
 
 
+@pytest.mark.slow
 def test_the_fold_ends_all_54042_borg_jobs_as_the_trace_says() -> None:
     phases = {0: "PENDING", 1: "RUNNING", 2: "FAILED", 3: "FAILED", 4: "SUCCEEDED", 5: "CANCELLED", 6: "INCONCLUSIVE"}
     path = SHIPPED / "borg-jobs.csv.gz"

@@ -108,6 +108,7 @@ def last_codes(history: History) -> dict[int, int]:
     return dict(Counter([code for _, code in events if code < 7][-1] for events in history.values()))
 
 
+@pytest.mark.slow
 def test_all_54042_jobs_end_as_the_trace_says_in_any_order(jobs: MappedFile, job_history: History) -> None:
     expected = truth(job_history)
     assert len(expected) == 54_042
@@ -117,10 +118,12 @@ def test_all_54042_jobs_end_as_the_trace_says_in_any_order(jobs: MappedFile, job
         assert answers(reduce_events(events)) == expected, order
 
 
+@pytest.mark.slow
 def test_no_job_of_the_trace_is_in_conflict(jobs: MappedFile) -> None:
     assert not any(state.conflict for state in reduce_events(jobs.events).values())
 
 
+@pytest.mark.slow
 def test_jobs_running_before_the_trace_have_an_unknown_time_and_not_the_year_1970(
     jobs: MappedFile, job_history: History
 ) -> None:
@@ -131,6 +134,7 @@ def test_jobs_running_before_the_trace_have_an_unknown_time_and_not_the_year_197
     assert all(event.precision == "none" and not event.start and not event.created for event in untimed)
 
 
+@pytest.mark.slow
 def test_submit_and_schedule_in_one_microsecond_is_running_and_not_pending(
     jobs: MappedFile, job_history: History
 ) -> None:
@@ -144,16 +148,19 @@ def test_submit_and_schedule_in_one_microsecond_is_running_and_not_pending(
     assert {state.phase for state in reduce_events(starts).values()} == {"RUNNING"}
 
 
+@pytest.mark.slow
 def test_job_ids_over_32_bits_stay_exact(job_history: History) -> None:
     wide = [name for name in job_history if int(name.rsplit("/", 1)[1]) > 2**32]
     assert len(wide) == 53_328
 
 
+@pytest.mark.slow
 def test_the_3_events_with_missing_info_1_say_so_in_word_and_reason(jobs: MappedFile) -> None:
     marked = [event for event in jobs.events if "missing-info" in event.word]
     assert [(e.word, e.reason, e.phase) for e in marked] == [("LOST missing-info 1", "LOST", "INCONCLUSIVE")] * 3
 
 
+@pytest.mark.slow
 def test_job_6253771429_failed_was_submitted_again_and_finished(jobs: MappedFile, rare: MappedFile) -> None:
     assert sum(event.word == "FAIL" for event in jobs.events) == 671
     key = "default/google-borg/default/job/6253771429"
@@ -205,6 +212,7 @@ def test_job_6377830001_without_task_records_is_a_job_like_others(rare: MappedFi
     assert "default/google-borg/default/job/6377830001" in {event.job for event in rare.events}
 
 
+@pytest.mark.slow
 def test_all_25006_tasks_end_as_the_trace_says_in_any_order(tasks: MappedFile, task_history: History) -> None:
     expected = truth(task_history)
     assert last_codes(task_history) == {4: 14_490, 5: 2_805, 3: 31, 1: 7_635, 0: 45}
@@ -213,6 +221,7 @@ def test_all_25006_tasks_end_as_the_trace_says_in_any_order(tasks: MappedFile, t
         assert answers(reduce_events(events)) == expected, order
 
 
+@pytest.mark.slow
 def test_tasks_of_1324_jobs_name_their_job_as_parent_and_root(tasks: MappedFile) -> None:
     assert len({event.parent for event in tasks.events}) == 1_324
     assert all(
@@ -221,6 +230,7 @@ def test_tasks_of_1324_jobs_name_their_job_as_parent_and_root(tasks: MappedFile)
     )
 
 
+@pytest.mark.slow
 def test_7581_tasks_begin_without_a_submit_and_3684_of_them_with_their_finish(
     task_history: History, task_states: dict[str, State]
 ) -> None:
@@ -231,14 +241,17 @@ def test_7581_tasks_begin_without_a_submit_and_3684_of_them_with_their_finish(
     assert {(state.phase, state.start, state.created) for state in alone} == {("SUCCEEDED", "", "")}
 
 
+@pytest.mark.slow
 def test_4524_tasks_are_never_scheduled_and_have_no_attempt(task_states: dict[str, State]) -> None:
     assert sum(state.attempts == 0 for state in task_states.values()) == 4_524
 
 
+@pytest.mark.slow
 def test_436_tasks_have_more_than_one_attempt(task_states: dict[str, State]) -> None:
     assert sum(state.attempts > 1 for state in task_states.values()) == 436
 
 
+@pytest.mark.slow
 def test_even_finish_is_left_again_so_no_ending_is_final_by_its_word(
     tasks: MappedFile, task_history: History, task_states: dict[str, State]
 ) -> None:
@@ -254,6 +267,7 @@ def test_even_finish_is_left_again_so_no_ending_is_final_by_its_word(
     assert {task_states[name].phase for name in reopened} >= {"RUNNING", "SUCCEEDED"}
 
 
+@pytest.mark.slow
 def test_task_515042969_24_has_196_attempts_195_kills_and_still_runs(
     tasks: MappedFile, task_states: dict[str, State]
 ) -> None:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import re
 import shlex
+from functools import cache
 from pathlib import Path
+from typing import Any
 
 import pytest
 import typer.main
@@ -16,6 +18,12 @@ BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.M | re.S)
 INLINE = re.compile(r"`(finality [^`]+)`")
 PLACEHOLDER = re.compile(r"\b(N|P|INDEX)\b")  # stands for a number
 ACTS_AT_ONCE = "--install-completion"  # so it is looked up only
+
+
+@cache
+def command_tree() -> Any:
+    """Takes a tenth of a second, so it is built once."""
+    return typer.main.get_command(command_line())
 
 
 def commands() -> list[tuple[str, str]]:
@@ -34,7 +42,7 @@ def test_the_command_exists(document: str, line: str, tmp_path: Path, monkeypatc
     """One that is only named, as in 'see `finality replay`', may lack its arguments."""
     monkeypatch.chdir(tmp_path)
     words = shlex.split(PLACEHOLDER.sub("1", re.split(r" [&|>]", line)[0]), comments=True)[1:]
-    command = typer.main.get_command(command_line())
+    command = command_tree()
     if words == [ACTS_AT_ONCE]:
         assert ACTS_AT_ONCE in {name for option in command.params for name in option.opts}
         return

@@ -43,7 +43,7 @@ class _Answer(BaseHTTPRequestHandler):
 @pytest.fixture
 def model() -> Iterator[Model]:
     server = Model()
-    Thread(target=server.serve_forever, daemon=True).start()
+    Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
     yield server
     server.shutdown()
     server.server_close()

@@ -161,23 +161,20 @@ HOSTILE = {
 }
 
 
-@pytest.mark.parametrize("parser", PARSERS)
 @pytest.mark.parametrize("case", HOSTILE)
-def test_a_hostile_file_is_refused_quickly_and_clearly(case: str, parser: Any) -> None:
+def test_both_parsers_refuse_a_hostile_file_quickly_clearly_and_alike(case: str) -> None:
     text, reason = HOSTILE[case]
-    begin = time.process_time()
-    made, faults = load_contract(text, "f.yaml", parser)
-    assert time.process_time() - begin < 10
-    assert made is None
-    assert 1 <= len(faults) <= 202
-    assert any(reason in fault.reason for fault in faults), [fault.render() for fault in faults][:3]
-    assert all(len(fault.render()) < 1000 and "\n" not in fault.render() for fault in faults)
-
-
-@pytest.mark.parametrize("case", HOSTILE)
-def test_both_parsers_refuse_alike(case: str) -> None:
-    first, second = [load_contract(HOSTILE[case][0], "f", parser)[1] for parser in PARSERS]
-    assert [(fault.path, fault.reason) for fault in first] == [(fault.path, fault.reason) for fault in second]
+    found = []
+    for parser in PARSERS:
+        begin = time.process_time()
+        made, faults = load_contract(text, "f.yaml", parser)
+        assert time.process_time() - begin < 10, parser
+        assert made is None, parser
+        assert 1 <= len(faults) <= 202, parser
+        assert any(reason in fault.reason for fault in faults), [fault.render() for fault in faults][:3]
+        assert all(len(fault.render()) < 1000 and "\n" not in fault.render() for fault in faults), parser
+        found.append([(fault.path, fault.reason) for fault in faults])
+    assert found[0] == found[1]
 
 
 def test_a_file_at_the_limit_is_read() -> None:

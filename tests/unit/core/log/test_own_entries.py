@@ -21,7 +21,7 @@ def replica() -> Replica:
     replica = Replica(first, 0, HOME)
     leader = Leader("boot", "build", 1, 1, None, "r1", "", "primary", 1)
     assert replica.read_log(Record(0, 0, None, encode_log_record(leader), [(KIND, LEADER)]))
-    for record in [*head(first), *event_records(sample_events()[:60])]:
+    for record in [*head(first), *event_records(sample_events(limit=60))]:
         replica.feed(record)
     return replica
 

@@ -124,6 +124,7 @@ def _read(entry: bytes) -> Truth:
     return Truth(document["outcome"], succeeded, run_time)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("order", "partitions"), [("file", 1), ("shuffled", 8), ("doubled", 1)], ids=str)
 def test_every_job_ends_as_the_table_says(
     expected: dict[str, Truth], events: list[Written], order: str, partitions: int
@@ -139,6 +140,7 @@ def test_every_job_ends_as_the_table_says(
     assert wrong == {}
 
 
+@pytest.mark.slow
 def test_the_slow_fold_says_the_same_of_five_thousand_jobs(expected: dict[str, Truth], events: list[Written]) -> None:
     """The first 5,000 jobs of the table in both folds: the same chain, and the truth."""
     first = genesis()

@@ -66,7 +66,7 @@ def of_version_2(name: str) -> Told:
     first = encode(msgspec.json.decode(genesis(**VARIED) if name == "varied-2" else genesis()) | {"fold_version": 2})
     if name == "varied-2":
         return fold(first, head(first) + varied_records(7, 6_000))
-    return fold(first, head(first, CONTRACT) + pack_records(sample_events()[:40_000]))
+    return fold(first, head(first, CONTRACT) + pack_records(sample_events(limit=40_000)))
 
 
 def lines(name: str, told: Told) -> Iterator[str]:
@@ -97,15 +97,18 @@ def told(events: list[Written]) -> Told:
     return fold(first, head(first, CONTRACT) + event_records(events))
 
 
+@pytest.mark.slow
 def test_the_sample_gives_the_chain_that_was_written_down(told: Told) -> None:
     assert list(lines("borg-contract", told)) == expected("borg-contract")
 
 
+@pytest.mark.slow
 def test_so_it_does_against_the_built_in_contract(events: list[Written]) -> None:
     first = genesis()
     assert list(lines("borg-default", fold(first, head(first) + event_records(events)))) == expected("borg-default")
 
 
+@pytest.mark.slow
 def test_a_fold_restored_again_and_again_gives_the_same_chain(events: list[Written]) -> None:
     first = genesis()
     told = fold_restored(first, head(first, CONTRACT) + event_records(events), 64_999)
@@ -123,9 +126,9 @@ def test_fold_version_2_gives_the_chains_that_were_written_down(name: str) -> No
     assert list(lines(name, of_version_2(name))) == expected(name)
 
 
-def test_records_handed_out_twice_give_the_entries_of_one(events: list[Written]) -> None:
+def test_records_handed_out_twice_give_the_entries_of_one() -> None:
     first = genesis(digest_every=10**9)
-    records = event_records(events[:20_000])
+    records = event_records(sample_events(revisions=False, limit=20_000))
     doubled = [record for pair in zip(records, records, strict=True) for record in pair]
     once, twice = Replica(first, 0, HOME), Replica(first, 0, HOME)
     tell(once, first, head(first, CONTRACT) + records)

@@ -31,7 +31,7 @@ def older(monkeypatch: pytest.MonkeyPatch):
 def test_it_stops_at_the_block_that_switches(older) -> None:
     first = genesis()
     switch = Record(0, 0, None, encode({"epoch": 1, "fold": 2, "number": 1, "op": "fold"}), [(KIND, COMMAND)])
-    inputs = [*head(first), *event_records(sample_events()[:5]), switch]
+    inputs = [*head(first), *event_records(sample_events(limit=5)), switch]
     leader = encode_log_record(Leader("boot", "build", 1, 1, None, "r1", "", "primary", 1))
     log = [Record(0, 0, None, leader, [(KIND, LEADER)])]
     new = Replica(first, 0, HOME)

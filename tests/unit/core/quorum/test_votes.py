@@ -144,10 +144,12 @@ def _contradicts(mine: VoterState, index: int) -> bool:
     return len({vote.fact for vote in mine.votes if vote.index == index}) > 1
 
 
+@pytest.mark.slow
 def test_the_plain_implementation_is_right_without_its_flags() -> None:
     check_certify(_mutant())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "flag", ["per_boot", "all_votes", "anybody", "blind", "only_at", "lowest", "chain_only", "above"]
 )
@@ -165,6 +167,7 @@ def test_two_processes_of_one_voter_have_one_vote() -> None:
 # union
 
 
+@pytest.mark.slow
 @settings(SETTINGS, max_examples=150)
 @given(rows_of(), rows_of())
 def test_a_union_knows_what_either_knew(one: dict[str, VoterState], other: dict[str, VoterState]) -> None:
