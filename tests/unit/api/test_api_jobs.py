@@ -84,7 +84,7 @@ def test_a_list_has_every_job_once_newest_change_first(case: ApiCase, client: Te
         ({"text": "100%"}, lambda row: "100%25" in row["job"]),
         ({"text": "ing/churn", "outcome": "EXPIRED"}, lambda row: False),
     ],
-    ids=str,
+    ids=lambda value: "rule" if callable(value) else str(value),
 )
 def test_filters_add_up(case: ApiCase, client: TestClient[Any], asked: dict[str, str], fits: Any) -> None:
     wanted = {key for key, row in latest(case).items() if fits(row)}
