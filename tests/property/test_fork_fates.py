@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 
 from finality.core.records import SOURCE, decode_place
 from finality.site.fork.report import Histories, report_of, takeover_of
+from support.histories.effort import effort
 from support.histories.logs import two_sites
 from support.histories.parted import MemorySite, Stretch, TwoSites
 
@@ -67,6 +68,7 @@ def report(sites: TwoSites, most: int = 100_000) -> dict[str, Any]:
     return report_of(takeover_of(GENESIS_VALUE, sites.commands), histories)
 
 
+@effort(100)
 @given(st.integers(0, 2**32 - 1))
 def test_a_record_is_owed_exactly_while_the_new_fold_lacks_it(seed: int) -> None:
     sites = play(Random(seed))
@@ -86,6 +88,7 @@ def test_a_record_is_owed_exactly_while_the_new_fold_lacks_it(seed: int) -> None
             assert decode_place(there)[:2] == (place, at)
 
 
+@effort(100)
 @given(st.integers(0, 2**32 - 1), st.integers(1, 9))
 def test_a_fork_that_is_too_long_to_list_is_counted_alike(seed: int, most: int) -> None:
     sites = play(Random(seed))

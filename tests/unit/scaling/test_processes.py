@@ -93,7 +93,8 @@ def test_one_that_ended_is_replaced_and_one_that_fails_at_once_gets_pauses(
     now = 0.0
     monkeypatch.setattr(processes, "time", SimpleNamespace(monotonic=lambda: now, time=lambda: now, sleep=time.sleep))
     count, bad = folder.parent / "count", folder.parent / "bad"
-    failing = Processes("bad", ["sh", "-c", f"echo >> {count}"], bad, folder.parent, 1)
+    ends_once_recorded = f"echo >> {count}; until [ -e {bad}/$$.worker ]; do sleep 0.01; done"
+    failing = Processes("bad", ["sh", "-c", ends_once_recorded], bad, folder.parent, 1)
     for tries, pause_s in enumerate((1, 2, 4), 1):
         failing.keep(1)
         until(lambda: failing.there() == 0, "the end of the worker")
