@@ -1,0 +1,162 @@
+"""The configuration of every command: which sites there are, how to reach them, and the options of the services.
+
+One TOML file, chosen in this order: `--config`, `FINALITY_CONFIG`, `.finality/stack/current.toml`. Read once, checked
+together before anything connects, frozen. Unknown keys are errors. Secrets never appear in a message or fingerprint.
+
+```toml
+namespace = "finality"
+max_source_lag_s = 30      # log time is held while a source has unread records older than this
+log_format = "auto"        # of services: text on a terminal, json elsewhere
+log_level = "info"
+[sites.primary]
+kafka = {"bootstrap.servers" = "127.0.0.1:9092"}      # and every TLS and SASL option of librdkafka
+redis = {url = "redis://127.0.0.1:6379/0"}            # redis://A,B/0: one of them is in charge, or a cluster;
+                                                      # sentinel://A,B/NAME; urls = [...]: all written, read as a union
+voters = ["r1"]
+keys = {r1 = "…"}                                     # optional: public keys, then votes are signed
+signing_key = "r1.pem"                                # this machine's own; see 'finality setup key'
+fed_by = "copier"                                     # a standby's input and log; or "mirror": MirrorMaker 2
+[sources.openlineage]
+tenant = "default"
+instance = "prod"
+partition_by = "root"                                 # default: job
+topics = ["lineage-eu"]                               # raw.lineage-eu is of this source too; else shape tells
+[api]
+webhooks = {github = ["…"]}                           # secrets by source: each of them counts, so they can be changed
+oidc = {issuer = "https://…", audience = "finality"}  # whose tokens are believed, beside those of `finality api token`
+[alerts]
+link = "https://finality.example.com"                 # the dashboard, for links in messages
+probes = ["http://model/"]                            # what probes of contracts may ask
+quiet = "1h"                                          # so long must nothing end badly before an alert is over
+[alerts.receivers.oncall]
+kind = "pagerduty"                                    # or alertmanager, slack, webhook
+key = "…"                                             # or key_file
+tenants = ["acme"]                                    # and contracts, causes: which alerts it gets, default all
+[actions]
+folder = "actions"                                    # what orders do; seen from this file, as all paths
+targets = ["https://airflow.example.com"]             # how addresses in actions may begin
+commands = ["/usr/bin/scontrol"]                      # programs that actions may run
+[fleets.etl]                                          # workers whose number follows from met contracts
+contracts = ["nightly-*"]                             # what they do; also tenants, sources
+most = 50                                             # of them
+```
+"""
+
+from __future__ import annotations
+
+import codecs
+import os
+import tomllib
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from finality.core.errors import DependencyError, UsageError
+from finality.options import (
+    ActionOptions,
+    AlertOptions,
+    ApiOptions,
+    FleetOptions,
+    IssuerOptions,
+    ReceiverOptions,
+    SourceOptions,
+)
+from finality.settings.checks import check_context, is_private, is_protected
+from finality.settings.tables import Context, RedisTable, Site, nearest
+
+__all__ = [
+    "CONFIG_VARIABLE",
+    "CURRENT",
+    "ActionOptions",
+    "AlertOptions",
+    "ApiOptions",
+    "Context",
+    "FleetOptions",
+    "IssuerOptions",
+    "ReceiverOptions",
+    "RedisTable",
+    "Site",
+    "SourceOptions",
+    "is_private",
+    "is_protected",
+    "load_context",
+    "local_context",
+]
+
+CONFIG_VARIABLE = "FINALITY_CONFIG"
+CURRENT = Path(".finality/stack/current.toml")
+_LOCAL = Path(".finality/stack/local/context.toml")  # exists while `finality serve --local` runs
+
+
+def load_context(config: str | None, environment: Mapping[str, str] | None = None) -> Context:
+    """The configuration of this command. Raises `UsageError` (exit 2), or `DependencyError` when there is none yet.
+
+    A file without sites takes those of the `finality serve --local` that runs in the current folder.
+    """
+    chosen = config or (os.environ if environment is None else environment).get(CONFIG_VARIABLE)
+    if not chosen and not CURRENT.exists():
+        raise DependencyError(
+            "no site is known here: start one with 'finality serve --local' or 'finality stack up', or name a file "
+            "with --config"
+        )
+    path = Path(chosen) if chosen else CURRENT
+    document = _read(path)
+    if "sites" not in document and _LOCAL.exists():
+        document["sites"] = _read(_LOCAL)["sites"]
+    return _parse(document, str(path))
+
+
+def local_context(config: str | None, stack: str) -> Context:
+    """The configuration of `finality serve --local`: the sites in the TOML text `stack`, with the settings of the
+    user's file if one is given. Raises `UsageError`."""
+    chosen = config or os.environ.get(CONFIG_VARIABLE)
+    document = _read(Path(chosen)) if chosen else {}
+    if "sites" in document:
+        raise UsageError(f"{chosen} has its own [sites], but --local starts a site; remove them or omit --local")
+    return _parse({**document, "sites": tomllib.loads(stack)["sites"]}, str(chosen or CURRENT))
+
+
+def _read(path: Path) -> dict[str, Any]:
+    try:
+        raw = path.read_bytes()
+        marked = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as Windows saves it
+        return tomllib.loads(raw.decode("utf-16" if marked else "utf-8-sig"))
+    except FileNotFoundError:
+        raise UsageError(f"no configuration at {path}; check --config or {CONFIG_VARIABLE}") from None
+    except OSError as error:
+        raise UsageError(f"{path} cannot be read: {error.strerror}") from None
+    except (tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
+        raise UsageError(f"{path} is no TOML: {error}") from None
+
+
+def _parse(document: dict[str, Any], path: str) -> Context:
+    known = set(Context.__struct_fields__) - {"path"}
+    for key in document:
+        if key not in known:
+            raise UsageError(f"{path}: {key!r} is no setting{nearest(key, known)}")
+    document.setdefault("sites", {})
+    try:
+        context = msgspec.convert({**document, "path": path}, Context)
+    except msgspec.ValidationError as error:
+        raise UsageError(f"{path}: {error}") from None
+    check_context(context)
+    return _placed(context, Path(path).parent)
+
+
+def _placed(context: Context, folder: Path) -> Context:
+    """The configuration with its key files and CA files resolved from its own folder."""
+
+    def resolved(table: Any, setting: str) -> Any:
+        name = getattr(table, setting)
+        return replace(table, **{setting: str(folder / name)}) if name else table
+
+    receivers = {name: resolved(row, "key_file") for name, row in context.alerts.receivers.items()}
+    return replace(
+        context,
+        alerts=replace(resolved(context.alerts, "ca_file"), receivers=receivers),
+        actions=resolved(context.actions, "ca_file"),
+        api=replace(context.api, oidc=resolved(context.api.oidc, "ca_file")),
+    )

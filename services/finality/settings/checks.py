@@ -1,0 +1,168 @@
+"""Internal. Checks of a parsed configuration that its types cannot express."""
+
+from __future__ import annotations
+
+import re
+from ipaddress import ip_address
+from urllib.parse import SplitResult, urlsplit
+
+from finality.core.contracts.quantity import parse_duration
+from finality.core.errors import UsageError
+from finality.core.names import is_namespace
+from finality.options import (
+    PAGERDUTY_URL,
+    ReceiverOptions,
+)
+from finality.outbound.allow_list import is_allowed
+from finality.outbound.route import DIRECT, ENVIRONMENT, is_proxy_url
+from finality.settings.tables import Context
+
+__all__ = ["check_context", "is_private", "is_protected"]
+
+_PROTECTED = re.compile(r"https://[^/]|http://(?:127\.0\.0\.1|localhost|\[::1\])(?::[0-9]+)?(?:/|$)", re.ASCII)
+_NAME = re.compile(r"[A-Za-z0-9_-]{1,60}")
+_KEYS = {"pagerduty": "the integration's routing key", "webhook": "the secret that signs, whsec_…"}
+_PRIVATE = (".svc", ".local", ".internal", ".lan", ".home.arpa")  # Kubernetes: NAME.SPACE.svc, and .svc.cluster.local
+_CALLBACK = "/api/v1/sign-in/callback"
+_LEAST_SECRET = 16  # characters; a shorter one can be guessed from a delivery that somebody saw
+_LEAST_LAG_S = 2.0  # ingest commits a few times a second, and the watch asks as often
+
+
+def check_context(context: Context) -> None:
+    """Raise `UsageError` for the first setting that is invalid."""
+    if not is_namespace(context.namespace):
+        raise UsageError(f"{context.path}: namespace {context.namespace!r} must be of a-z, 0-9, '.' and '-'")
+    if not context.max_source_lag_s >= _LEAST_LAG_S:
+        raise UsageError(f"{context.path}: max_source_lag_s must be {_LEAST_LAG_S:g} seconds or more")
+    if not context.sites:
+        raise UsageError(f"{context.path}: no site; add a table [sites.primary], or run 'finality serve --local' here")
+    for topic in (topic for row in context.sources.values() for topic in row.topics):
+        if not is_namespace(topic):
+            raise UsageError(
+                f"{context.path}: topic {topic!r} must be of a-z, 0-9, '.' and '-', without the 'raw.' before"
+            )
+    _check_api(context)
+    _check_alerts(context)
+    _check_outbound(context)
+    _check_fleets(context)
+    for name, site in context.sites.items():
+        if not is_namespace(name):
+            raise UsageError(f"{context.path}: site {name!r} must be of a-z, 0-9, '.' and '-'")
+        if not site.voters or len(set(site.voters)) != len(site.voters):
+            raise UsageError(f"{context.path}: sites.{name}.voters must name each voter once")
+        if site.keys and not set(site.voters) <= site.keys.keys():
+            raise UsageError(f"{context.path}: sites.{name}.keys must hold a key of each voter, or none at all")
+        if "bootstrap.servers" not in site.kafka:
+            raise UsageError(f"{context.path}: sites.{name}.kafka lacks 'bootstrap.servers'")
+
+
+def is_protected(address: str) -> bool:
+    """An address of HTTP where nobody can listen or speak in between: by TLS, or on this machine."""
+    return _PROTECTED.match(address) is not None
+
+
+def _check_api(context: Context) -> None:
+    for name, secrets in context.api.webhooks.items():
+        if not secrets or min(map(len, secrets)) < _LEAST_SECRET:
+            raise UsageError(f"{context.path}: api.webhooks.{name}: give secrets of {_LEAST_SECRET} characters or more")
+    oidc = context.api.oidc
+    if oidc.issuer and not oidc.audience:
+        raise UsageError(f"{context.path}: api.oidc.audience is missing: the name by which the issuer knows this API")
+    if oidc.issuer and not is_protected(oidc.issuer):
+        raise UsageError(f"{context.path}: api.oidc.issuer must begin with https://")
+    if oidc.client_id and not (is_protected(oidc.callback) and oidc.callback.endswith(_CALLBACK)):
+        raise UsageError(f"{context.path}: api.oidc.callback must be this API's address, https://…{_CALLBACK}")
+
+
+def _check_alerts(context: Context) -> None:
+    alerts, place = context.alerts, f"{context.path}: alerts"
+    try:
+        parse_duration(alerts.quiet)
+    except ValueError as error:
+        raise UsageError(f"{place}.quiet {alerts.quiet!r} {error}") from None
+    written = (("alerts.link", filter(None, [alerts.link])), ("alerts.probes", alerts.probes))
+    targets = (("alerts.targets", alerts.targets), ("api.oidc.targets", context.api.oidc.targets))
+    for name, addresses in (*written, *targets, ("actions.targets", context.actions.targets)):
+        for address in addresses:
+            parts = _parts(address)
+            if parts is None or parts.username is not None or parts.query or parts.fragment:
+                raise UsageError(f"{context.path}: {name}: {address!r} is no address such as https://example.com/path")
+    for name, row in alerts.receivers.items():
+        if wrong := _wrong_receiver(name, row):
+            raise UsageError(f"{place}.receivers.{name}: {wrong}")
+
+
+def _check_outbound(context: Context) -> None:
+    """The messages never quote a proxy or a receiver's URL, because both can contain a secret."""
+    alerts, oidc = context.alerts, context.api.oidc
+    for name, proxy in (
+        ("alerts.proxy", alerts.proxy),
+        ("alerts.probe_proxy", alerts.probe_proxy),
+        ("actions.proxy", context.actions.proxy),
+        ("api.oidc.proxy", oidc.proxy),
+    ):
+        if proxy not in (DIRECT, ENVIRONMENT) and not is_proxy_url(proxy):
+            raise UsageError(
+                f'{context.path}: {name} must be "{DIRECT}", "{ENVIRONMENT}" or a URL such as '
+                "http://proxy.example.com:3128, with any user name and password percent-encoded"
+            )
+    urls = {f"alerts.receivers.{name}": row.url or PAGERDUTY_URL for name, row in alerts.receivers.items()}
+    for name, url in urls.items():
+        parts = urlsplit(url)
+        without_login = parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
+        if alerts.targets and not is_allowed(without_login, alerts.targets):
+            raise UsageError(f"{context.path}: the URL of {name} is not on the allow-list; add it to alerts.targets")
+    if oidc.issuer and oidc.targets and not is_allowed(oidc.issuer, oidc.targets):
+        raise UsageError(f"{context.path}: api.oidc.issuer is not on the allow-list; add it to api.oidc.targets")
+
+
+def _check_fleets(context: Context) -> None:
+    for name, row in context.fleets.items():
+        place = f"{context.path}: fleets.{name}"
+        if not _NAME.fullmatch(name):
+            raise UsageError(f"{place}: its name must be of letters, digits, '-' and '_'")
+        if row.least > row.most:
+            raise UsageError(f"{place}: least is {row.least}, and most {row.most}")
+        if row.out_below > row.in_above:
+            raise UsageError(f"{place}: out_below must not be above in_above, or it would grow and shrink at once")
+        for option in ("comes", "window", "in_for", "cooldown", "grace"):
+            try:
+                parse_duration(getattr(row, option))
+            except ValueError as error:
+                raise UsageError(f"{place}.{option} {getattr(row, option)!r} {error}") from None
+
+
+def _wrong_receiver(name: str, row: ReceiverOptions) -> str:
+    """What is wrong with it, ""; never a part of its address, which may be a secret."""
+    if not _NAME.fullmatch(name):
+        return "its name must be of letters, digits, '-' and '_'"
+    if not row.url and row.kind != "pagerduty":
+        return "url is missing"
+    if (row.kind in ("pagerduty", "webhook")) != bool(row.key or row.key_file):
+        return f"key is missing, or key_file: {_KEYS[row.kind]}" if row.kind in _KEYS else f"{row.kind} takes no key"
+    parts = _parts(row.url) if row.url else None
+    if row.url and parts is None:
+        return "url is no address such as https://example.com/path"
+    if parts is None or is_protected(row.url):
+        return ""
+    if row.kind not in ("alertmanager", "webhook") or parts.username is not None:
+        return "url must begin with https://, since a secret is sent there"
+    return "" if is_private(parts.hostname or "") else "url must begin with https://, but for private addresses"
+
+
+def _parts(address: str) -> SplitResult | None:
+    """An address of HTTP in its parts, None where it is none."""
+    try:
+        parts = urlsplit(address)
+        is_one = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
+    except ValueError:
+        return None
+    return parts if is_one and address.isascii() and address.isprintable() and " " not in address else None
+
+
+def is_private(host: str) -> bool:
+    """A host that only its own network can reach: by address, or by a name that no public server answers."""
+    try:
+        return ip_address(host).is_private
+    except ValueError:
+        return "." not in host or host.endswith(_PRIVATE)

@@ -1,0 +1,110 @@
+"""Internal. The parsed configuration: sites, and the tables of `finality.options`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from difflib import get_close_matches
+from hashlib import sha256
+from typing import Any, Literal
+
+import msgspec
+
+from finality.core.errors import UsageError
+from finality.core.interfaces import Level
+from finality.options import (
+    ActionOptions,
+    AlertOptions,
+    ApiOptions,
+    FleetOptions,
+    SourceOptions,
+)
+
+__all__ = ["Context", "RedisTable", "Site", "nearest"]
+
+_NOT_COMPUTED = ("path", "log_format", "log_level", "api", "alerts", "actions", "fleets")  # by a voter
+
+
+class RedisTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, repr_omit_defaults=True):
+    """Where the vote store is. url or urls; user and password may stand in them or beside.
+
+    ca_file, cert_file, key_file: PEM, for `rediss://` and `sentinels://`. sentinel_username, sentinel_password: where
+    the Sentinels want them.
+    """
+
+    url: str = ""
+    urls: tuple[str, ...] = ()
+    username: str = ""
+    password: str = ""
+    ca_file: str = ""
+    cert_file: str = ""
+    key_file: str = ""
+    sentinel_username: str = ""
+    sentinel_password: str = ""
+
+    @property
+    def all(self) -> tuple[str, ...]:
+        """Every address, in the order in which the lease is looked for."""
+        return self.urls or ((self.url,) if self.url else ())
+
+
+class Site(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One site. kafka: options of the client, by librdkafka's names. keys: public ones of all voters, or none.
+    signing_key: file of the private key of the voter that runs here. fed_by: who fills it while another is active."""
+
+    kafka: dict[str, Any]
+    redis: RedisTable = RedisTable()
+    voters: tuple[str, ...] = ("r1",)
+    keys: dict[str, str] = {}
+    signing_key: str = ""
+    fed_by: Literal["copier", "mirror"] = "copier"
+
+
+class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The whole file. path: where it was read from. max_source_lag_s: see `kafka/source_lag.py`."""
+
+    sites: dict[str, Site]
+    namespace: str = "finality"
+    max_source_lag_s: float = 30.0
+    sources: dict[str, SourceOptions] = {}
+    path: str = ""
+    log_format: Literal["auto", "text", "json"] = "auto"
+    log_level: Level = "info"
+    api: ApiOptions = ApiOptions()
+    alerts: AlertOptions = AlertOptions()
+    actions: ActionOptions = ActionOptions()
+    fleets: dict[str, FleetOptions] = {}
+
+    def site(self, name: str) -> Site:
+        """A site by name. Raises `UsageError` with the nearest known name."""
+        found = self.sites.get(name)
+        if found is None:
+            raise UsageError(f"site {name!r} is not in {self.path}{nearest(name, self.sites)}")
+        return found
+
+    @property
+    def fingerprint(self) -> str:
+        """Twelve hex digits over the settings without secrets."""
+        document = msgspec.to_builtins(self)
+        for name in _NOT_COMPUTED:
+            document.pop(name, None)
+        clean = _without_secrets(document)
+        return sha256(msgspec.json.encode(clean, order="sorted")).hexdigest()[:12]
+
+
+def nearest(name: str, known: Mapping[str, Any] | set[str]) -> str:
+    """The end of an error message: the closest known name, or else all of them."""
+    found = get_close_matches(name, list(known), 1)
+    return f"; did you mean {found[0]!r}?" if found else f"; known are {', '.join(sorted(known))}"
+
+
+def _without_secrets(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {
+            key: "***"
+            if any(word in key for word in ("password", "secret", "signing_key", "url"))
+            else _without_secrets(item)
+            for key, item in value.items()
+        }
+    if isinstance(value, list):
+        return [_without_secrets(item) for item in value]
+    return value
