@@ -14,10 +14,9 @@ from heapq import nlargest
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from finality.api.followed_index import FollowedIndex
+from finality.api.change_feed import ChangeFeed
 from finality.api.http.app import build_app
 from finality.api.http.given import Given
-from finality.api.http.kept_answers import KeptAnswer
 from finality.api.http.limits import VERIFY_S
 from finality.api.http.serve import Server
 from finality.api.noted import Noted
@@ -28,7 +27,9 @@ from finality.core.errors import FinalityError
 from finality.core.figures import Figure
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.dead_letter import Letter
+from finality.host.shared import Shared
 from finality.kafka.resend import source_topics
+from finality.runtime.kept_answers import KeptAnswer
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.telemetry.serve_pages import Address
 from finality.settings import Context
@@ -65,20 +66,27 @@ class ApiOptions(NamedTuple):
 
 
 class ApiService:
-    """A `Loop`. Raises `UsageError` for an address that cannot be had."""
+    """A `Loop`. Raises `UsageError` for an address that cannot be had. `url` is where it listens.
 
-    def __init__(self, context: Context, site: str, access: Access, options: ApiOptions) -> None:
+    With `shared` it uses the job index of the host instead of `options.file`.
+    """
+
+    def __init__(
+        self, context: Context, site: str, access: Access, options: ApiOptions, shared: Shared | None = None
+    ) -> None:
         self._context = context
         self._name = site
         self._closed = options.closed
-        self._index = FollowedIndex(context, site, options.file)
+        self._shared = (shared or Shared(context, site, options.file)).retain()
+        self._index = self._shared.index()
+        self._feed = ChangeFeed()
         self._pool = ThreadPoolExecutor(4, "ask")
         self._verify = VerifyBeside(context, site, VERIFY_S)
         self._contracts = KeptAnswer("contracts", self._read_contracts, self._pool, 5)
         given = Given(
             site=site,
             jobs=self._index.jobs,
-            changes=self._index.changes,
+            changes=self._feed.changes,
             history=self._history,
             verify=self._verify,
             sites=KeptAnswer("sites", self._read_sites, self._pool, 5),
@@ -93,8 +101,9 @@ class ApiService:
         )
         self._server = Server(build_app(given, access, options.more), options.listen, options.cert, options.key)
         scheme = "https" if options.cert else "http"
-        at = f"{scheme}://{self._server.address}"
-        SERVICE_LOG.event("listening", f"the API listens at {at}", address=at)
+        self.url = f"{scheme}://{self._server.address}"
+        self._index.subscribe(self._feed)
+        SERVICE_LOG.event("listening", f"the API listens at {self.url}", address=self.url)
 
     def step(self) -> int:
         """Read and write a little. Raises `DependencyError` while brokers are away; the server goes on."""
@@ -104,7 +113,7 @@ class ApiService:
 
     def figures(self) -> list[Figure]:
         """Numbers for whoever watches."""
-        found = self._index.figures()
+        found = [Figure("finality_streams", self._feed.changes.streams), *self._index.figures()]
         with suppress(FinalityError):  # the index is busy, or not there yet
             until = int(time.time()) if self._ticks() else self._index.jobs.newest_second() + 1
             for kind, row in list(self._index.jobs.achieved(until - _WINDOW_S, until).items())[:_KINDS]:
@@ -113,11 +122,12 @@ class ApiService:
 
     def close(self) -> None:
         """End streams, answer what is under way, free files and connections."""
-        self._index.changes.end()
+        self._index.unsubscribe(self._feed)
+        self._feed.changes.end()
         self._verify.close()
         self._server.close()
-        self._index.close()
         self._closed()
+        self._shared.release()
         self._pool.shutdown(wait=False, cancel_futures=True)
 
     def _history(self, key: str, partition: int) -> tuple[int, list[CertifiedEntry]]:

@@ -14,12 +14,13 @@ from finality.cli.output import show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.stack import ended_by_signals
 from finality.core.errors import Failed, IntegrityFault, UsageError
+from finality.drills.past import REPORTS, WATCHED, past_drills
 from finality.runtime.notes import note
 from finality.verify.drill_report import check_report
 
 __all__ = ["OUT", "app", "verify_command"]
 
-OUT = Path(".finality/drills")
+OUT = REPORTS
 app = typer.Typer(no_args_is_help=True, help="Failover drills: break a site on purpose, and prove what came of it.")
 
 Out = Annotated[Path, typer.Option("--out", help="Folder of the reports.")]
@@ -32,7 +33,6 @@ def list_drills(ctx: typer.Context, out: Out = OUT, json: AsJson = False) -> Non
 
     Example: finality drills list
     """
-    from finality.drills.past import WATCHED, past_drills
     from finality.drills.scenario import read_scenario, shipped
 
     scenarios = {name: read_scenario(name).scenario.title for name in shipped()}

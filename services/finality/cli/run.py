@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from enum import StrEnum
 from math import inf
 from pathlib import Path
@@ -11,33 +10,19 @@ from typing import Annotated
 import typer
 
 from finality.cli.context import context_of
-from finality.runtime.build import copier_of, ingest_of, learner_of, reconciler_of
-from finality.runtime.build_projector import projector_of
+from finality.components.launch import Launch
+from finality.components.table import COMPONENTS
+from finality.host.run_service import run_service
+from finality.host.shared import Shared
 from finality.runtime.log_lines import open_lines, secrets_of
 from finality.runtime.run_loop import Loop
-from finality.runtime.run_service import run_service
 from finality.runtime.service_log import SERVICE_LOG
-from finality.runtime.telemetry.traces import Traces, open_traces
-from finality.settings import Context
-from finality.site.open_site import open_site
+from finality.runtime.telemetry.traces import open_traces
 
 __all__ = ["Service", "run"]
 
 
-class Service(StrEnum):
-    """Services that exist."""
-
-    INGEST = "ingest"
-    LEARNER = "learner"
-    RECONCILER = "reconciler"
-    PROJECTOR = "projector"
-    COPIER = "copier"
-    STANDBY = "standby"
-    API = "api"
-    VALIDATOR = "validator"
-    EXECUTOR = "executor"
-    SCALER = "scaler"
-    FLEET = "fleet"
+Service = StrEnum("Service", {name.upper(): name for name in COMPONENTS})  # type: ignore[misc]
 
 
 class LogFormat(StrEnum):
@@ -91,75 +76,20 @@ def run(
     Example: finality run reconciler --site primary --replica r1 --slot 0/1
     """
     context = context_of(ctx)
-    name = site or ("dr" if service in (Service.STANDBY, Service.COPIER) else "primary")
+    name = site or ("dr" if service.value in ("standby", "copier") else "primary")
     context.site(name)
-
-    def build() -> Loop:
-        if service in (Service.API, Service.VALIDATOR, Service.SCALER, Service.FLEET):
-            return _answering(service, context, name, listen, tls_cert, tls_key, index, drills)
-        return _working(service, context, name, replica, slot, origin, topic or (), traces)
-
-    bound = {"service": service.value, "site": name}
-    if service in (Service.RECONCILER, Service.STANDBY, Service.LEARNER):
-        bound["replica"] = replica
+    row = COMPONENTS[service.value]
+    bound = {"service": service.value, "site": name, **({"replica": replica} if row.has_replica else {})}
     form = open_lines(
         SERVICE_LOG, log_format or context.log_format, log_level or context.log_level, secrets_of(context), **bound
     )
-    traces = open_traces(bound, SERVICE_LOG)
-    run_service(build, bound, http, inf if service is Service.INGEST and origin else wait, form)
+    shared, traces = Shared(context, name, index), open_traces(bound, SERVICE_LOG)
+    launch = Launch(
+        shared, replica, slot, origin, topic or (), listen or row.address, tls_cert, tls_key, drills, traces
+    )
 
+    def build() -> Loop:
+        row.require_usable(context)
+        return row.build(launch)
 
-def _answering(
-    service: Service,
-    context: Context,
-    site: str,
-    listen: str,
-    cert: str,
-    key: str,
-    index: Path | None,
-    drills: Path | None,
-) -> Loop:
-    """A service that others ask. Its libraries are an extra, so they are imported here only."""
-    if service is Service.API:
-        from finality.cli.run_api import api_of
-
-        return api_of(context, site, listen or "127.0.0.1:8080", cert, key, index, drills)
-    if service is Service.SCALER:
-        from finality.cli.run_scaling import scaler_of
-
-        return scaler_of(context, site, listen or "127.0.0.1:8091", cert, key, index)
-    if service is Service.FLEET:
-        from finality.cli.run_scaling import fleet_of
-
-        return fleet_of(context, site, index)
-    from finality.cli.run_validator import validator_of
-
-    return validator_of(context, site, listen or "127.0.0.1:8090", cert, key, index)
-
-
-def _working(
-    service: Service,
-    context: Context,
-    site: str,
-    replica: str,
-    slot: str,
-    origin: str,
-    topics: Sequence[str],
-    traces: Traces | None,
-) -> Loop:
-    """A service that reads and writes topics."""
-    handle = open_site(context, site)
-    if service is Service.INGEST:
-        old = open_site(context, origin) if origin not in ("", site) else None
-        return ingest_of(handle, topics, traces=traces, origin=old)
-    if service is Service.COPIER:
-        return copier_of(open_site(context, origin or "primary"), handle, slot)
-    if service is Service.EXECUTOR:
-        from finality.executor.service import executor_of  # with its targets, which no other service needs
-
-        return executor_of(handle)
-    if service is Service.PROJECTOR:
-        return projector_of(handle, slot)
-    if service is Service.LEARNER:
-        return learner_of(handle, replica, slot)
-    return reconciler_of(handle, replica, slot, traces=traces)
+    run_service(build, bound, http, inf if service.value == "ingest" and origin else wait, form)

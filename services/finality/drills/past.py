@@ -8,8 +8,9 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-__all__ = ["WATCHED", "past_drills"]
+__all__ = ["REPORTS", "WATCHED", "past_drills"]
 
+REPORTS = Path(".finality/drills")
 WATCHED = ("certified_ms", "missed")
 _BEFORE = 10  # of the same scenario, to compare with
 _WORSE = 1.5

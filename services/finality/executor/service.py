@@ -2,35 +2,28 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Mapping
 from pathlib import Path
 
 from finality.clock import SystemClock
-from finality.core.errors import FinalityError, UsageError
+from finality.core.errors import UsageError
 from finality.core.interfaces import NoStepHook, StepHook
-from finality.core.names import Names
 from finality.executor.action import Action, read_actions
 from finality.executor.limits import Limits
 from finality.executor.loop import Executor
 from finality.executor.memory import Memory
 from finality.executor.order import Order
 from finality.executor.targets import Means, Result, carry_out
-from finality.kafka.client.connection import KafkaSettings
+from finality.host.shared import Shared
 from finality.kafka.client.group import KafkaGroupReader
 from finality.kafka.client.read_to_end import start_offsets
-from finality.kafka.notes_topic import FollowedNotes
 from finality.outbound.route import Route
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context
-from finality.site.leading import leading_site
 from finality.site.open_site import OpenSite
 from finality.site.own_events import OwnEvents
 
 __all__ = ["actions_of", "executor_of"]
-
-_LOOK_S = 10.0  # between two looks at who leads
 
 
 class _Answers(OwnEvents):
@@ -50,12 +43,12 @@ def actions_of(context: Context) -> dict[tuple[str, str], Action]:
     return read_actions(folder)
 
 
-def executor_of(site: OpenSite, hook: StepHook | None = None) -> Executor:
-    """Raises `UsageError` for an action that cannot be read."""
+def executor_of(site: OpenSite, hook: StepHook | None = None, shared: Shared | None = None) -> Executor:
+    """Raises `UsageError` for an action that cannot be read. `shared` holds the resources of the host."""
     context, clock = site.context, SystemClock()
     actions = actions_of(context)
-    clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
-    notes = FollowedNotes(clusters, Names.of(context.namespace), site.name)
+    shared = shared or Shared(context, site.name)
+    notes, active = shared.notes(), shared.active_site()
     topic = site.names.topic("commands")
 
     def over_gap(topic_id: str, partition: int, offset: int) -> int:
@@ -72,25 +65,9 @@ def executor_of(site: OpenSite, hook: StepHook | None = None) -> Executor:
         actions,
         work,
         _Answers(site),
-        _leads(context, site.name),
+        active.is_here,
         clock,
         SERVICE_LOG,
         hook or NoStepHook(),
         Limits(context.actions),
     )
-
-
-def _leads(context: Context, name: str) -> Callable[[], bool]:
-    """Whether a site leads, as all control topics say; looked at now and then. While none can be read the last answer
-    stands."""
-    known, at = False, 0.0
-
-    def leads() -> bool:
-        nonlocal known, at
-        if time.monotonic() >= at:
-            at = time.monotonic() + _LOOK_S
-            with suppress(FinalityError):
-                known = leading_site(context).name == name
-        return known
-
-    return leads

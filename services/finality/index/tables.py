@@ -92,7 +92,7 @@ def open_tables(path: Path, history: str) -> sqlite3.Connection:
     connection = connect(path)
     try:
         connection.execute("pragma journal_mode = wal")
-        connection.execute("pragma synchronous = off")  # what a power cut spoils is made anew
+        connection.execute("pragma synchronous = normal")  # A power cut loses recent rows but cannot corrupt the file.
         names = {name for (name,) in connection.execute("select name from sqlite_master where type = 'table'")}
         if names and "facts" not in names:
             connection.close()

@@ -97,9 +97,9 @@ class FollowedNotes:
     """The notes of all sites, as they change. home: the site that is kept up to date. trouble: why that does not work
     at present, "" while it does."""
 
-    def __init__(self, sites: Mapping[str, KafkaSettings], names: Names, home: str) -> None:
+    def __init__(self, sites: Mapping[str, KafkaSettings], names: Names, home: str, notes: Notes | None = None) -> None:
         """Reads the own site's topic to its end. Raises `UsageError` where it is missing, `DependencyError`."""
-        self.notes = Notes()
+        self.notes = notes if notes is not None else Notes()
         self.trouble = ""
         self._home = home
         self._topic = names.notes

@@ -40,12 +40,21 @@ class KafkaOtherSites:
 
     def newest(self) -> ActiveSite | None:
         """See `OtherSites`."""
+        return max(filter(None, (log.leads for log in self.logs())), default=None)
+
+    def logs(self) -> list[ControlLog]:
+        """What has been read of each control topic so far."""
         now = self._clock.monotonic_ns()
         if now - self._looked_at >= _LOOK_NS:
             self._looked_at = now
             for row in self._followed:
                 self._read(row)
-        return max(filter(None, (row.log.leads for row in self._followed)), default=None)
+        return [row.log for row in self._followed]
+
+    def close(self) -> None:
+        """Release the connections."""
+        for row in self._followed:
+            row.consumer.close()
 
     def _open(self, settings: KafkaSettings) -> Consumer:
         own = {**CONSUMER, "auto.offset.reset": "earliest", "queued.min.messages": 100, "fetch.wait.max.ms": 5_000}

@@ -3,6 +3,16 @@
 __all__ = ["MODULES"]
 
 MODULES = {  # old path: new path
+    "finality.api.followed_index": "finality.old_names.followed_index",
+    "finality.api.http.kept_answers": "finality.runtime.kept_answers",
+    "finality.cli.open_gate": "finality.components.gate",
+    "finality.cli.run_api": "finality.components.api",
+    "finality.cli.run_scaling": "finality.components.scaling",
+    "finality.cli.run_validator": "finality.components.validator",
+    "finality.runtime.run_service": "finality.host.run_service",
+    "finality.validator.messages": "finality.api.stream.messages",
+    "finality.validator.outcome_filter": "finality.api.stream.outcome_filter",
+    "finality.validator.stream_server": "finality.api.stream.server",
     "finality.api.index": "finality.index",
     "finality.api.index.follow_log": "finality.index.follow_log",
     "finality.api.index.job_query": "finality.index.job_query",

@@ -3,6 +3,10 @@
 __all__ = ["NAMES"]
 
 NAMES = {  # module: old name: new name, with its module where that is another
+    "finality.validator.service": {
+        "ValidatorOptions": "finality.components.validator:ValidatorOptions",
+        "ValidatorService": "finality.components.validator:ValidatorService",
+    },
     "finality.cli.contracts": {
         "COMMAND": "finality.core.records:COMMAND",
         "EVENT": "finality.core.records:EVENT",

@@ -44,6 +44,7 @@ __all__ = [
     "ingest_of",
     "learner_of",
     "reconciler_of",
+    "require_copy",
     "slot_of",
     "state_sink_of",
 ]
@@ -121,13 +122,13 @@ def _ports_of(
 def _recovered(site: OpenSite, partitions: list[int]) -> dict[int, LoadedReplica]:
     """Replicas that go on from the flushed state; where a mirror copies, places are counted from the first record."""
     if not site.is_mirrored:
-        _require_copy(site, partitions)
+        require_copy(site, partitions)
         return recover(site.kafka, site.names, site.genesis_value, site.home, partitions)
     fresh = {partition: Replica(site.genesis_value, partition, site.home) for partition in partitions}
     return {partition: LoadedReplica(replica, 0, 0, 1, "MIRRORED", 0) for partition, replica in fresh.items()}
 
 
-def _require_copy(site: OpenSite, partitions: list[int]) -> None:
+def require_copy(site: OpenSite, partitions: list[int]) -> None:
     """A standby waits for its copier, who decides whether a site begins with the first record or with a state."""
     if site.home == (site.genesis.site, site.genesis.generation):
         return

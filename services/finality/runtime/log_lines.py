@@ -116,6 +116,7 @@ class _Text:
         colour = self._colours.get(event["level"], "")
         level = f"{colour}{event['level']:<7}{_PLAIN if colour else ''}"
         who = " ".join(str(event[key]) for key in ("service", "replica") if key in event)
+        who += f" from {event['origin']}" if "origin" in event else ""
         message = "".join(c if c.isprintable() else ascii(c)[1:-1] for c in event["message"])
         return f"{event['time'][:19]}Z {level} {who}: {message}"
 

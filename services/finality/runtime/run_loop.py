@@ -20,7 +20,7 @@ from finality.core.figures import Figure
 from finality.runtime.service_log import ServiceLog, plain_lines
 from finality.runtime.telemetry.pulse import Pulse
 
-__all__ = ["Loop", "SystemClock", "Together", "patiently", "run_loop", "spare_collector"]
+__all__ = ["Loop", "Stop", "SystemClock", "Together", "patiently", "run_loop", "run_steps", "spare_collector"]
 
 T = TypeVar("T")
 
@@ -72,21 +72,32 @@ class Together:
             loop.close()
 
 
-class _Stop:
+class Stop:
+    """A request to stop. It is a plain flag, so a signal handler may set it."""
+
     def __init__(self) -> None:
         self.asked = False
 
-    def ask(self, number: int, frame: FrameType | None) -> None:
+    def ask(self, number: int = 0, frame: FrameType | None = None) -> None:
+        """Request the stop."""
         self.asked = True
 
+    def back_off(self, failures: int) -> None:
+        """Sleep before a retry, longer after more failures, but not beyond a request to stop."""
+        until = time.monotonic() + _BACKOFF_S[min(failures, len(_BACKOFF_S) - 1)]
+        while not self.asked and time.monotonic() < until:
+            time.sleep(_BACKOFF_S[0])
 
-def patiently(build: Callable[[], T], log: Said, limit_s: float = 120.0, pulse: Pulse | None = None) -> T:
+
+def patiently(
+    build: Callable[[], T], log: Said, limit_s: float = 120.0, pulse: Pulse | None = None, stop: Stop | None = None
+) -> T:
     """What `build` makes, tried again while a dependency is away: services and brokers start in any order.
 
-    Raises the last error when `limit_s` is over, and at once one that waiting does not heal.
+    Raises the last error when `limit_s` is over or `stop` is requested, and at once one that waiting does not heal.
     """
     deadline = time.monotonic() + limit_s
-    log, pulse = _log_of(log), pulse or Pulse()
+    log, pulse, stop = _log_of(log), pulse or Pulse(), stop or Stop()
     failures = 0
     while True:
         try:
@@ -99,7 +110,9 @@ def patiently(build: Callable[[], T], log: Said, limit_s: float = 120.0, pulse: 
             log.begins("waiting", f"waiting: {error}")
             log.look()
             pulse.wait(str(error))
-            time.sleep(_BACKOFF_S[min(failures, len(_BACKOFF_S) - 1)])
+            stop.back_off(failures)
+            if stop.asked:
+                raise
             failures += 1
 
 
@@ -116,28 +129,33 @@ def spare_collector() -> None:
 def run_loop(step: Callable[[], int], close: Callable[[], None], log: Said, pulse: Pulse | None = None) -> None:
     """Run `step` until SIGTERM or SIGINT, then `close`. Dependencies that are away are waited for, with backoff; any
     other error ends the process."""
-    stop, log, pulse = _Stop(), _log_of(log), pulse or Pulse()
+    stop = Stop()
     signal.signal(signal.SIGTERM, stop.ask)
     signal.signal(signal.SIGINT, stop.ask)
+    try:
+        run_steps(step, _log_of(log), pulse or Pulse(), stop)
+    finally:
+        close()
+
+
+def run_steps(step: Callable[[], int], log: ServiceLog, pulse: Pulse, stop: Stop) -> None:
+    """Run `step` until a stop is requested. Retry with backoff while a dependency is unavailable."""
     failures = 0
     spare_collector()
     sys.setswitchinterval(_SWITCH_S)
-    try:
-        while not stop.asked:
-            try:
-                began = time.monotonic()
-                if not step() and time.monotonic() - began < _REST_S:
-                    time.sleep(_REST_S)
-                failures = 0
-                log.look()
-                pulse.beat()
-            except FinalityError as error:
-                if error.disposition is not Disposition.RETRY:
-                    raise
-                log.begins("waiting", f"waiting: {error}", calm_s=_CALM_S)
-                log.look()
-                pulse.wait(str(error))
-                time.sleep(_BACKOFF_S[min(failures, len(_BACKOFF_S) - 1)])
-                failures += 1
-    finally:
-        close()
+    while not stop.asked:
+        try:
+            began = time.monotonic()
+            if not step() and time.monotonic() - began < _REST_S:
+                time.sleep(_REST_S)
+            failures = 0
+            log.look()
+            pulse.beat()
+        except FinalityError as error:
+            if error.disposition is not Disposition.RETRY:
+                raise
+            log.begins("waiting", f"waiting: {error}", calm_s=_CALM_S)
+            log.look()
+            pulse.wait(str(error))
+            stop.back_off(failures)
+            failures += 1

@@ -17,7 +17,7 @@ import re
 import threading
 from collections.abc import Callable, Mapping
 from time import monotonic
-from typing import Protocol
+from typing import Any, Protocol
 
 from finality.core.interfaces import Level
 from finality.runtime.notes import note
@@ -187,7 +187,39 @@ class ServiceLog:
             return
 
 
-SERVICE_LOG = ServiceLog(plain_lines(note))  # of this process
+class ProcessLog(ServiceLog):
+    """The log of a process. A thread that runs one of several components can route its calls to that component's log,
+    so that drivers need not know which component they work for."""
+
+    def __init__(self, write: Write) -> None:
+        super().__init__(write)
+        self._local = threading.local()
+
+    def route(self, log: ServiceLog) -> None:
+        """Send the calling thread's events, states and questions to this log from now on."""
+        self._local.log = log
+
+    def _routed(self) -> ServiceLog:
+        return getattr(self._local, "log", self)
+
+    def event(self, *args: Any, **values: Any) -> None:
+        """See `Log.event`."""
+        ServiceLog.event(self._routed(), *args, **values)
+
+    def begins(self, *args: Any, **values: Any) -> None:
+        """See `Log.begins`."""
+        ServiceLog.begins(self._routed(), *args, **values)
+
+    def ends(self, *args: Any, **values: Any) -> None:
+        """See `Log.ends`."""
+        ServiceLog.ends(self._routed(), *args, **values)
+
+    def asks(self, *args: Any, **values: Any) -> None:
+        """See `ServiceLog.asks`."""
+        ServiceLog.asks(self._routed(), *args, **values)
+
+
+SERVICE_LOG = ProcessLog(plain_lines(note))
 
 
 class _Troubled(Protocol):

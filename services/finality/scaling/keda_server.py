@@ -15,7 +15,7 @@ from typing import Any
 
 import grpc
 
-from finality.api.http.serve import check_certificate
+from finality.runtime.certificates import check_certificate
 from finality.runtime.serve_grpc import GrpcServer, messages_of
 from finality.runtime.telemetry.serve_pages import Address
 

@@ -15,16 +15,17 @@ from typing import Any, NamedTuple, Protocol
 
 import msgspec
 
-from finality.api.followed_index import FollowedIndex, Heard
-from finality.api.http.kept_answers import KeptAnswer
 from finality.core.errors import FinalityError
 from finality.core.figures import Figure
 from finality.core.interfaces import Clock
 from finality.core.names import Names
+from finality.host.shared import Shared
+from finality.index.job_index import Subscriber
 from finality.index.write_index import Change
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.unread_sources import behind
 from finality.options import FleetOptions
+from finality.runtime.kept_answers import KeptAnswer
 from finality.runtime.service_log import SERVICE_LOG
 from finality.scaling.governor import Governor, Seen
 from finality.scaling.memory import FleetMemory
@@ -85,15 +86,15 @@ class Asked:
         """See `Workers`."""
 
 
-class _Delay(Heard):
+class _Delay(Subscriber):
     """How late certified entries are read, smoothed. s: in seconds of a site whose time goes on by itself."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self.s = 0.0
 
-    def changed(self, changes: Sequence[Change]) -> None:
-        """See `Heard`."""
+    def written(self, changes: Sequence[Change], numbers: Mapping[int, int], epoch: int) -> None:
+        """See `Subscriber`."""
         times = [int(change.said.time) for change in changes if change.said.time]
         if times:
             late = min(max(0.0, (self._clock.wall_ns() - max(times)) / 1e9), 10.0)
@@ -107,7 +108,10 @@ class _Fleet(NamedTuple):
 
 
 class ScalingService:
-    """A `Loop`. fleets: options, and who brings each to its size. file: of the index, None = a temporary one."""
+    """A `Loop`. fleets: options, and who brings each to its size. file: of the index, None = a temporary one.
+
+    With `shared` it uses the job index of the host instead of `file`.
+    """
 
     def __init__(
         self,
@@ -117,12 +121,15 @@ class ScalingService:
         memory: FleetMemory,
         clock: Clock,
         file: Path | None = None,
+        shared: Shared | None = None,
     ) -> None:
         self._clock = clock
         self._memory = memory
         self._server: Server | None = None
         self._delay = _Delay(clock)
-        self._index = FollowedIndex(context, site, file, self._delay)
+        self._shared = (shared or Shared(context, site, file)).retain()
+        self._index = self._shared.index()
+        self._index.subscribe(self._delay)
         self._pool = ThreadPoolExecutor(1, "status")
         self._status = KeptAnswer("the site's status", lambda: statuses_of(context, [site]), self._pool, _STATUS_S)
         self._unread = {
@@ -165,7 +172,7 @@ class ScalingService:
 
     def figures(self) -> list[Figure]:
         """Numbers for whoever watches."""
-        found = self._index.figures()
+        found = [Figure("finality_streams", 0), *self._index.figures()]
         for name, fleet in self._fleets.items():
             found.append(Figure("finality_fleet_workers", fleet.governor.size, (name,)))
             found.append(Figure("finality_fleet_blind", float(fleet.governor.is_blind), (name,)))
@@ -177,10 +184,11 @@ class ScalingService:
         """Free files and connections; workers go on."""
         if self._server is not None:
             self._server.close()
-        self._index.close()
+        self._index.unsubscribe(self._delay)
         for fleet in self._fleets.values():
             fleet.workers.close()
         self._memory.close()
+        self._shared.release()
         self._pool.shutdown(wait=False, cancel_futures=True)
 
     def _backlog(self, context: Context, site: str, service: str) -> Callable[[], int]:

@@ -1,7 +1,6 @@
-"""Watches from outside whether jobs come to their contracts, and tells programs and people.
+"""Watches from outside whether jobs come to their contracts, and tells people.
 
-`service.py` is the loop. Programs get a stream of job states by gRPC (`stream_server.py`), with a filter of the jobs
-that have an outcome (`outcome_filter.py`). Beside it, `drift.py` counts how often in a row a job was found to owe
-something that nobody mends, and `probes.py` asks what contracts name as a sign of life. `problems.py` puts all that
-into words for `finality.alerting`. Nothing here makes an outcome, and nothing waits for it.
+`service.py` is the loop. `drift.py` counts how often in a row a job was found to owe something that nobody mends, and
+`probes.py` asks what contracts name as a sign of life. `problems.py` puts all that into words for `finality.alerting`.
+Nothing here makes an outcome, and nothing waits for it.
 """

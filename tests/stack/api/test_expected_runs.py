@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from finality.cli.run_validator import validator_of
+from finality.components.validator import validator_of
 from finality.core.notes import note_key
 from finality.lab.stack import Stack
 from finality.settings import load_context

@@ -13,10 +13,10 @@ from typing import Any
 import grpc
 import pytest
 
-from finality.cli.run_validator import validator_of
+from finality.api.stream.messages import SERVICE, message
+from finality.components.validator import validator_of
 from finality.lab.stack import Stack
 from finality.settings import load_context
-from finality.validator.messages import SERVICE, message
 from support.api.served_site import ServedSite
 from support.waiting import until
 from support.web.alert_receivers import SECRET, WebhookServer

@@ -6,6 +6,7 @@ from finality.api.access.gate import Gate
 from finality.api.access.keeper import Keeper, repeat
 from finality.clock import SystemClock
 from finality.core.names import Names
+from finality.core.notes import Followed
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import FollowedNotes
 from finality.runtime.service_log import SERVICE_LOG
@@ -18,14 +19,15 @@ _RENEW_S = 1.0
 _CALM_S = 60.0
 
 
-def access_of(context: Context, site: str, *, is_local: bool = False) -> Gate:
-    """Who may use the API of a site, kept up to date until it is closed. is_local: see `Gate`.
+def access_of(context: Context, site: str, *, is_local: bool = False, notes: Followed | None = None) -> Gate:
+    """Who may use the API of a site, kept up to date until it is closed. is_local: see `Gate`. The gate closes `notes`;
+    without them it starts a consumer of its own.
 
     Raises `UsageError` where the topic of notes is missing, `DependencyError` where Kafka does not answer.
     """
     clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
     context.site(site)
-    keeper = Keeper(FollowedNotes(clusters, Names.of(context.namespace), site), SystemClock())
+    keeper = Keeper(notes or FollowedNotes(clusters, Names.of(context.namespace), site), SystemClock())
     keeper.ends_with(repeat(keeper.step, _STEP_S, "notes"))
     if not context.api.oidc.issuer:
         return Gate(keeper, None, SystemClock(), is_local)

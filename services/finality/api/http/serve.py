@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 import socket
-import ssl
 from contextlib import suppress
 from threading import Thread
 from typing import Any
@@ -12,6 +11,7 @@ from typing import Any
 import uvicorn
 
 from finality.core.errors import UsageError
+from finality.runtime.certificates import check_certificate
 from finality.runtime.log_lines import LibraryLines
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.telemetry.serve_pages import Address
@@ -76,16 +76,3 @@ def _listen(address: Address) -> socket.socket:
         ) from None
     # asyncio sends without delay on sockets that name their protocol only; else each answer waits 40 ms for an ACK
     return socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP, fileno=made.detach())
-
-
-def check_certificate(cert: str, key: str) -> None:
-    """Raises `UsageError` for PEM files that cannot be served with; "" for both is plain text."""
-    if bool(cert) != bool(key):
-        raise UsageError("--tls-cert and --tls-key belong together: name both files, or none")
-    if not cert:
-        return
-    try:
-        ssl.create_default_context(ssl.Purpose.CLIENT_AUTH).load_cert_chain(cert, key)
-    except (OSError, ssl.SSLError) as error:
-        reason = getattr(error, "strerror", None) or error
-        raise UsageError(f"--tls-cert {cert}, --tls-key {key}: {reason}; name PEM files that belong together") from None

@@ -10,7 +10,6 @@ from litestar.handlers import HTTPRouteHandler
 
 from finality.api.documents import Alert, DeadLetterRow, Partition, SiteRow, TakeoverRow
 from finality.api.http.given import Given
-from finality.api.http.kept_answers import PATIENCE_S
 from finality.api.http.limits import LETTERS
 from finality.api.http.moments import time_of_ms
 from finality.api.http.problems import may_answer
@@ -19,6 +18,7 @@ from finality.api.http.visitors import must_be, visitor_of
 from finality.api.visitor import Visitor
 from finality.core.job_key import is_job_key, parse_job_key
 from finality.core.results.dead_letter import Letter
+from finality.runtime.kept_answers import PATIENCE_S
 
 __all__ = ["site_routes"]
 

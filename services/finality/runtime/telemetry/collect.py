@@ -17,14 +17,24 @@ from finality.runtime.run_loop import Loop
 from finality.runtime.telemetry.pulse import Pulse
 from finality.workers.reconciler import Reconciler
 
-__all__ = ["ServiceMetrics", "registry_of"]
+__all__ = ["MergedMetrics", "ServiceMetrics", "registry_of"]
 
 
 class ServiceMetrics(Collector):
-    """All numbers of one process. who: labels of every number. states: what hinders the process, with its text."""
+    """All numbers of one process. who: labels of every number. states: what hinders the process, with its text.
 
-    def __init__(self, who: Mapping[str, str], pulse: Pulse, states: Callable[[], Mapping[str, str]] = dict) -> None:
-        self._who = dict(who)
+    Of several components in one process, only one may report the `process_wide` metrics.
+    """
+
+    def __init__(
+        self,
+        who: Mapping[str, str],
+        pulse: Pulse,
+        states: Callable[[], Mapping[str, str]] = dict,
+        process_wide: bool = True,
+    ) -> None:
+        self._who = who
+        self._process_wide = process_wide
         self._pulse = pulse
         self._states = states
         self._figures: Callable[[], Iterable[Figure]] = lambda: ()
@@ -52,7 +62,7 @@ class ServiceMetrics(Collector):
             Figure("finality_ready", int(not self._pulse.lacks_readiness())),
             Figure("finality_last_step_timestamp_seconds", stepped),
             *by_label("finality_hindered", dict.fromkeys(self._states(), 1)),
-            *by_label("finality_client_errors_total", ERRORS),
+            *by_label("finality_client_errors_total", ERRORS if self._process_wide else {}),
         ]
 
     def _family(self, name: str, figures: list[Figure]) -> Metric:
@@ -75,6 +85,23 @@ class ServiceMetrics(Collector):
         return family
 
 
+class MergedMetrics(Collector):
+    """The metrics of several components. Prometheus accepts each metric family only once in a response."""
+
+    def __init__(self, parts: Callable[[], Iterable[ServiceMetrics]]) -> None:
+        self._parts = parts
+
+    def collect(self) -> Iterator[Metric]:
+        """One family for each metric name, with the samples of every component."""
+        families: dict[str, Metric] = {}
+        for part in self._parts():
+            for family in part.collect():
+                known = families.setdefault(family.name, family)
+                if known is not family:
+                    known.samples += family.samples
+        yield from families.values()
+
+
 def _patiently(figures: Callable[[], Iterable[Figure]]) -> list[Figure]:
     """The loop may change a collection while it is read; the next try finds it at rest."""
     for _ in range(10):
@@ -85,7 +112,7 @@ def _patiently(figures: Callable[[], Iterable[Figure]]) -> list[Figure]:
     return []
 
 
-def registry_of(metrics: ServiceMetrics) -> CollectorRegistry:
+def registry_of(metrics: Collector) -> CollectorRegistry:
     """The service's numbers, and those of its process (memory, CPU time, open files)."""
     registry = CollectorRegistry(auto_describe=False)
     registry.register(metrics)

@@ -1,0 +1,30 @@
+"""Internal. Passes the changes of the job index on to the live streams of one server."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from finality.api.http.live import Changes
+from finality.api.http.show_jobs import job_of_change
+from finality.index.follow_log import history_id
+from finality.index.job_index import Subscriber
+from finality.index.write_index import Change
+from finality.site.open_site import OpenSite
+
+__all__ = ["ChangeFeed"]
+
+
+class ChangeFeed(Subscriber):
+    """Fills `changes`. It builds job documents only while a stream is open."""
+
+    def __init__(self) -> None:
+        self.changes = Changes()
+
+    def started(self, site: OpenSite, numbers: Mapping[int, int], epoch: int) -> None:
+        """See `Subscriber`."""
+        self.changes.begin(history_id(site), dict(numbers), epoch)
+
+    def written(self, changes: Sequence[Change], numbers: Mapping[int, int], epoch: int) -> None:
+        """See `Subscriber`."""
+        jobs = [job_of_change(change) for change in changes] if self.changes.streams else []
+        self.changes.tell(jobs, numbers, len(jobs) == len(changes), epoch)

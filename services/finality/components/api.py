@@ -1,0 +1,57 @@
+"""The factory for the HTTP API and the dashboard."""
+
+from __future__ import annotations
+
+from functools import partial
+from pathlib import Path
+
+from finality.components.launch import Launch
+from finality.core.errors import UsageError
+from finality.core.names import Names
+from finality.drills.past import REPORTS, past_drills
+from finality.host.shared import Shared
+from finality.kafka.client.connection import KafkaSettings
+from finality.settings import Context
+
+try:
+    from finality.api.access.issuer_routes import issuer_routes
+    from finality.api.access.session_routes import session_routes
+    from finality.api.intake.outbox import Outbox
+    from finality.api.intake.routes import intake_routes
+    from finality.api.routes.alerts import alert_routes
+    from finality.api.service import ApiOptions, ApiService
+    from finality.components.gate import gate_of
+except ModuleNotFoundError as error:
+    raise UsageError(f"the API needs the package {error.name}: install finality[api]") from None
+
+__all__ = ["api_of", "build"]
+
+
+def build(launch: Launch) -> ApiService:
+    """The API. Raises `UsageError` for an address that it cannot or must not serve."""
+    shared, context = launch.shared, launch.shared.context
+    address, gate = gate_of(launch)
+    try:
+        clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
+        outbox = Outbox(clusters, Names.of(context.namespace), shared.active_site().name)
+        more = [
+            session_routes(gate),
+            issuer_routes(gate, gate.issuer),
+            intake_routes(context, gate, outbox),
+            alert_routes(gate, gate.noted.listing),
+        ]
+        drills = partial(past_drills, launch.drills or REPORTS)
+        options = ApiOptions(address, gate.noted, launch.cert, launch.key, None, drills, more, gate.close)
+        service = ApiService(context, shared.site, gate, options, shared)
+    except BaseException:
+        gate.close()
+        raise
+    launch.announce(service.url)
+    return service
+
+
+def api_of(
+    context: Context, site: str, listen: str, cert: str, key: str, file: Path | None, drills: Path | None = None
+) -> ApiService:
+    """The API without a host. `file` holds its job index, and `drills` the drill reports."""
+    return build(Launch(Shared(context, site, file), listen=listen, cert=cert, key=key, drills=drills))

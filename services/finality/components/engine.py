@@ -1,0 +1,57 @@
+"""Internal. Factories for the components that read and write the logs."""
+
+from __future__ import annotations
+
+from finality.components.launch import Launch
+from finality.core.errors import DependencyError, UsageError
+from finality.runtime.build import copier_of, ingest_of, learner_of, reconciler_of, require_copy, slot_of
+from finality.runtime.build_projector import projector_of
+from finality.runtime.run_loop import Loop
+from finality.site.open_site import OpenSite, open_site
+
+__all__ = ["copier", "ingest", "learner", "projector", "voter"]
+
+
+def _own(launch: Launch) -> OpenSite:
+    return open_site(launch.shared.context, launch.shared.site)
+
+
+def _origin(launch: Launch) -> OpenSite | None:
+    """The former site whose source topics ingest reads. Under `serve`, its state never stops the active site."""
+    if launch.origin in ("", launch.shared.site):
+        return None
+    try:
+        return open_site(launch.shared.context, launch.origin)
+    except UsageError as error:
+        if launch.supervised:
+            raise DependencyError(f"the source topics of site {launch.origin} cannot be read: {error}") from None
+        raise
+
+
+def ingest(launch: Launch) -> Loop:
+    """Ingest, reading the source topics of its own site or of `launch.origin`."""
+    return ingest_of(_own(launch), launch.topics, traces=launch.traces, origin=_origin(launch))
+
+
+def voter(launch: Launch) -> Loop:
+    """The reconciler. The same loop is the standby while another site is active."""
+    return reconciler_of(_own(launch), launch.replica, launch.slot, traces=launch.traces)
+
+
+def learner(launch: Launch) -> Loop:
+    """A replica without a vote."""
+    return learner_of(_own(launch), launch.replica, launch.slot)
+
+
+def projector(launch: Launch) -> Loop:
+    """The projector. Under `serve` it waits for the copier, which decides where the log of an empty site starts."""
+    site = _own(launch)
+    if launch.supervised and not site.is_mirrored:
+        require_copy(site, slot_of(launch.slot, site.genesis.partitions))
+    return projector_of(site, launch.slot)
+
+
+def copier(launch: Launch) -> Loop:
+    """The copier, from `launch.origin` to its own site."""
+    site = _own(launch)
+    return copier_of(open_site(site.context, launch.origin or "primary"), site, launch.slot)

@@ -1,0 +1,38 @@
+"""Authentication for the components that serve requests."""
+
+from __future__ import annotations
+
+from finality.api.access import access_of
+from finality.api.access.gate import Gate
+from finality.components.launch import Launch
+from finality.core.errors import DependencyError, UsageError
+from finality.host.shared import Shared
+from finality.runtime.telemetry.serve_pages import Address, address_of
+from finality.settings import Context
+
+__all__ = ["gate_of", "open_gate"]
+
+_LOOPBACK = ("127.0.0.1", "::1", "localhost")
+
+
+def gate_of(launch: Launch) -> tuple[Address, Gate]:
+    """The address to listen on, and the gate that authenticates its callers.
+
+    An address that other machines can reach needs a token or an issuer first. Without one this raises `UsageError`, or
+    `DependencyError` under `serve`: creating a token needs the topics that `serve` creates, so it has to keep running.
+    """
+    address, shared = address_of(launch.listen, "--listen"), launch.shared
+    is_local = address.host in _LOOPBACK
+    gate = access_of(shared.context, shared.site, is_local=is_local, notes=shared.notes())
+    if not is_local and not gate.knows_anybody:
+        gate.close()
+        raise (DependencyError if launch.supervised else UsageError)(
+            f"--listen {address}: other machines could reach it, and no token exists yet; listen on 127.0.0.1, or "
+            "create one: finality api token add --name NAME --role admin --tenant '*'"
+        )
+    return address, gate
+
+
+def open_gate(context: Context, site: str, listen: str) -> tuple[Address, Gate]:
+    """`gate_of` without a host."""
+    return gate_of(Launch(Shared(context, site), listen=listen))

@@ -1,0 +1,89 @@
+"""The factories for `scaler`, which reports fleet sizes to KEDA, and `fleet`, which runs local worker processes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+
+from finality.clock import SystemClock
+from finality.components.launch import Launch
+from finality.core.contracts.quantity import parse_duration
+from finality.core.errors import UsageError
+from finality.host.shared import Shared
+from finality.options import FleetOptions
+from finality.runtime.telemetry.serve_pages import address_of
+from finality.settings import Context
+
+try:
+    from finality.scaling.keda_server import KedaServer
+    from finality.scaling.memory import FleetMemory
+    from finality.scaling.processes import Processes, state_of
+    from finality.scaling.service import Asked, ScalingService, Workers
+except ModuleNotFoundError as error:
+    raise UsageError(f"scaling needs the package {error.name}: install finality[api]") from None
+
+__all__ = ["build_fleet", "build_scaler", "check_fleet", "check_scaler", "fleet_of", "scaler_of"]
+
+
+def _service(shared: Shared, fleets: Mapping[str, tuple[FleetOptions, Workers]]) -> ScalingService:
+    clock = SystemClock()
+    memory = FleetMemory(shared.notes(), clock, shared.site)
+    return ScalingService(shared.context, shared.site, fleets, memory, clock, shared=shared)
+
+
+def check_scaler(context: Context) -> None:
+    """Raise `UsageError` unless a fleet without a command is configured."""
+    if all(row.command for row in context.fleets.values()):
+        raise UsageError(f"{context.path} names no fleet for KEDA: add a table [fleets.NAME] without 'command'")
+
+
+def check_fleet(context: Context) -> None:
+    """Raise `UsageError` unless a fleet with a command is configured."""
+    if not any(row.command for row in context.fleets.values()):
+        raise UsageError(f"{context.path} names no fleet with a command: add one to a table [fleets.NAME]")
+
+
+def build_scaler(launch: Launch) -> ScalingService:
+    """Reports the sizes of all fleets without a command to KEDA. Raises `UsageError`."""
+    context = launch.shared.context
+    asked = {name: Asked() for name, row in context.fleets.items() if not row.command}
+    address = address_of(launch.listen, "--listen")
+    scaled = {name: workers for name, workers in asked.items() if not context.fleets[name].advise}
+    service = _service(launch.shared, {name: (context.fleets[name], workers) for name, workers in asked.items()})
+    try:
+        server = KedaServer(
+            lambda name: scaled[name].size if name in scaled else None,
+            lambda: ", ".join(scaled) or "none",
+            address,
+            launch.cert,
+            launch.key,
+        )
+    except BaseException:
+        service.close()
+        raise
+    service.answers(server)
+    return service
+
+
+def build_fleet(launch: Launch) -> ScalingService:
+    """Runs the local processes of all fleets with a command. Raises `UsageError`."""
+    context = launch.shared.context
+    fleets: dict[str, tuple[FleetOptions, Workers]] = {}
+    for name, row in context.fleets.items():
+        if row.command:
+            where = Path(context.path).parent / row.folder
+            grace_s = parse_duration(row.grace) / 1e9
+            fleets[name] = (row, Processes(name, row.command, state_of(context, name), where, grace_s))
+    return _service(launch.shared, fleets)
+
+
+def scaler_of(context: Context, site: str, listen: str, cert: str, key: str, file: Path | None) -> ScalingService:
+    """The scaler without a host. `file` holds its job index."""
+    check_scaler(context)
+    return build_scaler(Launch(Shared(context, site, file), listen=listen, cert=cert, key=key))
+
+
+def fleet_of(context: Context, site: str, file: Path | None) -> ScalingService:
+    """The local fleet without a host. `file` holds its job index."""
+    check_fleet(context)
+    return build_fleet(Launch(Shared(context, site, file)))

@@ -1,0 +1,89 @@
+"""Internal. One row for each component. To add a component, write its factory and add its row here."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from importlib import import_module
+from typing import Any, NamedTuple
+
+from finality.components.launch import Launch
+from finality.runtime.run_loop import Loop
+from finality.settings import Context
+
+__all__ = ["COMPONENTS", "Component"]
+
+
+class Component(NamedTuple):
+    """How to run one service.
+
+    factory: `module:function` in this package; the function takes a `Launch` and returns a `Loop`. permissions: the
+    sections of `kafka-rights.toml` that it needs. check: `module:function` that takes the configuration and raises
+    `UsageError` if the component cannot run with it. port: where it listens by default, or 0. is_served: whether
+    `finality serve` runs it with this configuration. has_replica: it runs under a replica id. has_generation: it is
+    bound to one topic generation and must be rebuilt after a failback creates the next one.
+    """
+
+    factory: str
+    permissions: tuple[str, ...]
+    check: str = ""
+    port: int = 0
+    is_served: Callable[[Context], bool] = lambda context: True
+    has_replica: bool = False
+    has_generation: bool = True
+
+    @property
+    def address(self) -> str:
+        """The default address, or "" if it does not listen."""
+        return f"127.0.0.1:{self.port}" if self.port else ""
+
+    def require_usable(self, context: Context) -> None:
+        """Raise `UsageError` for missing packages or unusable settings. This connects to nothing."""
+        _load(self.factory)
+        if self.check:
+            _load(self.check)(context)
+
+    def build(self, launch: Launch) -> Loop:
+        """Build the component. Raises `DependencyError` while a server that it needs is unreachable."""
+        loop: Loop = _load(self.factory)(launch)
+        return loop
+
+
+def _load(place: str) -> Any:
+    module, _, name = place.partition(":")
+    return getattr(import_module(f"{__package__}.{module}"), name)
+
+
+def _has_second_site(context: Context) -> bool:
+    return len(context.sites) > 1
+
+
+def _has_actions(context: Context) -> bool:
+    """The executor holds credentials and runs programs, so it starts only once an action is allowed to do something."""
+    return bool(context.actions.targets or context.actions.commands)
+
+
+def _has_keda_fleet(context: Context) -> bool:
+    return any(not row.command for row in context.fleets.values())
+
+
+def _has_local_fleet(context: Context) -> bool:
+    return any(row.command for row in context.fleets.values())
+
+
+COMPONENTS: Mapping[str, Component] = {
+    "ingest": Component("engine:ingest", ("ingest",)),
+    "learner": Component("engine:learner", ("learner",), is_served=lambda context: False, has_replica=True),
+    "reconciler": Component("engine:voter", ("reconciler",), has_replica=True),
+    "projector": Component("engine:projector", ("projector",)),
+    "copier": Component("engine:copier", ("copier", "copier-from"), is_served=_has_second_site),
+    "standby": Component("engine:voter", ("standby",), is_served=_has_second_site, has_replica=True),
+    "api": Component("api:build", ("api",), port=8080, has_generation=False),
+    "validator": Component("validator:build", ("validator",), "validator:check", 8090, has_generation=False),
+    "executor": Component("executor:build", ("executor",), "executor:check", is_served=_has_actions),
+    "scaler": Component(
+        "scaling:build_scaler", ("scaler",), "scaling:check_scaler", 8091, _has_keda_fleet, has_generation=False
+    ),
+    "fleet": Component(
+        "scaling:build_fleet", ("scaler",), "scaling:check_fleet", is_served=_has_local_fleet, has_generation=False
+    ),
+}

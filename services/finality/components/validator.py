@@ -1,0 +1,127 @@
+"""The factory for the validator, and for the gRPC job stream that it serves if it has an address."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import ExitStack
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from finality.alerting.receivers.chosen import kind_of
+from finality.alerting.service import Alerting
+from finality.clock import SystemClock
+from finality.components.launch import Launch
+from finality.core.errors import UsageError
+from finality.core.figures import Figure
+from finality.core.interfaces import Clock
+from finality.core.notes import Followed
+from finality.host.shared import Shared
+from finality.runtime.telemetry.serve_pages import Address
+from finality.settings import Context
+from finality.validator.service import LOOK_S, Validator
+
+if TYPE_CHECKING:
+    from finality.api.stream.service import JobStream
+    from finality.api.visitor import Access
+
+__all__ = ["ValidatorOptions", "ValidatorService", "build", "check", "validator_of"]
+
+
+class ValidatorOptions(NamedTuple):
+    """listen: the gRPC address. cert, key: PEM files for TLS, or "". file: the job index; None uses a temporary one.
+    look_s: the time between two checks of the open jobs. closed: called when the service closes."""
+
+    listen: Address
+    cert: str = ""
+    key: str = ""
+    file: Path | None = None
+    look_s: float = LOOK_S
+    closed: Callable[[], None] = lambda: None
+
+
+def _stream_class() -> type[JobStream]:
+    """gRPC is part of an extra and costs memory, so only a validator with an address imports it."""
+    try:
+        from finality.api.stream.service import JobStream
+    except ModuleNotFoundError as error:
+        raise UsageError(f"the validator needs the package {error.name}: install finality[api]") from None
+    return JobStream
+
+
+class ValidatorService(Validator):
+    """The validator with its gRPC job stream at `address`. Raises `UsageError` if it cannot listen there."""
+
+    def __init__(
+        self,
+        context: Context,
+        site: str,
+        access: Access,
+        alerting: Alerting,
+        notes: Followed,
+        options: ValidatorOptions,
+        clock: Clock,
+        shared: Shared | None = None,
+    ) -> None:
+        shared = shared or Shared(context, site, options.file)
+        super().__init__(shared, alerting, notes, clock, options.look_s)
+        self._closed = options.closed
+        self._stream = _stream_class()(shared.index(), access, options.listen, options.cert, options.key)
+        self.address = self._stream.address
+
+    def step(self) -> int:
+        """See `Validator`. The server keeps responding while Kafka is unreachable."""
+        self._stream.require_alive()
+        return super().step()
+
+    def figures(self) -> list[Figure]:
+        """See `Loop`."""
+        return [Figure("finality_streams", self._stream.changes.streams), *super().figures()]
+
+    def close(self) -> None:
+        """End the streams, then close the validator."""
+        self._stream.close()
+        super().close()
+        self._closed()
+
+
+def check(context: Context) -> None:
+    """Raise `UsageError` if the key of a receiver cannot be used."""
+    for name, row in context.alerts.receivers.items():
+        kind_of(name, row)
+
+
+def build(launch: Launch) -> Validator:
+    """The validator, with the gRPC job stream if `launch.listen` is set."""
+    if launch.listen:
+        return _with_stream(launch, LOOK_S)
+    shared, clock = launch.shared, SystemClock()
+    with ExitStack() as on_failure:
+        notes = shared.notes()
+        on_failure.callback(notes.close)
+        validator = Validator(shared, Alerting(shared.context.alerts, notes, clock), notes, clock)
+        on_failure.pop_all()
+    return validator
+
+
+def _with_stream(launch: Launch, look_s: float) -> ValidatorService:
+    _stream_class()
+    from finality.components.gate import gate_of
+
+    shared, clock = launch.shared, SystemClock()
+    with ExitStack() as on_failure:
+        address, gate = gate_of(launch)
+        on_failure.callback(gate.close)
+        notes = shared.notes()
+        on_failure.callback(notes.close)
+        alerting = Alerting(shared.context.alerts, notes, clock)
+        options = ValidatorOptions(address, launch.cert, launch.key, None, look_s, gate.close)
+        service = ValidatorService(shared.context, shared.site, gate, alerting, notes, options, clock, shared)
+        on_failure.pop_all()
+    return service
+
+
+def validator_of(
+    context: Context, site: str, listen: str, cert: str, key: str, file: Path | None, look_s: float = LOOK_S
+) -> ValidatorService:
+    """The validator and its stream without a host. `file` holds its job index."""
+    return _with_stream(Launch(Shared(context, site, file), listen=listen, cert=cert, key=key), look_s)

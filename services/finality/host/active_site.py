@@ -1,0 +1,82 @@
+"""Internal. Which site is active, according to the control topics of all sites.
+
+The highest epoch in any control topic wins. The topics are read once at the start and followed afterwards, so a query
+never waits and sees a failover within a second. A site that is unreachable adds nothing: the last answer stays.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from finality.clock import SystemClock
+from finality.core.errors import FinalityError
+from finality.core.interfaces import ActiveSite
+from finality.core.log.control_topic import ControlLog, Numbered
+from finality.core.names import Names
+from finality.kafka.client.connection import KafkaSettings
+from finality.kafka.client.greet import greet
+from finality.kafka.other_sites import KafkaOtherSites
+from finality.kafka.send_command import read_control
+from finality.settings import Context
+
+__all__ = ["ActiveSiteCheck", "Epoch"]
+
+_REMOTE_S = 3.0  # at the start, for each other site
+
+
+class Epoch(NamedTuple):
+    """The active site, whether a forced failover made it active, and the commands of a control topic that knows it."""
+
+    active: ActiveSite
+    is_forced: bool
+    commands: Sequence[Numbered]
+
+
+class ActiveSiteCheck:
+    """Safe to use from any thread. Raises `DependencyError` if the own site's Kafka is unreachable at the start."""
+
+    def __init__(self, context: Context, site: str) -> None:
+        self._site = site
+        self._lock = threading.Lock()
+        self._first: list[ControlLog] = []
+        self._followed: KafkaOtherSites | None = None
+        if len(context.sites) == 1:
+            return
+        names = Names.of(context.namespace)
+        clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
+        self._first.append(read_control(clusters[site], names))
+        for name, settings in clusters.items():
+            if name != site:
+                with suppress(FinalityError):
+                    greet(settings, _REMOTE_S)
+                    self._first.append(read_control(settings, names))
+        self._followed = KafkaOtherSites(clusters, names, SystemClock())
+
+    def epoch(self) -> Epoch | None:
+        """The newest epoch, or None if only one site is configured."""
+        with self._lock:
+            logs = [*self._first, *(self._followed.logs() if self._followed is not None else ())]
+            newest = max(filter(None, (log.leads for log in logs)), default=None)
+            if newest is None:
+                return None
+            knowing = [log for log in logs if log.leads == newest]
+            return Epoch(newest, any(log.is_forced for log in knowing), knowing[0].commands)
+
+    def name(self) -> str:
+        """The name of the active site."""
+        epoch = self.epoch()
+        return self._site if epoch is None else epoch.active.site
+
+    def is_here(self) -> bool:
+        """Whether this process runs at the active site."""
+        return self.name() == self._site
+
+    def close(self) -> None:
+        """Release the connections."""
+        with self._lock:
+            if self._followed is not None:
+                self._followed.close()
+            self._followed = None

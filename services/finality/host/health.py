@@ -1,0 +1,35 @@
+"""Internal. The health checks of a process, combined from those of its components."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+
+from finality.host.runner import Runner
+from finality.runtime.telemetry.pulse import Pulse
+
+__all__ = ["HostPulse"]
+
+Runners = Callable[[], Sequence[Runner]]
+
+
+class HostPulse(Pulse):
+    """The process is alive while all components are, and ready while all that gate its readiness are."""
+
+    def __init__(self, runners: Runners) -> None:
+        super().__init__()
+        self._runners = runners
+
+    def lacks_life(self) -> str:
+        """See `Pulse`."""
+        return _reasons((row, row.pulse.lacks_life()) for row in self._runners())
+
+    def lacks_readiness(self) -> str:
+        """See `Pulse`."""
+        runners = self._runners()
+        if not runners:
+            return "the process is starting or stopping"
+        return _reasons((row, row.pulse.lacks_readiness()) for row in runners if row.policy.gates_readiness)
+
+
+def _reasons(found: Iterable[tuple[Runner, str]]) -> str:
+    return "; ".join(text if row.policy.is_main else f"{row.name}: {text}" for row, text in found if text)

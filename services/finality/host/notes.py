@@ -1,0 +1,133 @@
+"""Internal. One consumer of the notes topics for all components of a process.
+
+Each component gets a view with its own copy of the notes, because components read and change notes on their own
+threads without locking. A view exchanges changes with the shared consumer whenever its owner calls `follow` or
+`settle`, which is also when an unshared consumer would read and write.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from weakref import WeakSet
+
+from finality.core.errors import DependencyError
+from finality.core.notes import Followed, Notes
+
+__all__ = ["NotesHub", "NotesView"]
+
+_PLACE = "host"
+_BUSY_S = 0.1  # `follow` waits no longer for a component that is waiting for Kafka
+
+
+class _Journal(Notes):
+    """Notes that remember which keys changed."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._fresh: dict[bytes, bytes] = {}
+
+    def read(self, place: str, key: bytes | None, value: bytes | None) -> None:
+        """See `Notes.read`."""
+        before = self.changes
+        super().read(place, key, value)
+        if self.changes != before and key is not None and value is not None:
+            self._fresh[key] = value
+
+    def take(self) -> dict[bytes, bytes]:
+        """The latest value of each key that changed since the last call."""
+        fresh, self._fresh = self._fresh, {}
+        return fresh
+
+
+class NotesHub:
+    """The shared consumer. `follow` creates it and must keep the notes in the object that it is given."""
+
+    def __init__(self, follow: Callable[[Notes], Followed]) -> None:
+        self._journal = _Journal()
+        self.followed = follow(self._journal)
+        self.lock = threading.Lock()
+        self._latest: dict[bytes, bytes] = {}
+        self._views: WeakSet[NotesView] = WeakSet()
+
+    def view(self, closed: Callable[[], None] = lambda: None) -> NotesView:
+        """A view that holds all current notes. It calls `closed` when its owner closes it."""
+        view = NotesView(self, closed)
+        with self.lock:
+            self.distribute()
+            known = dict(self._latest)
+            self._views.add(view)
+        view.receive(known)
+        return view
+
+    def distribute(self) -> None:
+        """Offer new notes to every view. The caller holds the lock."""
+        if fresh := self._journal.take():
+            self._latest |= fresh
+            for view in self._views:
+                view.inbox.update(fresh)
+
+    def remove(self, view: NotesView) -> None:
+        """Stop offering notes to a view. The caller holds the lock."""
+        self._views.discard(view)
+
+    def close(self) -> None:
+        """Release the connections."""
+        with self.lock:
+            self.followed.close()
+
+
+class NotesView:
+    """A `Followed` for one component. Only one thread at a time may use it."""
+
+    def __init__(self, hub: NotesHub, closed: Callable[[], None]) -> None:
+        self._hub = hub
+        self._closed: Callable[[], None] | None = closed
+        self._journal = _Journal()
+        self.notes: Notes = self._journal
+        self.inbox: dict[bytes, bytes] = {}  # guarded by the hub's lock
+
+    @property
+    def trouble(self) -> str:
+        """See `Followed`."""
+        return self._hub.followed.trouble
+
+    def follow(self) -> None:
+        """See `Followed`."""
+        self._exchange(self._hub.followed.follow, _BUSY_S)
+
+    def settle(self, timeout_s: float) -> None:
+        """See `Followed`."""
+        if not self._exchange(lambda: self._hub.followed.settle(timeout_s), timeout_s):
+            raise DependencyError("the notes topic is not accepting records; try again")
+
+    def close(self) -> None:
+        """Hand over what is left and detach from the shared consumer."""
+        closed, self._closed = self._closed, None
+        if closed is not None:
+            self.follow()
+            with self._hub.lock:
+                self._hub.remove(self)
+            closed()
+
+    def _exchange(self, work: Callable[[], None], timeout_s: float) -> bool:
+        """Hand over this view's changes, do the work, and take the other views'. False if the hub stayed busy."""
+        hub = self._hub
+        if not hub.lock.acquire(timeout=timeout_s):
+            return False
+        try:
+            for key, value in self._journal.take().items():
+                hub.followed.notes.read(_PLACE, key, value)
+            work()
+            hub.distribute()
+            inbox, self.inbox = self.inbox, {}
+        finally:
+            hub.lock.release()
+        self.receive(inbox)
+        return True
+
+    def receive(self, notes: dict[bytes, bytes]) -> None:
+        """Take in notes that the shared consumer already has."""
+        for key, value in notes.items():
+            self._journal.read(_PLACE, key, value)
+        self._journal.take()

@@ -1,0 +1,209 @@
+"""Internal. The job index of one process, shared by every component that needs it.
+
+The index has no thread of its own. Each component calls `step` from its loop. One caller does the work, and callers
+that arrive meanwhile wait for that step and receive its result or its error. Every component therefore notices by its
+own loop when Kafka is unreachable, and the index advances as long as any component runs.
+
+Queries are answered at any time from what the file holds. If the log does not continue where the index stopped, the
+index is compared with the log again. New topics after a failback are found within a minute.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import tempfile
+import threading
+import time
+from collections.abc import Mapping, Sequence
+from concurrent.futures import Future
+from contextlib import suppress
+from pathlib import Path
+from typing import IO, NamedTuple
+
+from finality.core.errors import DependencyError, IntegrityFault, Retry
+from finality.core.figures import Figure
+from finality.core.log.read_entries import CertifiedEntry
+from finality.index.follow_log import LogFollower, follow_site
+from finality.index.read_index import IndexReader
+from finality.index.write_index import Change
+from finality.settings import Context
+from finality.site.open_site import OpenSite, open_site
+
+__all__ = ["JobIndex", "Subscriber"]
+
+_LOOK_S = 30.0  # between two checks for new topics while the log is idle
+_PATIENCE_S = 2.0
+
+
+class Subscriber:
+    """Receives what the index reads. Calls come one at a time, from whichever thread is running the step."""
+
+    def started(self, site: OpenSite, numbers: Mapping[int, int], epoch: int) -> None:
+        """Reading starts or restarts after these entry numbers. The index already holds everything before them."""
+
+    def written(self, changes: Sequence[Change], numbers: Mapping[int, int], epoch: int) -> None:
+        """These jobs changed, and the index holds them."""
+
+    def other(self, partition: int, entry: CertifiedEntry) -> None:
+        """An entry that does not describe the state of a job, such as a command."""
+
+
+class _Progress(NamedTuple):
+    """The follower's state after a step, for threads that must not touch the follower."""
+
+    leads: bool = False
+    behind: int = -1
+    heard_s: float = 0.0
+    rows: int | None = None
+
+
+class JobIndex:
+    """The index of a site. `file` keeps it across restarts; None uses a temporary file. `jobs` answers queries."""
+
+    def __init__(self, context: Context, site: str, file: Path | None) -> None:
+        self._context = context
+        self._name = site
+        self._folder = tempfile.TemporaryDirectory(prefix="finality-index-") if file is None else None
+        self._path = file or Path(self._folder.name if self._folder else "") / "index.sqlite"
+        self._claim: IO[bytes] | None = None
+        self._site: OpenSite | None = None
+        self._follower: LogFollower | None = None
+        self._progress = _Progress()
+        self._looked = 0.0
+        self._lock = threading.Lock()
+        self._running: Future[int] | None = None
+        self._subscribers: tuple[Subscriber, ...] = ()
+        self._started: list[Subscriber] = []
+        self.jobs = IndexReader(self._path)
+
+    def subscribe(self, subscriber: Subscriber) -> None:
+        """Add a subscriber. The next step calls its `started` before anything else."""
+        with self._lock:
+            self._subscribers = (*self._subscribers, subscriber)
+
+    def unsubscribe(self, subscriber: Subscriber) -> None:
+        """Remove a subscriber from the next step on."""
+        with self._lock:
+            self._subscribers = tuple(row for row in self._subscribers if row is not subscriber)
+
+    def step(self) -> int:
+        """Index a few log records and return their number. Raises `DependencyError` while Kafka is unreachable."""
+        with self._lock:
+            running, is_mine = self._running or Future(), self._running is None
+            self._running = running
+        if not is_mine:
+            return running.result()
+        try:
+            count = self._advance()
+            running.set_result(count)
+            return count
+        except BaseException as error:
+            running.set_exception(error)
+            raise
+        finally:
+            with self._lock:
+                self._running = None
+
+    def check_topics_soon(self) -> None:
+        """Look for a new topic generation at the next idle step."""
+        self._looked = time.monotonic() - _LOOK_S
+
+    def opened(self) -> OpenSite:
+        """The site. Raises `Retry` until its Kafka has responded once."""
+        if self._site is None:
+            raise Retry(f"Kafka at site {self._name} has not responded yet; retry in a moment")
+        return self._site
+
+    def leads(self) -> bool:
+        """Whether the site's own log names it as the active site."""
+        return self._progress.leads
+
+    def behind(self) -> int:
+        """The number of log records that are not indexed yet, or -1 if the end of the log is unknown."""
+        return self._progress.behind
+
+    def heard_s(self) -> float:
+        """The monotonic time at which the brokers last reported the end of the log."""
+        return self._progress.heard_s
+
+    def figures(self) -> list[Figure]:
+        """The metrics of the index."""
+        _, behind, _, rows = self._progress
+        if rows is None:
+            return []
+        return [Figure("finality_index_rows_total", rows), Figure("finality_index_lag_records", behind)]
+
+    def close(self) -> None:
+        """Release files and connections. No step may be running."""
+        self._restart()
+        self.jobs.close()
+        if self._claim is not None:
+            self._claim.close()
+        if self._folder is not None:
+            self._folder.cleanup()
+
+    def _advance(self) -> int:
+        follower = self._follower or self._follow()
+        wanted = self._subscribers
+        self._started = [row for row in self._started if row in wanted]
+        for subscriber in wanted:
+            if subscriber not in self._started:
+                subscriber.started(self.opened(), follower.numbers(), follower.epoch())
+                self._started.append(subscriber)
+        try:
+            count = follower.step()
+        except IntegrityFault as fault:  # The index is only a copy, so it follows what the log holds now.
+            self._restart()
+            raise Retry(f"the job index is being compared with the log again: {fault}") from None
+        self._progress = _Progress(follower.leads(), follower.behind(), follower.heard_s(), follower.rows)
+        if not count and self._has_moved():
+            self._restart()
+        return count
+
+    def _follow(self) -> LogFollower:
+        self._claim_file()
+        self._site = open_site(self._context, self._name)
+        self._follower = follow_site(self._site, self._path, self._publish, self._publish_other)
+        self._looked = time.monotonic()
+        return self._follower
+
+    def _claim_file(self) -> None:
+        """Two writers would count jobs twice. The lock has its own file, because SQLite locks the index itself."""
+        if self._claim is not None:
+            return
+        try:
+            self._path.parent.mkdir(parents=True, exist_ok=True)
+            claim = self._path.with_name(f"{self._path.name}.lock").open("ab")
+        except OSError as error:
+            raise DependencyError(
+                f"--index {self._path} cannot be written: {error.strerror}; use another file"
+            ) from None
+        try:
+            fcntl.flock(claim, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            claim.close()
+            raise DependencyError(f"another process is using the job index {self._path}; use another --index") from None
+        self._claim = claim
+
+    def _restart(self) -> None:
+        if self._follower is not None:
+            self._follower.close()
+        self._follower, self._progress, self._started = None, _Progress(), []
+
+    def _has_moved(self) -> bool:
+        """Whether the site now uses other topics than the ones being read."""
+        if time.monotonic() - self._looked < _LOOK_S:
+            return False
+        self._looked = time.monotonic()
+        with suppress(DependencyError):
+            return open_site(self._context, self._name, patience_s=_PATIENCE_S).names != self.opened().names
+        return False
+
+    def _publish(self, changes: Sequence[Change], numbers: Mapping[int, int]) -> None:
+        epoch = self._follower.epoch() if self._follower is not None else 1
+        for subscriber in self._started:
+            subscriber.written(changes, numbers, epoch)
+
+    def _publish_other(self, partition: int, entry: CertifiedEntry) -> None:
+        for subscriber in self._started:
+            subscriber.other(partition, entry)

@@ -1,0 +1,117 @@
+"""The shared job index: one step at a time for all callers, late subscribers, and one writer for each file."""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from threading import Event
+from types import SimpleNamespace
+
+import pytest
+
+from finality.core.errors import DependencyError, IntegrityFault, Retry
+from finality.index import job_index
+from finality.index.job_index import JobIndex, Subscriber
+from support.waiting import until
+
+
+class Follower:
+    """Stands in for the reader of the log. `work` is what its next step does."""
+
+    rows = 0
+
+    def __init__(self):
+        self.work, self.steps, self.opened = lambda: 1, 0, 0
+
+    def follow(self, site, path, tell, other):
+        self.tell, self.opened = tell, self.opened + 1
+        return self
+
+    def step(self):
+        self.steps += 1
+        count = self.work()
+        self.tell([], {0: self.steps})
+        return count
+
+    def numbers(self):
+        return {0: self.steps}
+
+    def __getattr__(self, name):
+        return lambda: 1
+
+
+class Calls(Subscriber):
+    def __init__(self):
+        self.calls = []
+
+    def started(self, site, numbers, epoch):
+        self.calls.append(("started", numbers[0]))
+
+    def written(self, changes, numbers, epoch):
+        self.calls.append(("written", numbers[0]))
+
+
+@pytest.fixture
+def follower(monkeypatch):
+    made = Follower()
+    monkeypatch.setattr(job_index, "open_site", lambda *words, **options: SimpleNamespace(names="same"))
+    monkeypatch.setattr(job_index, "follow_site", made.follow)
+    return made
+
+
+@pytest.fixture
+def index(follower, tmp_path):
+    made = JobIndex(None, "primary", tmp_path / "new" / "index")
+    yield made
+    made.close()
+
+
+def test_a_caller_that_arrives_during_a_step_receives_its_error(follower, index):
+    inside, release = Event(), Event()
+
+    def slow():
+        inside.set()
+        release.wait()
+        raise Retry("no broker")
+
+    follower.work = slow
+    with ThreadPoolExecutor(2) as pool:
+        first = pool.submit(index.step)
+        inside.wait()
+        second = pool.submit(index.step)
+        until(lambda: index._running._condition._waiters, "the second caller to wait")
+        release.set()
+        assert [str(caller.exception()) for caller in (first, second)] == ["no broker"] * 2
+    assert follower.steps == 1
+    follower.work = lambda: 7
+    assert index.step() == 7
+
+
+def test_subscribers_learn_where_they_start_also_after_the_index_started_over(follower, index):
+    early, late = Calls(), Calls()
+    index.subscribe(early)
+    index.step()
+    index.subscribe(late)
+    index.unsubscribe(early)
+    index.step()
+
+    def diverges():
+        raise IntegrityFault("LOG_SHRUNK", "gone")
+
+    follower.work = diverges
+    with pytest.raises(Retry, match="LOG_SHRUNK"):
+        index.step()
+    assert (index.behind(), index.leads()) == (-1, False)
+    follower.work = lambda: 1
+    index.step()
+    assert early.calls == [("started", 0), ("written", 1)]
+    assert late.calls == [("started", 1), ("written", 2), ("started", 3), ("written", 4)]
+
+
+def test_a_second_writer_of_a_file_waits_for_the_first(follower, index, tmp_path):
+    index.step()
+    second = JobIndex(None, "primary", tmp_path / "new" / "index")
+    with pytest.raises(DependencyError, match="another process is using"):
+        second.step()
+    index.close()
+    assert second.step() == 1
+    second.close()
