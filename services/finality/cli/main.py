@@ -26,6 +26,7 @@ __all__ = ["COMMANDS", "command_line", "run"]
 
 COMMANDS: Mapping[str, tuple[str, str]] = {  # in the order of help: where each lives in this room
     "demo": ("demo", "demo"),
+    "serve": ("serve", "serve"),
     "stack": ("stack", "app"),
     "setup": ("setup", "app"),
     "run": ("run", "run"),

@@ -62,6 +62,8 @@ FIGURES: Mapping[str, Meaning] = {
     "finality_last_step_timestamp_seconds": Meaning("gauge", "When its loop last ended a step"),
     "finality_hindered": Meaning("gauge", "1 for each state that keeps the service from working", ("state",)),
     "finality_client_errors_total": Meaning("counter", "Errors that the Kafka client reported", ("error",)),
+    # finality serve
+    "finality_site_role": Meaning("gauge", "1 for the current role of the site, 0 for the other roles", ("role",)),
     # reconciler, standby
     "finality_input_position": Meaning("gauge", "Input records accepted", _PARTITION),
     "finality_input_lag_records": Meaning("gauge", "Input records not yet read", _PARTITION),

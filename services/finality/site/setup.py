@@ -16,7 +16,15 @@ from finality.kafka.setup.topic_plan import TopicPlan, new_genesis, topics
 from finality.settings import Context
 from finality.sources.registry import SOURCES
 
-__all__ = ["apply_setup", "grant_rights", "lacking_rights", "planned_rights", "planned_topics", "sites_of"]
+__all__ = [
+    "apply_setup",
+    "grant_rights",
+    "lacking_rights",
+    "planned_rights",
+    "planned_topics",
+    "sites_of",
+    "source_names",
+]
 
 
 def sites_of(context: Context) -> dict[str, admin.KafkaSite]:
@@ -42,13 +50,13 @@ def apply_setup(
         lambda: new_genesis(
             voters, active, partitions=partitions, log_time=mode, start_ns=start_ns, parameters=parameters, keys=keys
         ),
-        _sources_of(context),
+        source_names(context),
     )
 
 
 def planned_topics(context: Context, partitions: int, generation: int = 1) -> list[TopicPlan]:
     """What `apply_setup` creates at each site with three brokers; asks nobody."""
-    return topics(Names.of(context.namespace, generation), partitions, 3, _sources_of(context))
+    return topics(Names.of(context.namespace, generation), partitions, 3, source_names(context))
 
 
 def planned_rights(context: Context, principals: Mapping[str, str], generation: int = 1) -> list[Grant]:
@@ -73,5 +81,6 @@ def lacking_rights(context: Context, principals: Mapping[str, str]) -> dict[str,
     }
 
 
-def _sources_of(context: Context) -> list[str]:
+def source_names(context: Context) -> list[str]:
+    """The sources that need a topic: the built-in ones, and the extra topics of the configuration."""
     return [*(source.name for source in SOURCES), *(topic for row in context.sources.values() for topic in row.topics)]

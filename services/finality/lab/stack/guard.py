@@ -22,11 +22,16 @@ TRIES = 600
 
 
 class Guard:
-    """Guards one stack's folder from now on, until `release`."""
+    """Guards one stack's folder from now on, until `release`.
 
-    def __init__(self, home: Path) -> None:
+    keep_data: stop the servers gracefully and delete nothing. holds: a file descriptor that the guard keeps open until
+    it exits, so that a lock on that file lasts until the cleanup is over.
+    """
+
+    def __init__(self, home: Path, keep_data: bool = False, holds: int | None = None) -> None:
         self._process = subprocess.Popen(
-            [sys.executable, "-m", "finality.lab.stack.guard", str(home)],
+            [sys.executable, "-m", "finality.lab.stack.guard", str(home), *(["--keep"] if keep_data else [])],
+            pass_fds=() if holds is None else (holds,),
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
@@ -47,20 +52,21 @@ class Guard:
         self._process.wait()
 
 
-def watch(home: Path) -> None:
+def watch(home: Path, keep_data: bool = False) -> None:
     """Wait for the owner's end, then clean up, unless it says that it did."""
     if sys.stdin.buffer.read() == b"released":
         return
     for _ in range(TRIES):
         try:
             with alone(home):
-                end_all(home, gently=False)
+                end_all(home, gently=keep_data)
                 unset_current(home)
-                erase(home)
+                if not keep_data:
+                    erase(home)
             return
         except Failed:
             time.sleep(RETRY_S)
 
 
 if __name__ == "__main__":
-    watch(Path(sys.argv[1]))
+    watch(Path(sys.argv[1]), "--keep" in sys.argv[2:])

@@ -1,0 +1,122 @@
+"""`finality serve`: every component of a site in one process."""
+
+from __future__ import annotations
+
+import signal
+from contextlib import ExitStack
+from math import inf
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from finality.cli.context import context_of
+from finality.cli.run import LogFormat, LogLevel
+from finality.cli.setup import LogTime
+from finality.cli.stack import DIRECTORY, ended_by_signals
+from finality.components.launch import Launch
+from finality.components.serve.first_start import prepare_site, require_permissions
+from finality.components.serve.plan import choose_replica, choose_site, select
+from finality.components.serve.supervisor import Supervisor
+from finality.components.table import COMPONENTS
+from finality.core.errors import UsageError
+from finality.host.host import Host
+from finality.host.runner import Policy, Runner
+from finality.host.shared import Shared
+from finality.runtime.certificates import check_certificate
+from finality.runtime.log_lines import open_lines, secrets_of
+from finality.runtime.notes import note
+from finality.runtime.service_log import SERVICE_LOG
+from finality.runtime.telemetry.serve_pages import address_of
+from finality.runtime.telemetry.traces import open_traces
+from finality.settings import Context, local_context
+
+__all__ = ["serve"]
+
+_INDEXES = Path(".finality/index")
+_STAND_IN = '[sites.primary]\nkafka = {"bootstrap.servers" = "127.0.0.1:9092"}\n'  # until the stack has its ports
+
+
+def serve(
+    ctx: typer.Context,
+    local: Annotated[
+        bool, typer.Option("--local", help="Also start a local Kafka and Redis, with their data in ./.finality.")
+    ] = False,
+    listen: Annotated[str, typer.Option(help="HOST:PORT of the dashboard and the HTTP API.")] = "127.0.0.1:8080",
+    site: Annotated[str, typer.Option(help="The site to run; default the only one, or primary.")] = "",
+    replica: Annotated[str, typer.Option(help="The voter id of this process; needed if the site has several.")] = "",
+    only: Annotated[
+        list[str] | None, typer.Option(help="Run only these components, separated by commas, such as api,validator.")
+    ] = None,
+    partitions: Annotated[
+        int | None,
+        typer.Option(
+            help="Partitions of a new installation, fixed later; default 8, or 2 with --local.", min=1, max=1_000
+        ),
+    ] = None,
+    log_time: Annotated[
+        LogTime, typer.Option(help="Clock of a new installation: ticks, or events to replay recorded data.")
+    ] = LogTime.TICKS,
+    index: Annotated[Path | None, typer.Option(help=f"File of the job index; default in {_INDEXES}.")] = None,
+    grpc_listen: Annotated[str, typer.Option(help="HOST:PORT of the gRPC job stream; default off.")] = "",
+    scaler_listen: Annotated[str, typer.Option(help="HOST:PORT of the scaler for KEDA.")] = "127.0.0.1:8091",
+    tls_cert: Annotated[str, typer.Option(help="PEM certificate for these three addresses; default no TLS.")] = "",
+    tls_key: Annotated[str, typer.Option(help="PEM private key of the certificate.")] = "",
+    http: Annotated[
+        str,
+        typer.Option(envvar="FINALITY_HTTP", help="Serve /metrics, /livez and /readyz at [HOST:]PORT; default off."),
+    ] = "",
+    drills: Annotated[Path | None, typer.Option(help="Folder of drill reports; default .finality/drills.")] = None,
+    log_format: Annotated[LogFormat | None, typer.Option(help="Default: text on a terminal, JSON elsewhere.")] = None,
+    log_level: Annotated[LogLevel | None, typer.Option(help="Lowest level to log; default as configured.")] = None,
+) -> None:
+    """Run a whole site in one process. It creates its topics and changes role after a failover. SIGTERM drains it.
+
+    Example: finality serve --local
+    """
+    config = (ctx.obj or {}).get("config")
+    context = local_context(config, _STAND_IN) if local else context_of(ctx)
+    name, selected = choose_site(context, site), select(context, only or ())
+    replica = choose_replica(context, name, replica, selected)
+    addresses = {"api": listen, "validator": grpc_listen, "scaler": scaler_listen}
+    _check(context, selected, addresses, tls_cert, tls_key)
+    with ExitStack() as running:
+        context = _start_local(running, config) if local else context
+        labels = {"service": "serve", "site": name}
+        level = log_level or context.log_level
+        form = open_lines(SERVICE_LOG, log_format or context.log_format, level, secrets_of(context), **labels)
+        shared = Shared(context, name, index or _INDEXES / f"{context.namespace}.{name}.sqlite")
+        launch = Launch(shared, replica, cert=tls_cert, key=tls_key, drills=drills, supervised=True)
+        launch = launch._replace(traces=open_traces(labels, SERVICE_LOG), announce=_announce)
+        host = Host(form, (signal.SIGTERM, signal.SIGINT, signal.SIGHUP))
+
+        def build() -> Supervisor:
+            opened = prepare_site(context, name, partitions or (2 if local else 8), log_time.value)
+            require_permissions(opened, [part for row in selected for part in COMPONENTS[row].permissions])
+            return Supervisor(launch, selected, addresses, host.start)
+
+        host.run(Runner(labels, build, Policy(inf, is_main=True)), http)
+
+
+def _check(context: Context, selected: list[str], addresses: dict[str, str], cert: str, key: str) -> None:
+    """Reject bad options and settings before anything starts."""
+    check_certificate(cert, key)
+    for name, option in (("api", "--listen"), ("validator", "--grpc-listen"), ("scaler", "--scaler-listen")):
+        if name != "validator" or addresses[name]:
+            address_of(addresses[name], option)
+    if addresses["validator"] and "validator" not in selected:
+        raise UsageError("--grpc-listen needs the validator, which serves the stream; add it to --only")
+    for name in selected:
+        COMPONENTS[name].require_usable(context)
+
+
+def _start_local(running: ExitStack, config: str | None) -> Context:
+    from finality.components.serve.local import local_stack
+
+    with ended_by_signals("stopped before the local Kafka and Redis were ready"):
+        stack = running.enter_context(local_stack(DIRECTORY, note))
+    return local_context(config, stack.context_path.read_text("utf-8"))
+
+
+def _announce(url: str) -> None:
+    typer.echo(f"The dashboard is at {url}")

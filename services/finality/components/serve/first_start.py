@@ -1,0 +1,107 @@
+"""Internal. Creates missing topics when `finality serve` starts, and checks its Kafka permissions.
+
+A new installation, or one whose setup was interrupted, gets all its topics. Once any site has certified an entry, only
+source topics are created: any other missing topic means lost data, and an empty replacement would hide that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from finality.core.errors import UsageError
+from finality.core.names import Names
+from finality.kafka.client.connection import KafkaSettings, open_admin
+from finality.kafka.client.greet import greet
+from finality.kafka.client.read_to_end import end_offsets
+from finality.kafka.setup import create_topics as admin
+from finality.kafka.setup.cluster_topics import create_missing
+from finality.kafka.setup.copies import copies_of
+from finality.kafka.setup.rights import missing_rights, refuse_missing, rights_of
+from finality.kafka.setup.topic_plan import topics
+from finality.kafka.setup.whole_namespace import topic_names
+from finality.runtime.service_log import SERVICE_LOG
+from finality.settings import Context
+from finality.site.open_site import OpenSite, open_site
+from finality.site.setup import apply_setup, sites_of, source_names
+
+__all__ = ["prepare_site", "require_permissions"]
+
+_TIMEOUT_S = 30.0
+
+
+def prepare_site(context: Context, name: str, partitions: int, log_time: str) -> OpenSite:
+    """The site, with its topics. `partitions` and `log_time` apply to a new installation only.
+
+    Raises `DependencyError` while a needed site is unreachable, and `UsageError` if an installation has lost topics.
+    """
+    settings, names = KafkaSettings.of(context.site(name).kafka), Names.of(context.namespace)
+    greet(settings)
+    there = set(topic_names(settings, f"{names.namespace}."))
+    site = open_site(context, name) if _has_records(settings, names.control, there) else None
+    missing = [names.control] if site is None else _missing(site, there)
+    if site is None or missing or _lacks_genesis(site):
+        _set_up(context, name, missing, partitions, log_time)
+        return open_site(context, name)
+    _create_sources(site, there)
+    return site
+
+
+def require_permissions(site: OpenSite, sections: Iterable[str]) -> None:
+    """Raise `UsageError` if the Kafka user lacks a permission that one of these sections of the list grants."""
+    wanted = dict.fromkeys(right for section in sections for right in rights_of(section, site.names))
+    refuse_missing(site.kafka, list(dict.fromkeys(missing_rights(site.kafka, wanted))))
+
+
+def _has_records(settings: KafkaSettings, topic: str, there: set[str]) -> bool:
+    return topic in there and any(end_offsets(settings, topic).values())
+
+
+def _missing(site: OpenSite, there: set[str]) -> list[str]:
+    return [plan.name for plan in topics(site.names, site.genesis.partitions, 1) if plan.name not in there]
+
+
+def _lacks_genesis(site: OpenSite) -> bool:
+    """Writing the genesis to the input of the first site is the last step of a setup."""
+    is_first = site.home == (site.genesis.site, site.genesis.generation)
+    return is_first and not all(end_offsets(site.kafka, site.names.topic("input")).values())
+
+
+def _set_up(context: Context, name: str, missing: list[str], partitions: int, log_time: str) -> None:
+    sites = sites_of(context)
+    record: admin.GenesisRecord | None = None
+    for other, site in sites.items():
+        there = set(topic_names(site.settings, f"{site.names.namespace}."))
+        if any(_has_records(site.settings, site.names.topic(kind), there) for kind in ("log", "state")):
+            what = f"topic {missing[0]} is missing or empty" if missing else "the input topic is empty"
+            raise UsageError(
+                f"site {name}: {what}, although site {other} already holds results; restore the topic, or create an "
+                "empty one with 'finality setup apply'"
+            )
+        if record is None and _has_records(site.settings, site.names.control, there):
+            record = admin.read_genesis(site.settings, site.names)
+    if record is None:
+        first = "primary" if "primary" in context.sites else next(iter(context.sites))
+        done = apply_setup(context, partitions, log_time, first)
+    else:
+        genesis = record.genesis
+        done = admin.apply(sites, lambda: genesis, source_names(context))
+    count = sum(map(len, done.created.values()))
+    text = f"created {count} topics for a new installation with {done.record.genesis.partitions} partitions"
+    SERVICE_LOG.event("topics_created", text, count=count)
+
+
+def _create_sources(site: OpenSite, there: set[str]) -> None:
+    """A source that was added to the configuration needs its topic. Without permission, the other sources still run."""
+    sources = [name for name in source_names(site.context) if site.names.raw(name) not in there]
+    if not sources:
+        return
+    wanted = {site.names.raw(name) for name in sources}
+    client = open_admin(site.kafka, "setup")
+    try:
+        plans = topics(site.names, site.genesis.partitions, copies_of(client, site.kafka, _TIMEOUT_S), sources)
+        place = admin.KafkaSite(site.kafka, site.names)
+        created = create_missing(client, place, [plan for plan in plans if plan.name in wanted], _TIMEOUT_S)
+    except UsageError as error:
+        SERVICE_LOG.event("topics_missing", f"source topics are missing: {error}", "warning")
+        return
+    SERVICE_LOG.event("topics_created", f"created the source topics {', '.join(created)}", count=len(created))

@@ -1,0 +1,127 @@
+"""Internal. Keeps the running components in line with the role of the site. It is a component itself."""
+
+from __future__ import annotations
+
+import gc
+import time
+from collections.abc import Callable, Mapping, Sequence
+from math import inf
+
+from finality.components.launch import Launch
+from finality.components.serve.plan import VOTER, Task, tasks_of
+from finality.components.serve.role import Kind, Role, role_of
+from finality.components.table import COMPONENTS
+from finality.core.figures import Figure
+from finality.core.interfaces import ActiveSite
+from finality.host.runner import Policy, Runner
+from finality.runtime.service_log import SERVICE_LOG
+from finality.site.open_site import open_site
+
+__all__ = ["Supervisor"]
+
+_STEP_S = 0.2
+_RECHECK_S = 1.0  # between two checks of a role that is not settled
+_RESTART_S = 1.0  # A component can learn of a role change before the supervisor does, and must not restart in a loop.
+
+
+class Supervisor:
+    """A `Loop`. `launch` holds the options for all components, and `addresses` where each one listens.
+
+    `start` hands a component to the host, which also stops it at the end.
+    """
+
+    def __init__(
+        self, launch: Launch, selected: Sequence[str], addresses: Mapping[str, str], start: Callable[[Runner], None]
+    ) -> None:
+        self._active = launch.shared.active_site()
+        self._shared = launch.shared.retain()
+        self._launch = launch
+        self._selected = selected
+        self._addresses = addresses
+        self._start = start
+        self._others = [name for name in self._shared.context.sites if name != self._shared.site]
+        self._running: dict[Task, Runner] = {}
+        self._stopping: dict[Task, Runner] = {}
+        self._role: Role | None = None
+        self._role_for: ActiveSite | None = None
+        self._checked_at = 0.0
+
+    def step(self) -> int:
+        """Check the role, then start and stop components. Raises `DependencyError` while the own Kafka is away."""
+        if self._role is not None:
+            time.sleep(_STEP_S)
+        role = self._current_role()
+        wanted = tasks_of(role, self._selected, self._others)
+        self._retire(wanted)
+        busy = {task.component for task in self._stopping}
+        for task in wanted:
+            if task not in self._running and task.component not in busy:
+                self._running[task] = self._runner(task, role)
+                self._start(self._running[task])
+            if task in self._running:
+                self._running[task].labels["service"] = _label(task, role)
+        return 0
+
+    def figures(self) -> list[Figure]:
+        """The role of the site."""
+        role = self._role
+        return [Figure("finality_site_role", int(role.kind is kind), (kind.value,)) for kind in Kind] if role else []
+
+    def close(self) -> None:
+        """Release the shared resources. They close once the last component has ended."""
+        self._shared.release()
+
+    def _current_role(self) -> Role:
+        epoch, known = self._active.epoch(), self._role
+        active = epoch.active if epoch is not None else None
+        is_fresh = known is not None and (known.is_settled or time.monotonic() - self._checked_at < _RECHECK_S)
+        if known is not None and is_fresh and active == self._role_for:
+            return known
+        role = role_of(open_site(self._shared.context, self._shared.site), epoch)
+        self._role, self._role_for, self._checked_at = role, active, time.monotonic()
+        if known is not None and known.generation != role.generation:
+            self._shared.topics_changed()
+        self._report(role, known)
+        return role
+
+    def _report(self, role: Role, before: Role | None) -> None:
+        site = self._shared.site
+        if before is None or (before.kind, before.epoch) != (role.kind, role.epoch):
+            SERVICE_LOG.ends("not_replicating")
+            text = f"the role of site {site} is: {role.kind} (epoch {role.epoch})"
+            SERVICE_LOG.event("role", text, role=role.kind.value, epoch=role.epoch)
+        if role.kind is Kind.ARCHIVE:
+            text = f"{role.reason}, so {site} replicates nothing; run 'finality site failback --prepare' to resume"
+            SERVICE_LOG.begins("not_replicating", text)
+        elif role.kind is Kind.HANDING_OVER and before is not None and before.kind is role.kind:
+            SERVICE_LOG.begins("not_replicating", f"replication to {site} has not started: {role.reason}")
+
+    def _retire(self, wanted: Sequence[Task]) -> None:
+        for task, runner in list(self._running.items()):
+            if task not in wanted:
+                runner.stop()
+                self._stopping[task] = self._running.pop(task)
+            elif runner.ended_at is not None and time.monotonic() - runner.ended_at > _RESTART_S:
+                del self._running[task]
+        ended = [task for task, runner in self._stopping.items() if runner.ended_at is not None]
+        for task in ended:
+            del self._stopping[task]
+        if ended:  # Running loops freeze the heap, which would keep the connections of an ended component open.
+            gc.unfreeze()
+            gc.collect()
+            gc.freeze()
+
+    def _runner(self, task: Task, role: Role) -> Runner:
+        row = COMPONENTS[task.component]
+        launch = self._launch._replace(origin=task.origin, listen=self._addresses.get(task.component, ""))
+        labels = {"service": _label(task, role), "site": self._shared.site}
+        labels |= {"replica": launch.replica} if row.has_replica else {}
+        # A lost site may never come back, and the active site is ready without its source topics.
+        reads_former_site = task.component == "ingest" and bool(task.origin)
+        labels |= {"origin": task.origin} if reads_former_site else {}
+        policy = Policy(inf, may_be_fenced=True, gates_readiness=not reads_former_site)
+        return Runner(labels, lambda: row.build(launch), policy)
+
+
+def _label(task: Task, role: Role) -> str:
+    return VOTER[not role.is_named_active] if task.component in VOTER else task.component

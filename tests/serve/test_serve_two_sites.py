@@ -1,0 +1,146 @@
+"""Two sites with one `finality serve` each. The only commands are `site takeover` and `site failback`."""
+
+from __future__ import annotations
+
+import pytest
+
+from finality.core.event import encode_event
+from finality.core.records import Coordinate
+from finality.kafka.client.read_to_end import describe, read_to_end
+from finality.settings import load_context
+from finality.site.open_site import open_site
+from finality.sources.registry import source_by_name
+from serve.served import write_config
+from support.cases.site_case import SiteCase
+from support.cases.workload import Workload, borg_rows
+from support.command import finality
+from support.waiting import until
+
+ALWAYS = ("projector", "api", "validator")
+ACTIVE = ("ingest", "reconciler", *ALWAYS)
+STANDBY = ("copier", "standby", *ALWAYS)
+
+
+class Case(SiteCase):
+    """Also counts the events that the API of the second site has accepted."""
+
+    def _sent(self, work):
+        sent = super()._sent(work)
+        topic, source = self.dr.names.raw("canonical"), source_by_name("canonical")
+        topic_id, partitions = describe(self.dr.kafka, topic)
+        for partition in range(partitions):
+            sent[topic_id, partition] = [
+                (Coordinate(record.offset, 0), encode_event(source.map(record.value, record.headers).events[0]))
+                for record in read_to_end(self.dr.kafka, topic, partition)
+            ]
+        return sent
+
+
+@pytest.fixture
+def case(stack1, tmp_path, serve):
+    made = Case(tmp_path, stack1)
+    yield made
+    serve.kill_all()
+    made.close()
+
+
+def start_both(case, serve):
+    """Both sites, with a third of the load sent and replicated."""
+    primary, dr = serve(case.config), serve(case.config, site="dr")
+    work = Workload(borg_rows(600))
+    load = case.raw_load(work, each=2)
+    primary.runs(*ACTIVE)
+    dr.runs(*STANDBY)
+    while load.sent < len(work.rows) // 3:
+        load.step()
+    until(lambda: (dr.get("jobs?limit=1") or {}).get("jobs"), "the first job at the standby site")
+    return primary, dr, work, load
+
+
+def fail_back(case, load):
+    case.finality("site", "failback", "--wait", "240").ends(0, meanwhile=load.step)
+
+
+def assert_nothing_lost(case, work, load, active, standby):
+    """The first site is active again: each event counts once, and both dashboards show the same outcomes."""
+    load.finish()
+    case.flush()
+    case.judge_site(open_site(load_context(str(case.config)), "primary"), work)
+    wanted = {key: outcome for key, (_, outcome) in work.outcomes.items()}
+    for site in (active, standby):
+
+        def shown(site=site):
+            page = site.get("jobs?limit=1000") or {"jobs": []}
+            return {row["key"]: row["outcome"] for row in page["jobs"]}
+
+        until(lambda shown=shown: shown() == wanted, lambda site=site: f"all outcomes at {site.process}")
+
+
+def test_two_new_sites_set_themselves_up(serve, stack1, tmp_path):
+    config = write_config(tmp_path, stack1, ("primary", "dr"))
+    primary, dr = serve(config), serve(config, site="dr")
+    primary.runs(*ACTIVE)
+    dr.runs(*STANDBY)
+    dr.send("acme/canonical/prod/nightly/1", "FAILED")  # The standby's API hands events to the active site.
+    dr.shows("acme/canonical/prod/nightly/1", "VIOLATED")
+    assert primary.logs("alerts_begin")
+    assert dr.events("alerts_begin") == []
+    assert finality("--config", config, "verify", "--against", "dr", folder=tmp_path).code == 0
+
+
+def test_a_switchover_and_back_under_load(case, serve):
+    primary, dr, work, load = start_both(case, serve)
+    case.finality("site", "takeover", "--planned").ends(0, meanwhile=load.step)
+    dr.runs(*ACTIVE, "ingest from primary")
+    primary.runs(*STANDBY)
+    dr.logs("alerts_begin")
+    dr.send("acme/canonical/prod/nightly/1", "SUCCEEDED")
+    primary.shows("acme/canonical/prod/nightly/1", "SATISFIED")
+
+    fail_back(case, load)
+    primary.runs(*ACTIVE, "ingest from dr")
+    dr.runs(*STANDBY)
+    work.outcomes["acme/canonical/prod/nightly/1"] = ("SUCCEEDED", "SATISFIED")
+    assert_nothing_lost(case, work, load, primary, dr)
+    for site in (primary, dr):
+        assert len(site.events("running", replica="r1")) == 1, "the voter keeps its state through a role change"
+
+
+def test_a_forced_failover_while_the_first_site_is_down_and_the_failback(case, serve, stack1):
+    lost, dr, work, load = start_both(case, serve)
+    for _ in range(20):
+        load.step()
+    case.flush()
+    broker = stack1.brokers("primary")[0]
+    lost.process.kill()
+    broker.kill()
+    try:
+        case.take_over("--forced", "--fenced", "killed")
+        dr.runs(*ACTIVE, "ingest from primary")
+        dr.logs("waiting", service="ingest", origin="primary")
+        dr.send("acme/canonical/prod/nightly/1", "FAILED")  # One component waits for Kafka, and the others work.
+        dr.shows("acme/canonical/prod/nightly/1", "VIOLATED")
+    finally:
+        broker.start(deadline_s=120)
+
+    primary = serve(case.config)
+    assert "finality site failback" in primary.logs("not_replicating")["message"]
+    assert primary.components() == {"serve", "api", "validator"}
+    fail_back(case, load)
+    primary.runs(*ACTIVE, "ingest from dr")
+    dr.runs(*STANDBY)
+    assert open_site(load_context(str(case.config)), "primary").home.generation == 2
+    work.outcomes["acme/canonical/prod/nightly/1"] = ("FAILED", "VIOLATED")
+    assert_nothing_lost(case, work, load, primary, dr)
+
+
+def test_a_replaced_site_that_still_runs_steps_down(case, serve):
+    primary, dr, work, load = start_both(case, serve)
+    case.finality("site", "takeover", "--forced", "--accept-fork").ends(0, meanwhile=load.step)
+    primary.logs("role", role="archive")
+    until(lambda: primary.components() == {"serve", "api", "validator"}, "the engine to stop")
+    dr.runs(*ACTIVE, "ingest from primary")
+    fail_back(case, load)
+    primary.runs(*ACTIVE, "ingest from dr")
+    dr.runs(*STANDBY)
+    assert_nothing_lost(case, work, load, primary, dr)
