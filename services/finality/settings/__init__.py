@@ -38,7 +38,7 @@ targets = ["https://airflow.example.com"]             # how addresses in actions
 commands = ["/usr/bin/scontrol"]                      # programs that actions may run
 [fleets.etl]                                          # workers whose number follows from met contracts
 contracts = ["nightly-*"]                             # what they do; also tenants, sources
-most = 50                                             # of them
+max_workers = 50                                      # of them
 ```
 """
 
@@ -64,6 +64,7 @@ from finality.options import (
     ReceiverOptions,
     SourceOptions,
 )
+from finality.settings.aliases import resolve_aliases
 from finality.settings.checks import check_context, is_private, is_protected
 from finality.settings.tables import Context, RedisTable, Site, nearest
 
@@ -133,6 +134,7 @@ def _read(path: Path) -> dict[str, Any]:
 
 
 def _parse(document: dict[str, Any], path: str) -> Context:
+    document = resolve_aliases(document, path)
     known = set(Context.__struct_fields__) - {"path"}
     for key in document:
         if key not in known:

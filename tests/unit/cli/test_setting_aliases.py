@@ -10,8 +10,8 @@ import msgspec
 import pytest
 
 from finality.core.errors import UsageError
-from finality.setting_aliases import ACTION_ALIASES, FLEET_ALIASES, resolve_aliases
 from finality.settings import Context
+from finality.settings.aliases import ACTION_ALIASES, FLEET_ALIASES, resolve_aliases
 
 # Table, documented name, old name, and a valid value that is not the default.
 SETTINGS = [

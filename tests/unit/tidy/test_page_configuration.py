@@ -15,16 +15,18 @@ import pytest
 
 from finality.kafka.client.connection import KafkaSettings
 from finality.settings import Context, load_context
+from finality.settings.aliases import ACTION_ALIASES, FLEET_ALIASES
 from support.configuration_page import EXAMPLE, LOGIN, SETTINGS
 
 PAGE = "docs/CONFIGURATION.md"
 NOT_IN_THE_FILE = {"path"}
+DOCUMENTED = {field: alias for alias, field in {**ACTION_ALIASES, **FLEET_ALIASES}.items()}
 
 
 def settings(struct: Any = Context, path: str = "") -> Iterator[tuple[str, str]]:
     """Every setting of the loader and its default as people read it; a site is called SITE, and so on."""
     for field in msgspec.structs.fields(struct):
-        kind, place = field.type, f"{path}{field.encode_name}"
+        kind, place = field.type, f"{path}{DOCUMENTED.get(field.encode_name, field.encode_name)}"
         inner = getattr(kind, "__args__", (None,))[-1]
         if isinstance(inner, type) and issubclass(inner, msgspec.Struct):
             yield from settings(inner, f"{place}.{name_in(place)}.")
