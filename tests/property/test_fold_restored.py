@@ -37,6 +37,7 @@ def restored(genesis: Genesis, fold: Fold, order: random.Random | None = None) -
     return Fold(genesis, State.restore(genesis, items, fold.state.index))
 
 
+@pytest.mark.slow
 @effort(25)
 @given(histories(), seeds)
 def test_restoring_at_every_record_changes_nothing(history: History, seed: int) -> None:
@@ -76,6 +77,7 @@ SURROUNDINGS = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("surroundings", SURROUNDINGS, ids=lambda row: row["TZ"])
 def test_hash_seed_zone_and_locale_do_not_matter(surroundings: dict[str, str]) -> None:
     """Another process, other surroundings: the same bytes from both folds."""

@@ -46,6 +46,7 @@ def test_fast_and_slow_agree_on_every_record(history: History) -> None:
     compare(history)
 
 
+@pytest.mark.slow
 @effort(80)
 @given(histories(Shape(plain=True, records=60)))
 def test_they_agree_on_events_that_go_the_short_way(history: History) -> None:

@@ -30,6 +30,7 @@ def _packed() -> Iterator[None]:
         yield
 
 
+@pytest.mark.slow
 @effort(60)
 @given(histories())
 def test_packed_jobs_change_nothing(history: History) -> None:

@@ -119,6 +119,7 @@ def same(one: Replica, other: Replica) -> None:
     assert list(one.fold.state.tombstones) == list(other.fold.state.tombstones)
 
 
+@pytest.mark.slow
 def test_a_replica_can_begin_from_the_topic_at_any_moment() -> None:
     """Only before the first flush is there nothing to restore. A short history may never get that far."""
     restored: list[bool] = []

@@ -85,6 +85,7 @@ class Told:
         self.case.run(span, max(1_000, span // 70))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("seed", "steps"), SEEDS)
 def test_opening_and_end_come_in_turn_and_the_last_state_is_known(seed: int, steps: int) -> None:
     told = Told(seed)

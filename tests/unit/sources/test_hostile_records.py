@@ -181,6 +181,7 @@ def places(value: Any, path: tuple[Any, ...] = ()) -> list[tuple[Any, ...]]:
     return found
 
 
+@pytest.mark.slow
 @settings(FUZZ, max_examples=400)
 @given(data=st.data())
 def test_real_records_with_any_member_changed_never_raise_anything_else(data: st.DataObject) -> None:

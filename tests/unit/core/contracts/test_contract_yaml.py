@@ -203,6 +203,7 @@ def test_a_warning_does_not_refuse() -> None:
     ]
 
 
+@pytest.mark.slow
 @STEADY
 @given(SPECS)
 def test_yaml_and_json_of_one_contract_are_one_version(spec: dict[str, Any]) -> None:

@@ -96,6 +96,7 @@ def check_certify(implementation: Certify) -> None:
     holds()
 
 
+@pytest.mark.slow
 def test_the_greatest_index_that_a_quorum_attests_is_certified() -> None:
     check_certify(certify)
 
