@@ -24,6 +24,9 @@ ingest:
 projector:
   slots: 2
   resources: {requests: {cpu: "1", memory: 512Mi}, limits: {memory: 2Gi}}
+index:
+  persistent: true
+  size: 20Gi
 strimzi:
   enabled: true
 serviceMonitor:

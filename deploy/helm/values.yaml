@@ -23,6 +23,20 @@ setup: # makes the topics at each installation and upgrade; changes nothing wher
   enabled: true
   partitions: 8 # fixed for ever
 
+# The small setup: one pod runs `finality serve` instead of the workloads below. The site must have one voter. The pod
+# changes role after a failover, so `standby` and `copyFrom` are not needed. The dashboard is at the Service RELEASE-api.
+# `validator.enabled` and `scaler.enabled` add their gRPC Services, and `executor.enabled` mounts the action files.
+serve:
+  enabled: false
+  resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
+
+# The job index of serve, api, validator and scaler. It always survives a restart of the container. With `persistent`, it
+# also survives a new pod: these workloads then become StatefulSets with one volume for each pod.
+index:
+  persistent: false
+  size: 2Gi
+  storageClass: "" # empty: the cluster's default
+
 # Every service takes `existingSecret`, where its login is its own. Slots are processes that share the partitions, and so
 # the work and the memory.
 voters: # reconcilers; at a standby, the voters of that site

@@ -20,6 +20,8 @@ ENV PYTHONPATH=/opt/finality \
     PYTHONDONTWRITEBYTECODE=1 \
     FINALITY_CONFIG=/etc/finality/finality.toml \
     FINALITY_HTTP=0.0.0.0:9464
+# A volume that is mounted here takes this owner, so the job index can be written to it.
+RUN python3 -c "import os; path = '/var/lib/finality'; os.makedirs(path); os.chown(path, 10001, 10001)"
 USER 10001:10001
 WORKDIR /etc/finality
 EXPOSE 9464

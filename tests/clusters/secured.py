@@ -38,6 +38,7 @@ USERS = (
     "validator",
     "scaler",
     "executor",
+    "serve",
     "people",
     "tools",
     "a",

@@ -51,6 +51,10 @@ def documents(folder: Path, **named: dict[str, Any]) -> dict[str, list[dict[str,
 def sites(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[dict[str, Any]]]:
     """All kinds of sites, rendered at once."""
     examples = {name: example(name) for name in ("small", "large")}
+    on = {"enabled": True}
+    extras = {"validator": on, "scaler": on, "executor": on | {"actions": {"a.yaml": "x"}, "secrets": "airflow"}}
+    examples["small and more"] = examples["small"] | extras | {"strimzi": on}
+    examples["indexes"] = extras | {"api": on, "index": {"persistent": True, "storageClass": "fast"}}
     return documents(tmp_path_factory.mktemp("sites"), default={}, standby=STANDBY, **examples)
 
 
@@ -68,7 +72,6 @@ def example(name: str) -> dict[str, Any]:
     ("kind", "voters", "services"),
     [
         ("default", {"voter": 3}, {"ingest", "projector"}),
-        ("small", {"voter": 1}, {"ingest", "projector"}),
         ("large", {f"voter-{slot}": 3 for slot in range(4)}, {"ingest", "projector-0", "projector-1"}),
         ("standby", {"voter": 3}, {"copier", "projector"}),
     ],
@@ -98,6 +101,42 @@ def test_a_site_is_rendered(
         assert pods[name]["containers"][0]["args"][4:] == ["--replica", "r$(INDEX)", *share]
     alone = {name for name, spec in deployments.items() if spec.get("strategy") == {"type": "Recreate"}}
     assert alone == services - {"ingest"}
+
+
+@pytest.mark.parametrize("kind", ["small", "small and more"])
+def test_the_small_setup_is_one_pod_behind_every_service(kind, sites):
+    rows = sites[kind]
+    assert (list(of_kind(rows, "StatefulSet")), of_kind(rows, "Deployment")) == (["serve"], {})
+    template = of_kind(rows, "StatefulSet")["serve"]["template"]
+    (container,) = template["spec"]["containers"]
+    assert refusals(template["spec"]) == []
+    assert container["args"][:3] == ["serve", "--site", "primary"]
+    told = CliRunner().invoke(command_line(), [*container["args"], "--help"])
+    assert told.exit_code == 0, told.output
+    services = {name: spec for name, spec in of_kind(rows, "Service").items() if name != "try"}
+    assert services.keys() == ({"api"} if kind == "small" else {"api", "validator", "scaler"})
+    for spec in services.values():
+        port = spec["ports"][0]["targetPort"]
+        assert spec["selector"] == template["metadata"]["labels"]
+        assert f"0.0.0.0:{port}" in container["args"]
+        assert {"port": port} in of_kind(rows, "NetworkPolicy")["try"]["ingress"][0]["ports"]
+    if kind != "small":
+        assert container["envFrom"] == [{"secretRef": {"name": "airflow"}}]
+        assert {"name": "actions", "configMap": {"name": "try-actions"}} in template["spec"]["volumes"]
+        assert "finality-serve" in of_kind(rows, "KafkaUser")
+        assert '"finality-serve"' in json.dumps(template["spec"]["volumes"])
+
+
+@pytest.mark.parametrize(("kind", "names"), [("small", ["serve"]), ("indexes", ["api", "validator", "scaler"])])
+def test_a_persistent_index_is_on_a_volume_that_outlives_the_pod(kind, names, sites):
+    for name in names:
+        workload = of_kind(sites[kind], "StatefulSet")[name]
+        pod, (claim,) = workload["template"]["spec"], workload["volumeClaimTemplates"]
+        args, mounts = pod["containers"][0]["args"], pod["containers"][0]["volumeMounts"]
+        folder = str(Path(args[args.index("--index") + 1]).parent)
+        assert {"name": claim["metadata"]["name"], "mountPath": folder} in mounts
+        assert claim["metadata"]["name"] not in [volume["name"] for volume in pod["volumes"]]
+        assert claim["spec"].get("storageClassName") == {"indexes": "fast"}.get(kind)
 
 
 def test_a_site_that_took_over_reads_the_old_sources_too(tmp_path: Path) -> None:

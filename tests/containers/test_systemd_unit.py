@@ -14,15 +14,18 @@ from support.command import finality
 from support.tree import ROOT
 
 UNIT = ROOT / "deploy" / "systemd" / "finality@.service"
+SERVE = UNIT.with_name("finality.service")
 OURS = "/opt/finality/bin/"  # where the page about installation puts the program
 
 
-@pytest.fixture
-def unit(tmp_path: Path) -> Path:
-    """An instance of the template, with the program of this checkout."""
-    text = UNIT.read_text()
+@pytest.fixture(params=[UNIT, SERVE], ids=lambda path: path.name)
+def unit(request, tmp_path: Path) -> Path:
+    """A unit, or an instance of the template, with the program of this checkout."""
+    text = request.param.read_text()
     assert OURS in text
-    (tmp_path / UNIT.name).write_text(text.replace(OURS, f"{Path(sys.executable).parent}/"))
+    (tmp_path / request.param.name).write_text(text.replace(OURS, f"{Path(sys.executable).parent}/"))
+    if request.param == SERVE:
+        return tmp_path / SERVE.name
     instance = tmp_path / "finality@ingest.service"
     instance.symlink_to(UNIT.name)
     return instance
@@ -47,6 +50,15 @@ def test_its_command_exists(tmp_path: Path) -> None:
     words = setting("ExecStart").removeprefix(f"{OURS}finality ").replace("%i", "ingest").replace("$OPTIONS", "--help")
     done = finality(*words.split(), folder=tmp_path)
     assert (done.code, "Usage: finality run" in done.out) == (0, True), done
+
+
+def test_the_unit_of_a_whole_site_differs_only_in_its_command_and_its_state(tmp_path):
+    template, own = ({row for row in path.read_text().splitlines() if row[:1] != "#"} for path in (UNIT, SERVE))
+    assert {row.partition("=")[0] for row in template - own} == {"Description", "EnvironmentFile", "ExecStart"}
+    assert {"StateDirectory=finality", "WorkingDirectory=/var/lib/finality"} < own
+    (command,) = [row for row in own if row.startswith("ExecStart=")]
+    done = finality(*command.replace("$OPTIONS", "--help").split()[1:], folder=tmp_path)
+    assert (done.code, "Usage: finality serve" in done.out) == (0, True), done
 
 
 def test_it_restarts_what_heals_by_a_restart() -> None:

@@ -29,7 +29,7 @@ The pod of one service.
   own      its part of the values
   probes   whether it serves its pages
   claim    keeps what it writes, where it writes files
-  scratch  whether it writes files that may be lost
+  scratch  whether it keeps a job index
   actions  whether it sees the files of actions
 */ -}}
 {{- define "finality.pod" -}}
@@ -87,7 +87,7 @@ spec:
       {{- if .probes }}
       ports: [{name: http, containerPort: 9464}]
       livenessProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
-      {{- if eq .name "api" }}
+      {{- if has .name (list "api" "serve") }}
       readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 5} # it answers while Kafka is away, when /readyz says no
       {{- else if eq .name "validator" }}
       readinessProbe: {tcpSocket: {port: 8090}, periodSeconds: 5} # likewise
@@ -124,7 +124,7 @@ spec:
         - {name: actions, mountPath: /etc/actions, readOnly: true}
         {{- end }}
   volumes:
-    {{- if .scratch }}
+    {{- if and .scratch (not $values.index.persistent) }}
     - {name: scratch, emptyDir: {}}
     {{- end }}
     {{- if .actions }}

@@ -6,7 +6,7 @@ metadata:
 spec:
   podSelector: {matchLabels: {app.kubernetes.io/name: finality, app.kubernetes.io/instance: {{ .Release.Name }}}}
   policyTypes: [Ingress, Egress]
-  ingress: [{ports: [{port: 9464}{{ if .Values.api.enabled }}, {port: 8080}{{ end }}{{ if .Values.validator.enabled }}, {port: 8090}{{ end }}{{ if .Values.scaler.enabled }}, {port: 8091}{{ end }}]}]
+  ingress: [{ports: [{port: 9464}{{ if or .Values.api.enabled .Values.serve.enabled }}, {port: 8080}{{ end }}{{ if .Values.validator.enabled }}, {port: 8090}{{ end }}{{ if .Values.scaler.enabled }}, {port: 8091}{{ end }}]}]
   egress:
     - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
     - ports:

@@ -3,6 +3,8 @@ One workload for each service, or one for each of its slots, which share its par
   own     its part of the values
   user    whose rights it has
   kind    voters keep their names; of ingest any number runs, of the others one at a time
+  scratch it keeps a job index; with index.persistent it becomes a StatefulSet, so that each pod keeps its volume
+With serve.enabled, one workload replaces all others.
 */ -}}
 {{- $site := .Values.site }}
 {{- $voter := ternary "standby" "reconciler" .Values.standby }}
@@ -33,11 +35,23 @@ One workload for each service, or one for each of its slots, which share its par
 {{- $_ := set $services "ingest-from" (dict "own" $.Values.ingest "user" "ingest" "kind" "Deployment" "more" (list "--from" .)) }}
 {{- end }}
 {{- end }}
+{{- $serves := .Values.serve.enabled }}
+{{- if $serves }}
+{{- $more := list "--listen" "0.0.0.0:8080" "--partitions" (.Values.setup.partitions | toString) }}
+{{- if .Values.validator.enabled }}{{ $more = concat $more (list "--grpc-listen" "0.0.0.0:8090") }}{{ end }}
+{{- if .Values.scaler.enabled }}{{ $more = concat $more (list "--scaler-listen" "0.0.0.0:8091") }}{{ end }}
+{{- $own := merge (dict "secrets" (ternary .Values.executor.secrets "" .Values.executor.enabled)) .Values.serve }}
+{{- $services = dict "serve" (dict "own" $own "user" "serve" "kind" "StatefulSet" "more" $more "scratch" true "actions" .Values.executor.enabled) }}
+{{- end }}
 {{- $parts := list }}
 {{- range $name, $service := $services }}
+{{- if $service.scratch }}
+{{- $_ := set $service "more" (concat $service.more (list "--index" "/var/tmp/index.sqlite")) }}
+{{- if $.Values.index.persistent }}{{ $_ := set $service "kind" "StatefulSet" }}{{ end }}
+{{- end }}
 {{- $slots := int ($service.own.slots | default 1) }}
 {{- range $slot := until $slots }}
-{{- $args := concat (list "run" $service.user "--site" $site) $service.more }}
+{{- $args := concat (ternary (list) (list "run") $serves) (list $service.user "--site" $site) $service.more }}
 {{- $part := dict "root" $ "name" $name "args" $args "probes" true }}
 {{- if gt $slots 1 }}
 {{- $args = concat $args (list "--slot" (printf "%d/%d" $slot $slots)) }}
@@ -64,6 +78,16 @@ spec:
   selector:
     matchLabels: {{- include "finality.labels" $part | nindent 6 }}
   template: {{- include "finality.pod" $part | nindent 4 }}
+  {{- if and $part.scratch $.Values.index.persistent }}
+  volumeClaimTemplates:
+    - metadata: {name: scratch}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $.Values.index.storageClass }}
+        storageClassName: {{ . | quote }}
+        {{- end }}
+        resources: {requests: {storage: {{ $.Values.index.size | quote }}}}
+  {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -86,14 +110,14 @@ spec:
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: finality, app.kubernetes.io/instance: {{ .Release.Name }}}
   ports: [{name: http, port: 9464}]
-{{- if .Values.api.enabled }}
+{{- if or .Values.api.enabled $serves }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ .Release.Name }}-api
 spec:
-  selector: {{- include "finality.labels" (dict "root" . "name" "api") | nindent 4 }}
+  selector: {{- include "finality.labels" (dict "root" . "name" (ternary "serve" "api" $serves)) | nindent 4 }}
   ports: [{name: api, port: 80, targetPort: 8080}]
 {{- end }}
 {{- if .Values.validator.enabled }}
@@ -103,7 +127,7 @@ kind: Service
 metadata:
   name: {{ .Release.Name }}-validator
 spec:
-  selector: {{- include "finality.labels" (dict "root" . "name" "validator") | nindent 4 }}
+  selector: {{- include "finality.labels" (dict "root" . "name" (ternary "serve" "validator" $serves)) | nindent 4 }}
   ports: [{name: grpc, port: 8090, targetPort: 8090}]
 {{- end }}
 {{- if .Values.scaler.enabled }}
@@ -113,7 +137,7 @@ kind: Service
 metadata:
   name: {{ .Release.Name }}-scaler
 spec:
-  selector: {{- include "finality.labels" (dict "root" . "name" "scaler") | nindent 4 }}
+  selector: {{- include "finality.labels" (dict "root" . "name" (ternary "serve" "scaler" $serves)) | nindent 4 }}
   ports: [{name: grpc, port: 8091, targetPort: 8091}]
 {{- end }}
 {{- if .Values.executor.enabled }}

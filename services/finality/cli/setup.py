@@ -132,6 +132,9 @@ def redis_users(
         typer.Argument(help="A file with a line 'VOTER PASSWORD' for each voter, and for 'projector' and 'reader'."),
     ],
     site: Annotated[str, typer.Option(help="Site whose voters these are.")] = "primary",
+    serve: Annotated[
+        bool, typer.Option("--serve", help="Also let the voters write the job table, as 'finality serve' does.")
+    ] = False,
 ) -> None:
     """Lines for Redis's ACL file: each voter may speak for itself only. Passwords stand in them as hashes.
 
@@ -152,7 +155,7 @@ def redis_users(
     if len(others) == 1:
         raise UsageError(f"{passwords}: write a line for both {' and '.join(_TABLE_USERS)}, or for neither")
     table = read_model_lines(names, site, **others) if others else []
-    typer.echo("\n".join([*acl_lines(names, site, voters), *table]))
+    typer.echo("\n".join([*acl_lines(names, site, voters, serve), *table]))
 
 
 def _principals(rows: list[str] | None) -> dict[str, str]:

@@ -30,9 +30,10 @@ def redis_user(names: Names, site: str, replica: str) -> str:
     return f"{names.namespace}.{site}.{replica}"
 
 
-def acl_lines(names: Names, site: str, passwords: Mapping[str, str]) -> list[str]:
+def acl_lines(names: Names, site: str, passwords: Mapping[str, str], serves: bool = False) -> list[str]:
     """Lines of an ACL file: each voter of `passwords` (voter id → password), and the default user switched off.
 
+    With `serves`, a voter may also write the job table: `finality serve` has one login for voter and projector.
     Passwords stand in it as SHA-256. Other users (operators, `read_model_lines`) are for the caller to add.
     Raises `UsageError` for a name that would mean something else in a key pattern, and for an empty password.
     """
@@ -48,7 +49,7 @@ def acl_lines(names: Names, site: str, passwords: Mapping[str, str]) -> list[str
         keys = " ".join(f"~{partition}{what}" for what in ("lease", "prop", f"vote:{replica}"))
         lines.append(
             f"user {redis_user(names, site, replica)} reset on #{secret} resetchannels -@all {_COMMANDS}"
-            f" %R~{partition}* {keys}"
+            f" %R~{partition}* {keys}" + (f" ({_EXTENDING} ~{partition}jobs)" if serves else "")
         )
     return lines
 

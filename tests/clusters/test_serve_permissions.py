@@ -1,0 +1,44 @@
+"""`finality serve` with only the permissions that `setup apply --acls` and `setup redis-users --serve` grant."""
+
+from __future__ import annotations
+
+from clusters.test_rights import PRINCIPALS, _written
+from finality.kafka.setup.acls import add_missing, grants_of
+from serve.served import OPTIONS, Served
+from support.servers.redis_servers import RedisServer, flavours
+from support.waiting import until
+
+JOB = "acme/canonical/prod/nightly/7"
+ALWAYS = ("projector", "api", "validator")
+
+
+def test_one_user_is_enough_for_both_roles_and_a_narrower_one_is_rejected(secured, sites):
+    here = sites(sources=("google-borg", "canonical"))
+    for site in (here.site, here.dr):
+        add_missing(site.kafka, grants_of(here.site.names, PRINCIPALS))
+
+    def serve(user, site, redis="", login=""):
+        config = _written(here.folder / f"{user}-{site}.toml", here.namespace, secured, user)
+        if redis:
+            config.write_text(config.read_text().replace(f'"{secured.stack.redis_urls[site]}"', f'"{redis}", {login}'))
+        index = str(here.folder / f"{site}.sqlite")
+        return Served(here.finality("serve", "--site", site, "--index", index, *OPTIONS, config=config))
+
+    narrow = serve("api", "primary")
+    narrow.process.ends(2)
+    assert f"WRITE on topic {here.namespace}.input" in narrow.process.said
+
+    (here.folder / "voters.txt").write_text("r1 a-password\n")
+    users = here.finality("setup", "redis-users", str(here.folder / "voters.txt"), "--serve")
+    users.ends(0)
+    lines = users.said.splitlines()
+    with RedisServer(flavours()["valkey"], acl=lines) as redis:
+        primary = serve("serve", "primary", redis.url, f'username = "{lines[1].split()[1]}", password = "a-password"')
+        dr = serve("serve", "dr")
+        primary.runs("ingest", "reconciler", *ALWAYS)
+        dr.runs("copier", "standby", *ALWAYS)
+        primary.send(JOB, "FAILED")
+        dr.shows(JOB, "VIOLATED")
+        admin = redis.admin()
+        until(lambda: any(admin.hexists(key, JOB) for key in admin.keys("*:jobs")), "the job in the job table")
+        assert admin.execute_command("ACL", "LOG") == [], "Redis has rejected nothing"
