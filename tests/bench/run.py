@@ -1,12 +1,12 @@
 """Runs benches, each in a process of its own, and prints their tables. docs/EVIDENCE.md holds what counts of them.
 
-    .venv/bin/python tests/bench/run.py [--json FILE] [line] [copy] [api] [parts] [sources]
+    .venv/bin/python tests/bench/run.py [--json FILE] [line] [serve] [copy] [api] [parts] [sources]
                                         [state] [recovery] [quorum] [backlog] [distance] [quiet] [growth]
 
-Without a name it runs those of the first row, which takes about twelve minutes on two cores: what a record costs us and
-others, and how quick the HTTP API is. The second row is about much to remember, outages, several voters, far sites,
-little to do, and many partitions. A figure of one day says little; ratios of one run say more: both sides were measured
-in turn.
+Without a name it runs those of the first row, which takes about a quarter of an hour on two cores: what a record costs
+us and others, and how quick the HTTP API is. The second row is about much to remember, outages, several voters, far
+sites, little to do, and many partitions. A figure of one day says little; ratios of one run say more: both sides were
+measured in turn.
 """
 
 from __future__ import annotations
@@ -33,6 +33,7 @@ from bench.bench_rows import Table  # noqa: E402
 
 BENCHES = {
     "line": "bench_line:line",
+    "serve": "bench_serve:serving",
     "copy": "bench_copy:copying",
     "api": "bench_api:api",
     "parts": "bench_parts:parts",
@@ -45,7 +46,7 @@ BENCHES = {
     "quiet": "bench_quiet:quiet",
     "growth": "bench_growth:growth",
 }
-USUAL = ("line", "copy", "api", "parts", "sources")
+USUAL = ("line", "serve", "copy", "api", "parts", "sources")
 LIMIT_S = 1_800.0  # of one bench: it ends what hangs, and leaves time for slow machines
 
 
@@ -104,9 +105,7 @@ def main(words: list[str]) -> int:
         sys.stdout.buffer.write(measure(words[1]))
         return 0
     parser = argparse.ArgumentParser(prog="bench", description=(__doc__ or "").partition("\n")[0])
-    parser.add_argument(
-        "benches", nargs="*", metavar="BENCH", help=f"some of {', '.join(BENCHES)}; else the first five"
-    )
+    parser.add_argument("benches", nargs="*", metavar="BENCH", help=f"some of {', '.join(BENCHES)}; else the first six")
     parser.add_argument("--json", type=Path, metavar="FILE", help="also write the ratios to this file")
     chosen = parser.parse_args(words)
     if unknown := set(chosen.benches) - set(BENCHES):
