@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -13,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
+from manual.pages import copy_source
 from serve.served import OPTIONS, Served, request
 from support.cases.running import Running
 from support.servers.environments import LOCKS, STRICT, clean_variables, install
-from support.tree import ROOT
 from support.waiting import until
 
 JOB = "acme/canonical/prod/nightly/7"
@@ -26,10 +25,7 @@ JOB = "acme/canonical/prod/nightly/7"
 def program(tmp_path_factory):
     """The `finality` command of a new environment. Its dependencies come from the wheel's metadata."""
     folder = tmp_path_factory.mktemp("wheel")
-    unwanted = shutil.ignore_patterns("__pycache__", "*.egg-info")
-    shutil.copytree(ROOT / "services", folder / "source" / "services", ignore=unwanted)
-    for name in ("pyproject.toml", "README.md", "LICENSE"):
-        shutil.copy(ROOT / name, folder / "source")
+    copy_source(folder / "source")
     build = ["pip", "wheel", "--quiet", "--no-deps", "--no-build-isolation", "-w", folder, folder / "source"]
     subprocess.run([sys.executable, "-m", *build], check=True, timeout=300)
     (wheel,) = folder.glob("*.whl")

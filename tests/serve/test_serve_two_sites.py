@@ -1,6 +1,8 @@
-"""Two sites with one `finality serve` each. The only commands are `site takeover` and `site failback`."""
+"""Two sites with one `finality serve` each. An operator only follows the runbooks and starts no service."""
 
 from __future__ import annotations
+
+import shlex
 
 import pytest
 
@@ -10,6 +12,7 @@ from finality.kafka.client.read_to_end import describe, read_to_end
 from finality.settings import load_context
 from finality.site.open_site import open_site
 from finality.sources.registry import source_by_name
+from manual.pages import runbook
 from serve.served import write_config
 from support.cases.site_case import SiteCase
 from support.cases.workload import Workload, borg_rows
@@ -57,8 +60,17 @@ def start_both(case, serve):
     return primary, dr, work, load
 
 
+def operate(case, line, code=0, meanwhile=lambda: None):
+    """Run one line of a runbook. A busy test machine gets more time than the default."""
+    patience = ["--wait", "240"] if "failback" in line else []
+    command = case.finality(*shlex.split(line)[1:], *patience)
+    command.ends(code, meanwhile)
+    return command.said
+
+
 def fail_back(case, load):
-    case.finality("site", "failback", "--wait", "240").ends(0, meanwhile=load.step)
+    for line in runbook("Failback"):
+        operate(case, line, meanwhile=load.step)
 
 
 def assert_nothing_lost(case, work, load, active, standby):
@@ -90,9 +102,12 @@ def test_two_new_sites_set_themselves_up(serve, stack1, tmp_path):
 
 def test_a_switchover_and_back_under_load(case, serve):
     primary, dr, work, load = start_both(case, serve)
-    case.finality("site", "takeover", "--planned").ends(0, meanwhile=load.step)
+    check, switch, status = runbook("Switchover")
+    operate(case, check)
+    operate(case, switch, meanwhile=load.step)
     dr.runs(*ACTIVE, "ingest from primary")
     primary.runs(*STANDBY)
+    assert "standby" in operate(case, status)
     dr.logs("alerts_begin")
     dr.send("acme/canonical/prod/nightly/1", "SUCCEEDED")
     primary.shows("acme/canonical/prod/nightly/1", "SATISFIED")
@@ -111,11 +126,13 @@ def test_a_forced_failover_while_the_first_site_is_down_and_the_failback(case, s
     for _ in range(20):
         load.step()
     case.flush()
+    status, fail_over, fork = runbook("Failover")
     broker = stack1.brokers("primary")[0]
     lost.process.kill()
     broker.kill()
     try:
-        case.take_over("--forced", "--fenced", "killed")
+        operate(case, status, 3)
+        operate(case, fail_over)
         dr.runs(*ACTIVE, "ingest from primary")
         dr.logs("waiting", service="ingest", origin="primary")
         dr.send("acme/canonical/prod/nightly/1", "FAILED")  # One component waits for Kafka, and the others work.
@@ -123,6 +140,7 @@ def test_a_forced_failover_while_the_first_site_is_down_and_the_failback(case, s
     finally:
         broker.start(deadline_s=120)
 
+    until(lambda: finality("--config", case.config, *fork.split()[1:], folder=case.folder).code == 0, fork)
     primary = serve(case.config)
     assert "finality site failback" in primary.logs("not_replicating")["message"]
     assert primary.components() == {"serve", "api", "validator"}

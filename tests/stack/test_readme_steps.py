@@ -4,14 +4,9 @@ print about a running site."""
 from __future__ import annotations
 
 import json
-import os
 import re
-import signal
-import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import suppress
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -20,55 +15,13 @@ from finality.lab.demo import packaged
 from finality.lab.truth import truth_of_table
 from support.command import Ended, faults_of, finality
 from support.readme import block_with, checkout
+from support.shell import SECONDS, Shell
 
 LINES = block_with("stack up").lines
 KEY = "acme/canonical/nightly/training/ranking-0309"
 TABLE = truth_of_table(packaged("models.expected.tsv").read_text("utf-8"))
 TRUTH = {job: (row.phase, row.outcome) for job, row in TABLE.items()}
-SECONDS = 300
 MARCH_10 = "1773100800000000000"  # of 2026
-
-
-class Shell:
-    """One shell that is told lines, as a person would type them."""
-
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self._log = folder / "shell.log"
-        clean = {name: value for name, value in os.environ.items() if not name.startswith("FINALITY_")}
-        with self._log.open("wb") as log:
-            self._process = subprocess.Popen(
-                ["bash"], cwd=folder, env=clean, stdin=subprocess.PIPE, stdout=log, stderr=log, start_new_session=True
-            )
-        self._told = 0
-
-    def tell(self, line: str) -> int:
-        """Type a line; the exit code once the shell is ready for the next."""
-        self._told += 1
-        mark = self.folder / f"line-{self._told}"
-        assert self._process.stdin is not None
-        self._process.stdin.write(f"{line}\necho $? > {mark.name}.new; mv {mark.name}.new {mark.name}\n".encode())
-        self._process.stdin.flush()
-        deadline = time.monotonic() + SECONDS
-        while not mark.exists():
-            assert time.monotonic() < deadline, f"{line}: no end\n{self.said()}"
-            assert self._process.poll() is None, self.said()
-            time.sleep(0.05)
-        return int(mark.read_text())
-
-    def said(self) -> str:
-        """All that was printed so far."""
-        return self._log.read_text(errors="replace")
-
-    def close(self) -> None:
-        """End it with everything that it started in the background."""
-        with suppress(ProcessLookupError):
-            os.killpg(self._process.pid, signal.SIGTERM)
-        try:
-            self._process.communicate(timeout=60)
-        finally:
-            with suppress(ProcessLookupError):
-                os.killpg(self._process.pid, signal.SIGKILL)
 
 
 @pytest.fixture(scope="module")

@@ -1,0 +1,54 @@
+"""An interactive-style shell for tests that follow the documentation line by line."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import time
+from contextlib import suppress
+from pathlib import Path
+
+SECONDS = 300
+
+
+class Shell:
+    """One shell that is told lines, as a person would type them."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self._log = folder / "shell.log"
+        clean = {name: value for name, value in os.environ.items() if not name.startswith("FINALITY_")}
+        with self._log.open("wb") as log:
+            self._process = subprocess.Popen(
+                ["bash"], cwd=folder, env=clean, stdin=subprocess.PIPE, stdout=log, stderr=log, start_new_session=True
+            )
+        self._told = 0
+
+    def tell(self, line: str) -> int:
+        """Type a line; the exit code once the shell is ready for the next."""
+        self._told += 1
+        mark = self.folder / f"line-{self._told}"
+        assert self._process.stdin is not None
+        self._process.stdin.write(f"{line}\necho $? > {mark}.new; mv {mark}.new {mark}\n".encode())
+        self._process.stdin.flush()
+        deadline = time.monotonic() + SECONDS
+        while not mark.exists():
+            assert time.monotonic() < deadline, f"{line}: no end\n{self.said()}"
+            assert self._process.poll() is None, self.said()
+            time.sleep(0.05)
+        return int(mark.read_text())
+
+    def said(self) -> str:
+        """All that was printed so far."""
+        return self._log.read_text(errors="replace")
+
+    def close(self) -> None:
+        """End it with everything that it started in the background."""
+        with suppress(ProcessLookupError):
+            os.killpg(self._process.pid, signal.SIGTERM)
+        try:
+            self._process.communicate(timeout=60)
+        finally:
+            with suppress(ProcessLookupError):
+                os.killpg(self._process.pid, signal.SIGKILL)
