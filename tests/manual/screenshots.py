@@ -37,6 +37,7 @@ def main() -> None:
         shell.tell(f"finality contracts apply {packaged('contracts/models.yaml')}")
         shell.tell(f"finality replay --source canonical {packaged('models.ndjson')}")
         until(lambda: "nightly-models" in request(f"{quickstart.url}/api/v1/job-alerts")[1], "the sample jobs")
+        until(lambda: request(f"{quickstart.url}/api/v1/sites")[0] == 200, "the status of the site")
         capture(quickstart.url, "dashboard", "ranking-0309", 640)
         quickstart.follow(7)
 
