@@ -1,0 +1,69 @@
+"""`docs/README.md` lists every page, and each standard term leads to a page whose prose contains it."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from support.tree import ROOT, files, name_of
+
+DOCS = ROOT / "docs"
+PAGE_LIST, _, TERM_TABLE = (DOCS / "README.md").read_text("utf-8").partition("\n## Find by term\n")
+STANDARD_TERMS = {
+    *("authentication", "permission", "endpoint", "unavailable", "automatic", "replication", "checkpoint"),
+    *("rate limit", "autoscaling", "invalid", "SLA", "RPO", "RTO", "retention", "state machine", "failover"),
+    *("switchover", "active site", "partition leader", "unmet", "missing", "credentials", "CA", "URL", "reject"),
+    *("source status", "position", "cursor", "metric", "unreachable", "pipeline", "headroom", "disk space"),
+    *("duplicate", "action request", "pause", "guarantee", "caller", "fast path", "output topic", "job table"),
+    *("configuration", "certified"),
+}
+
+
+def linked_pages(text: str, folder: Path) -> set[Path]:
+    return {(folder / link).resolve() for link in re.findall(r"\]\(([^)#]+\.md)[^)]*\)", text)}
+
+
+def term_pages() -> list[tuple[str, str]]:
+    """Each term of the table with each page that its row links to."""
+    rows = re.findall(r"^\| (.+?) \| (.+) \|$", TERM_TABLE, re.M)
+    return [
+        (term, name_of(page))
+        for terms, links in rows
+        for term in terms.split(", ")
+        for page in sorted(linked_pages(links, DOCS))
+    ]
+
+
+def occurs_in_prose(term: str, markdown: str) -> bool:
+    """Code, comments and link targets are not prose. A word may have a suffix, but an acronym must match exactly."""
+    prose = " ".join(re.sub(r"```.*?```|<!--.*?-->|`[^`]*`|\]\([^)]*\)", " ", markdown, flags=re.S).split())
+    pattern = rf"\b{term}s?\b" if term.isupper() else rf"(?i)\b{term}"
+    return re.search(pattern, prose) is not None
+
+
+def test_every_page_is_in_the_index() -> None:
+    """The pages of command groups are listed in the command reference, which is generated."""
+    commands = DOCS / "cli" / "README.md"
+    rows = "\n".join(re.findall(r"^\| (\[.+?\)) \|", PAGE_LIST, re.M))
+    listed = linked_pages(rows, DOCS) | linked_pages(commands.read_text("utf-8"), commands.parent)
+    pages = {path for path in files() if path.is_relative_to(DOCS) and path.suffix == ".md"}
+    missing = sorted(map(name_of, pages - listed - {DOCS / "README.md"}))
+    assert missing == [], "Add a row for each of these pages to docs/README.md."
+
+
+def test_every_standard_term_is_in_the_index() -> None:
+    assert sorted(STANDARD_TERMS - {term for term, _ in term_pages()}) == []
+
+
+@pytest.mark.parametrize(("term", "page"), term_pages())
+def test_a_term_occurs_in_the_prose_of_its_page(term: str, page: str) -> None:
+    assert occurs_in_prose(term, (ROOT / page).read_text("utf-8")), f"{page} does not use the term {term!r}."
+
+
+def test_only_prose_counts() -> None:
+    assert occurs_in_prose("rate limit", "Rate\nlimits apply.")
+    assert not occurs_in_prose("failover", "Run `finality site failover`, or see [this](TAKEOVER.md#failover).")
+    assert not occurs_in_prose("failover", "```sh\nfinality site failover\n```")
+    assert not occurs_in_prose("SLA", "Use Slack or SLACK.")
