@@ -40,7 +40,8 @@ class _Worker(NamedTuple):
 
     @property
     def lives(self) -> bool:
-        return _began(self.pid) == self.began
+        """`began` is empty for a process that exited before its start time could be read."""
+        return bool(self.began) and _began(self.pid) == self.began
 
     def signal(self, number: signal.Signals) -> None:
         """To it and to what it started."""
@@ -74,7 +75,7 @@ def workers_in(folder: Path) -> list[_Worker]:
         except FileNotFoundError:  # somebody else took leave of it
             continue
         worker = _Worker(int(number) if number.isdecimal() else 0, began, since, file)
-        if worker.pid and worker.began and worker.lives:
+        if worker.pid and worker.lives:
             found.append(worker)
         else:
             file.unlink(missing_ok=True)
