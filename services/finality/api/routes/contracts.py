@@ -35,6 +35,7 @@ from finality.site.contracts import Applied
 from finality.site.promises.admission import faults_alone, faults_beside
 from finality.site.rehearsal import Rehearsal as Fold
 from finality.sources.files import FileRecords
+from finality.sources.reading.other_forms import shown_path
 
 __all__ = ["contract_routes"]
 
@@ -147,7 +148,8 @@ def _rehearse(contracts: Sequence[Contract], asked: RehearsalAsked) -> Rehearsal
         try:
             fold.read(records, lambda *_: None)
         except UsageError as error:
-            raise UsageError(str(error).replace(str(file), "events")) from None
+            message = str(error).replace(shown_path(file), "events").replace(str(file), "events")
+            raise UsageError(message) from None
     results = fold.results()
     rows = [
         RehearsedJob(
