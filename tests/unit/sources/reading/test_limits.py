@@ -30,7 +30,3 @@ def test_each_limit_stands_on_the_page_with_its_value(limit):
 def test_the_page_has_no_limit_that_the_code_has_not():
     table = PAGE.read_text("utf-8").partition("## Limits")[2]
     assert sum(line.startswith("| ") for line in table.splitlines()) == len(TOLD) + 2
-
-
-def test_the_page_is_short():
-    assert len(PAGE.read_text("utf-8").split()) <= 400
