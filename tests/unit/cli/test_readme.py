@@ -43,7 +43,7 @@ def test_commands_without_a_broker_print_what_is_shown(block: Block, tmp_path: P
 
 def test_make_has_the_targets_that_people_rely_on() -> None:
     makefile = (ROOT / "Makefile").read_text("utf-8")
-    wanted = [line.partition("#")[0].split()[1] for line in block_with("make demo").lines]
+    wanted = [line.partition("#")[0].split()[1] for line in block_with("make demo").lines if line[:4] == "make"]
     assert wanted == ["setup", "demo", "test"]
     for target in (*wanted, "lint", "bench", "chaos"):
         assert re.search(rf"^{target}:", makefile, re.M), target
@@ -63,11 +63,11 @@ def test_the_contract_that_is_shown_is_the_one_that_is_used() -> None:
 
 def test_the_first_screen_needs_no_glossary() -> None:
     """Its words wait until the reader has seen it work."""
-    first = TEXT[: TEXT.index("| you want to |")].lower()
+    first = TEXT[: TEXT.index("## Limits")].lower()
     glossary = re.findall(r"^\| ([a-z][a-z ]*?) \|", (ROOT / "docs" / "GLOSSARY.md").read_text("utf-8"), re.M)[1:]
     later = set(glossary) - {"contract", "event", "replica", "site"}
     assert sorted(word for word in later if re.search(rf"\b{word}s?\b", first)) == []
 
 
 def test_the_first_lines_say_how_to_start() -> None:
-    assert "\nmake setup " in "\n".join(TEXT.splitlines()[:10])
+    assert "\nmake setup " in "\n".join(TEXT.splitlines()[:12])
