@@ -88,7 +88,8 @@ def serve(
         shared = Shared(context, name, index or _INDEXES / f"{context.namespace}.{name}.sqlite")
         launch = Launch(shared, replica, cert=tls_cert, key=tls_key, drills=drills, supervised=True)
         launch = launch._replace(traces=open_traces(labels, SERVICE_LOG), announce=_announce)
-        host = Host(form, (signal.SIGTERM, signal.SIGINT, signal.SIGHUP))
+        hang_up = () if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN else (signal.SIGHUP,)  # nohup ignores it.
+        host = Host(form, (signal.SIGTERM, signal.SIGINT, *hang_up))
 
         def build() -> Supervisor:
             opened = prepare_site(context, name, partitions or (2 if local else 8), log_time.value)

@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+import re
+import signal
+import sys
+from pathlib import Path
+
 import msgspec
 import pytest
 
@@ -13,6 +18,8 @@ from finality.core.log.accept_input import Home
 from finality.core.names import Names
 from finality.kafka.setup.rights import rights_of
 from finality.settings import Context
+from serve.served import OPTIONS, Served
+from support.cases.running import Running
 from support.command import finality
 
 SITE = {"kafka": {"bootstrap.servers": "127.0.0.1:1"}}
@@ -110,3 +117,20 @@ def test_bad_options_are_rejected_in_one_line_before_anything_starts(tmp_path, w
     assert (done.code, len(done.err.splitlines())) == (2, 1), done
     assert line in done.err
     assert [path.name for path in tmp_path.iterdir()] == ["f.toml"]
+
+
+def test_serve_waits_for_an_unreachable_kafka_survives_a_hangup_under_nohup_and_stops_on_sigterm(tmp_path):
+    (tmp_path / "f.toml").write_text('[sites.primary]\nkafka = {"bootstrap.servers" = "127.0.0.1:1"}\n')
+    command = ["nohup", sys.executable, "-m", "finality", "--config", "f.toml", "serve", "--only", "ingest", *OPTIONS]
+    site = Served(Running("serve", command, tmp_path / "log", tmp_path, fresh=True))
+    try:
+        assert "127.0.0.1:1" in site.logs("waiting")["message"]
+        status = Path(f"/proc/{site.process.pid}/status")
+        if status.exists():
+            assert int(re.findall(r"SigIgn:\s+(\w+)", status.read_text())[0], 16) & 1 << (signal.SIGHUP - 1)
+        site.process.signal(signal.SIGHUP)
+        assert [site.page(path)[0] for path in ("/livez", "/readyz")] == [200, 503]
+        site.process.signal(signal.SIGTERM)
+        site.process.ends(0)
+    finally:
+        site.process.kill()

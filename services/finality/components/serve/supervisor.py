@@ -21,6 +21,7 @@ __all__ = ["Supervisor"]
 
 _STEP_S = 0.2
 _RECHECK_S = 1.0  # between two checks of a role that is not settled
+_ARCHIVE_S = 30.0  # An archive can last for days, so between these full checks it only looks for new topics.
 _RESTART_S = 1.0  # A component can learn of a role change before the supervisor does, and must not restart in a loop.
 
 
@@ -44,7 +45,7 @@ class Supervisor:
         self._stopping: dict[Task, Runner] = {}
         self._role: Role | None = None
         self._role_for: ActiveSite | None = None
-        self._checked_at = 0.0
+        self._checked_at = self._confirm_at = 0.0
 
     def step(self) -> int:
         """Check the role, then start and stop components. Raises `DependencyError` while the own Kafka is away."""
@@ -77,8 +78,13 @@ class Supervisor:
         is_fresh = known is not None and (known.is_settled or time.monotonic() - self._checked_at < _RECHECK_S)
         if known is not None and is_fresh and active == self._role_for:
             return known
-        role = role_of(open_site(self._shared.context, self._shared.site), epoch)
-        self._role, self._role_for, self._checked_at = role, active, time.monotonic()
+        site = open_site(self._shared.context, self._shared.site)
+        self._checked_at = time.monotonic()
+        is_archive = known is not None and (known.kind, known.generation) == (Kind.ARCHIVE, site.home.generation)
+        if known is not None and is_archive and active == self._role_for and self._checked_at < self._confirm_at:
+            return known
+        role = role_of(site, epoch)
+        self._role, self._role_for, self._confirm_at = role, active, self._checked_at + _ARCHIVE_S
         if known is not None and known.generation != role.generation:
             self._shared.topics_changed()
         self._report(role, known)
