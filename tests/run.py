@@ -22,7 +22,7 @@ from support.runner.ordering import DURATIONS, file_of
 BIN = Path(sys.executable).parent
 ROOT = Path(__file__).resolve().parent.parent
 CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-SERVER_WORKERS = 4  # Server tests wait for much of their time, so two cores can serve four of them.
+SERVER_WORKERS = 3  # A server test uses a little over half a core, and more workers on two cores only add contention.
 
 UNITS = ("tests/unit", "tests/property")
 ONE_JOB = "tests/stack/test_testing_module.py::test_on_a_stack_of_its_own"
