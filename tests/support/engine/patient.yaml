@@ -5,7 +5,9 @@ x-patient: &patient
 services:
   kafka-primary: &broker
     <<: *patient
-    environment: {KAFKA_BROKER_SESSION_TIMEOUT_MS: 120000}
+    environment:
+      KAFKA_BROKER_SESSION_TIMEOUT_MS: 120000
+      KAFKA_HEAP_OPTS: -Xms256m -Xmx512m -XX:TieredStopAtLevel=1 # A short run never repays the optimizing compiler.
   kafka-dr: *broker
   valkey-primary: *patient
   valkey-dr: *patient

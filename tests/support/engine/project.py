@@ -121,7 +121,7 @@ def running(project: Project) -> Iterator[Project]:
         project.compose("up --wait")
         yield project
     finally:
-        project.compose("--profile '*' down -v")
+        project.compose("--profile '*' down -v --timeout 3")  # The data is deleted, so nothing needs to drain.
     assert project.engine.sh(LEFT) == ""
 
 

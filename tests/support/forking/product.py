@@ -50,6 +50,8 @@ def _modules_for(words: Sequence[str]) -> list[str]:
     from finality.cli.main import COMMANDS
 
     modules = ["finality.cli.main", *(f"finality.cli.{COMMANDS[word][0]}" for word in words if word in COMMANDS)]
+    if "serve" in words or "run" in words:
+        modules.append("finality.components.*")
     if "serve" in words or ("run" in words and {"api", "validator", "scaler", "fleet", "executor"} & set(words)):
         modules += ["finality.api.*", "finality.validator.*", "finality.executor.*", "finality.scaling.*"]
     return modules
