@@ -51,7 +51,9 @@ def test_every_value_that_was_acknowledged_is_in_the_input_once(
 ) -> None:
     here, topic = whole, whole.site.names.raw(SOURCE)
     members = [here.launch("ingest"), here.launch("ingest")]
-    options = {"topic": topic, "max-messages": values, "throughput": rate, "acks": -1}
+    settings = tmp_path / "producer.properties"
+    settings.write_text("retries=100\n")  # On a busy machine, most values can be in flight when the broker dies.
+    options = {"topic": topic, "max-messages": values, "throughput": rate, "acks": -1, "command-config": settings}
     words = [word for name, value in options.items() for word in (f"--{name}", str(value))]
     command = java_command(jars_of("tools"), tmp_path, TOOL, "--bootstrap-server", stack3.primary.bootstrap, *words)
     producer = Running("VerifiableProducer", command, tmp_path / "producer.log")
