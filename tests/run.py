@@ -58,10 +58,10 @@ def ci() -> list[Group]:
     return [
         Group("demo", usual, 15, tests=[DEMO]),
         Group("install", [sys.executable, str(ROOT / "tests" / "support" / "runner" / "install.py")], 25),
-        Group("servers", usual, 55, after=("demo", "install"), tests=servers, workers=SERVER_WORKERS),
+        Group("servers", usual, 60, after=("demo", "install"), tests=servers, workers=SERVER_WORKERS),
         Group("containers", usual, 35, after=("demo", "servers"), tests=[COMPOSE]),
-        Group("simulation", usual, 45, after=("demo",), tests=["tests/simulation"]),
-        Group("slow", slow, 45, after=("demo", "simulation"), tests=UNITS),
+        Group("simulation", usual, 60, after=("demo",), tests=["tests/simulation"], background=True),
+        Group("slow", slow, 60, after=("demo", "simulation"), tests=UNITS, background=True),
     ]
 
 

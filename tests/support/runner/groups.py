@@ -21,12 +21,14 @@ __all__ = ["NEVER_RETRIED", "Group", "Run"]
 NEVER_RETRIED = ("tests/unit", "tests/property", "tests/simulation")  # They need no server, so a failure is a bug.
 TIMED_OUT = 124
 SLOWEST = 10
+BACKGROUND_NICE = 5  # This is a third of the usual share.
 
 
 class Group(NamedTuple):
     """A command with a time limit. It starts when the groups named in `after` have ended, passed or not.
 
     With `tests`, the command is pytest: `tests` selects what it runs, and `workers` is the number of its processes.
+    A `background` group only computes, so it yields the CPU to groups whose tests have timeouts.
     """
 
     name: str
@@ -35,6 +37,7 @@ class Group(NamedTuple):
     after: tuple[str, ...] = ()
     tests: Sequence[str] = ()
     workers: int = 1
+    background: bool = False
 
 
 class Ended(NamedTuple):
@@ -76,6 +79,10 @@ class Running:
                 stdout=output,
                 stderr=output,
             )
+        if group.background:
+            # Linux may share the CPU equally among sessions, which gives one busy process as much as all workers.
+            with contextlib.suppress(OSError):
+                Path(f"/proc/{self._process.pid}/autogroup").write_text(str(BACKGROUND_NICE))
 
     def poll(self) -> Ended | None:
         """The result, or None while the group runs. A group that exceeds its time limit is killed."""
