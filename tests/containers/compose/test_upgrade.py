@@ -18,6 +18,7 @@ from support.tree import ROOT
 pytestmark = pytest.mark.chaos
 OLD = "2a43e19"  # a program written against this commit keeps working, and so does what it left in Kafka
 OLD_IMAGE = "finality:old"
+OLD_CONFIG = "tests/support/engine/released.yaml"
 WITHOUT_PAGE = "tests/support/engine/without_page.yaml"
 
 
@@ -33,7 +34,7 @@ def old_image(engine: Engine, tmp_path: Path) -> None:
 @pytest.mark.usefixtures("old_image")
 def test_an_upgrade_one_service_after_the_other_and_back(engine: Engine, tmp_path: Path) -> None:
     """The old services have no page that tells their health, so for them that is not asked."""
-    old, new = Project(engine, WITHOUT_PAGE, image=OLD_IMAGE), Project(engine)
+    old, new = Project(engine, OLD_CONFIG, WITHOUT_PAGE, image=OLD_IMAGE), Project(engine, OLD_CONFIG)
     with running(old):
         load = Load(new, tmp_path, 2 * len(SERVICES))
         for release in (new, old):

@@ -17,7 +17,7 @@ SLICES: dict[str, tuple[str, ...]] = {
     "upgrade": ("tests/containers/compose/test_upgrade.py",),
     "secured": ("tests/containers/compose/test_secured.py",),
 }
-ROTATION = ("secured",)
+ROTATION = ("upgrade", "secured")
 
 
 def chosen_slice(root: Path) -> str:
