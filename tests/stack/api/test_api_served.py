@@ -123,4 +123,4 @@ def test_it_listens_for_others_only_once_there_is_a_token(site: ServedSite) -> N
     """The address is one of documentation, which no machine has."""
     done = finality("--config", site.config, "run", "api", "--listen", "192.0.2.1:8080", folder=site.folder)
     assert done.code == 2
-    assert "nobody has a token yet" in done.err
+    assert "no token exists yet" in done.err

@@ -66,3 +66,15 @@ def test_a_variable_that_python_reads_at_startup_requires_a_new_process(monkeypa
     monkeypatch.delenv("FINALITY_TEST_FORK", raising=False)
     assert can_fork({**os.environ, "FINALITY_CONFIG": "other.toml"})
     assert not can_fork({**os.environ, "PYTHONHASHSEED": "12345"})
+
+
+def test_a_process_can_spawn_workers(server: ForkServer, tmp_path: Path) -> None:
+    """`finality verify` refolds in such workers."""
+    program = (
+        "import multiprocessing\n"
+        "if __name__ == '__main__':\n"
+        "    with multiprocessing.get_context('spawn').Pool(1) as pool:\n"
+        "        print(pool.map(abs, [-1, -2]))\n"
+    )
+    assert run(server, tmp_path, program).wait(120) == 0
+    assert (tmp_path / "out").read_text() == "[1, 2]\n"
