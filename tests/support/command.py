@@ -14,7 +14,7 @@ import jsonschema_rs
 from support.forking.product import COMMAND, start
 from support.tree import ROOT
 
-SECONDS = 180  # for one command on a busy machine
+SECONDS = 600  # for one command on a busy machine; `verify` of a stored sample needs a minute of CPU time
 
 
 class Ended(NamedTuple):
