@@ -55,7 +55,7 @@ spec:
                     maxLength: 128
                     pattern: ^[A-Za-z0-9][-A-Za-z0-9_.:/]*$
                   job:
-                    description: 'Pattern over the job''s name: * any text, ? one, [a-z] a set.'
+                    description: 'Pattern for the job''s name: * matches any text, ? one character, and [a-z] a set.'
                     type: string
                     maxLength: 256
                     minLength: 1
@@ -85,8 +85,8 @@ spec:
                   metrics:
                     type: object
                     additionalProperties:
-                      description: 'Comparator, number, unit: ''>= 1200 req/s''. A metric is taken in the unit''s base (s,
-                        B, req/s, %).'
+                      description: A comparator, a number and an optional unit, such as '>= 1200 req/s'. Metrics are read
+                        in the base unit (s, B, req/s, %).
                       type: string
                       maxLength: 80
                       pattern: ^ *(<|<=|>|>=|==|!=|≤|≥|≠) *-?[0-9]+(\.[0-9]+)? *(%|req/s|B|KiB|MiB|GiB|ms|s|m|h|d)? *$
@@ -100,13 +100,13 @@ spec:
                 type: object
                 properties:
                   runTime:
-                    description: 'Whole numbers with d, h, m, s, ms (us, ns), the largest first: 1h30m, 800ms.'
+                    description: Whole numbers with the units d, h, m, s, ms, us or ns, largest first, such as 1h30m or 800ms.
                     type: string
                     maxLength: 64
                     minLength: 2
                     pattern: ^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?([0-9]+ms)?([0-9]+us)?([0-9]+ns)?$
                   latency:
-                    description: 'Whole numbers with d, h, m, s, ms (us, ns), the largest first: 1h30m, 800ms.'
+                    description: Whole numbers with the units d, h, m, s, ms, us or ns, largest first, such as 1h30m or 800ms.
                     type: string
                     maxLength: 64
                     minLength: 2
@@ -124,18 +124,18 @@ spec:
                 type: object
                 properties:
                   cron:
-                    description: 'Five fields of cron: minute, hour, day of month, month, day of week.'
+                    description: 'A cron schedule with five fields: minute, hour, day of month, month, day of week.'
                     type: string
                     maxLength: 200
                     pattern: ^[0-9A-Za-z*,/#-]+( [0-9A-Za-z*,/#-]+){4}$
                   zone:
-                    description: Time zone by its name, such as Europe/Zurich.
+                    description: Name of a time zone, such as Europe/Zurich.
                     type: string
                     maxLength: 64
                     pattern: ^[A-Za-z0-9_+-]+(/[A-Za-z0-9_+-]+)*$
                     default: UTC
                   grace:
-                    description: 'Whole numbers with d, h, m, s, ms (us, ns), the largest first: 1h30m, 800ms.'
+                    description: Whole numbers with the units d, h, m, s, ms, us or ns, largest first, such as 1h30m or 800ms.
                     type: string
                     maxLength: 64
                     minLength: 2
@@ -150,7 +150,8 @@ spec:
                 minLength: 2
                 pattern: ^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?([0-9]+ms)?([0-9]+us)?([0-9]+ns)?$
               settle:
-                description: How long an ending must stand before it is final; none only for sources that never reopen a job.
+                description: How long a job must stay in a terminal phase before its outcome is final. Use none only for sources
+                  that never reopen a job.
                 type: string
                 maxLength: 64
                 pattern: ^none$|^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?([0-9]+ms)?([0-9]+us)?([0-9]+ns)?$
@@ -177,7 +178,7 @@ spec:
                     minimum: 1
                     maximum: 4096
                   holdFor:
-                    description: 'Whole numbers with d, h, m, s, ms (us, ns), the largest first: 1h30m, 800ms.'
+                    description: Whole numbers with the units d, h, m, s, ms, us or ns, largest first, such as 1h30m or 800ms.
                     type: string
                     maxLength: 64
                     minLength: 2
@@ -233,19 +234,19 @@ spec:
                 type: object
                 properties:
                   ttl:
-                    description: 'Whole numbers with d, h, m, s, ms (us, ns), the largest first: 1h30m, 800ms.'
+                    description: Whole numbers with the units d, h, m, s, ms, us or ns, largest first, such as 1h30m or 800ms.
                     type: string
                     maxLength: 64
                     minLength: 2
                     pattern: ^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?([0-9]+ms)?([0-9]+us)?([0-9]+ns)?$
                   keepAlive:
-                    description: 'Whole numbers with d, h, m, s, ms (us, ns), the largest first: 1h30m, 800ms.'
+                    description: Whole numbers with the units d, h, m, s, ms, us or ns, largest first, such as 1h30m or 800ms.
                     type: string
                     maxLength: 64
                     minLength: 2
                     pattern: ^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?([0-9]+ms)?([0-9]+us)?([0-9]+ns)?$
                   longestStep:
-                    description: 'Whole numbers with d, h, m, s, ms (us, ns), the largest first: 1h30m, 800ms.'
+                    description: Whole numbers with the units d, h, m, s, ms, us or ns, largest first, such as 1h30m or 800ms.
                     type: string
                     maxLength: 64
                     minLength: 2
@@ -267,7 +268,8 @@ spec:
                         maxLength: 2048
                         pattern: ^https?://[^\s/]+[^\s]*$
                       period:
-                        description: 'Whole numbers with d, h, m, s, ms (us, ns), the largest first: 1h30m, 800ms.'
+                        description: Whole numbers with the units d, h, m, s, ms, us or ns, largest first, such as 1h30m or
+                          800ms.
                         type: string
                         maxLength: 64
                         minLength: 2
@@ -313,7 +315,8 @@ spec:
                       maximum: 1000
                       default: 1
                     expires:
-                      description: 'Whole numbers with d, h, m, s, ms (us, ns), the largest first: 1h30m, 800ms.'
+                      description: Whole numbers with the units d, h, m, s, ms, us or ns, largest first, such as 1h30m or
+                        800ms.
                       type: string
                       maxLength: 64
                       minLength: 2

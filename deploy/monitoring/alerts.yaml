@@ -1,5 +1,5 @@
-# Alert rules for Prometheus. Each names, by its anchor, what to do: docs/PROBLEMS.md#alerts-from-metrics.
-# They expect the scrape job "finality". Change thresholds to what your jobs need.
+# Alert rules for Prometheus. Each links to its runbook: docs/PROBLEMS.md#alerts-from-metrics.
+# They expect the scrape job "finality". Change the thresholds to suit your jobs.
 groups:
   - name: finality
     rules:
@@ -8,7 +8,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is down or unreachable"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
       - alert: FinalityHindered
@@ -16,7 +16,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.service }} at {{ $labels.site }} waits: {{ $labels.state }}"
+          summary: "{{ $labels.service }} at {{ $labels.site }} is blocked: {{ $labels.state }}"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
       - alert: FinalityStalled
@@ -32,21 +32,21 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "site {{ $labels.site }}, partition {{ $labels.partition }}: only {{ $value }} voters live"
+          summary: "site {{ $labels.site }}, partition {{ $labels.partition }}: too few voters for a quorum ({{ $value }} running)"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
       - alert: FinalityQuarantined
         expr: finality_quarantined == 1
         labels: {severity: critical}
         annotations:
-          summary: "voter {{ $labels.replica }} at {{ $labels.site }}, partition {{ $labels.partition }}: it computed other than the majority"
+          summary: "voter {{ $labels.replica }} at {{ $labels.site }}, partition {{ $labels.partition }}: quarantined because it disagreed with the majority"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
       - alert: FinalityLearnerDiffers
         expr: sum by (site, replica) (finality_compared_entries_total{result!="EQUAL"}) > 0
         labels: {severity: warning}
         annotations:
-          summary: "learner {{ $labels.replica }} at {{ $labels.site }} computed {{ $value }} entries other than the majority"
+          summary: "learner {{ $labels.replica }} at {{ $labels.site }} disagrees with the majority (differing entries: {{ $value }})"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
       - alert: FinalityClockWrong
@@ -62,7 +62,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "site {{ $labels.site }}, partition {{ $labels.partition }}: the copy is {{ $value | humanizeDuration }} old"
+          summary: "site {{ $labels.site }}, partition {{ $labels.partition }}: replication lag is {{ $value | humanizeDuration }}"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
       - alert: FinalityFleetBlind
@@ -70,12 +70,12 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "fleet {{ $labels.fleet }} at {{ $labels.site }} keeps its size: nobody knows how its jobs stand"
+          summary: "fleet {{ $labels.fleet }} at {{ $labels.site }} is not being scaled: the state of its jobs is unknown"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
       - alert: FinalityDeadLetters
         expr: sum by (site) (increase(finality_dead_letters_total[10m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "site {{ $labels.site }}: about {{ $value | humanize }} records could not be used within 10 minutes"
+          summary: "site {{ $labels.site }}: records were rejected as dead letters (about {{ $value | humanize }} in 10 minutes)"
           runbook: docs/PROBLEMS.md#alerts-from-metrics

@@ -41,7 +41,8 @@ def moment_of(text: str, now: int) -> int:
         return int(found.timestamp()) * 1_000_000_000 + found.microsecond * 1000
     except (ValueError, OverflowError):
         raise UsageError(
-            f"{text!r} is neither a duration nor a time; write 2h or 1d12h, 2026-03-10 or 2026-03-10T14:00Z"
+            f"{text!r} is neither a duration nor a time; use a format such as 2h, 1d12h, 2026-03-10 or "
+            "2026-03-10T14:00Z"
         ) from None
 
 

@@ -30,8 +30,8 @@ def _tls(secured: Secured, authority: Authority) -> dict[str, str]:
 
 CAUSES: dict[str, tuple[Callable[[Secured], dict[str, str]], int, str]] = {
     "wrong password": (lambda it: it.login("people", "wrong"), 2, "Invalid username or password; check user, password"),
-    "unknown host": (lambda it: {"bootstrap.servers": "no-such-host.invalid:9092"}, 3, "check the host's name"),
-    "wrong port": (lambda it: {"bootstrap.servers": f"{HOST}:1"}, 3, "Connection refused; check address, port"),
+    "unknown host": (lambda it: {"bootstrap.servers": "no-such-host.invalid:9092"}, 3, "check the host name"),
+    "wrong port": (lambda it: {"bootstrap.servers": f"{HOST}:1"}, 3, "Connection refused; check the address, port"),
     "no login": (lambda it: {"bootstrap.servers": f"{HOST}:{it.login_ports['primary']}"}, 3, "security.protocol"),
     "no TLS": (lambda it: {"bootstrap.servers": f"{HOST}:{it.tls_port}"}, 3, "security.protocol"),
     "wrong mechanism": (lambda it: it.login("people", mechanism="SCRAM-SHA-512"), 2, "mechanism"),

@@ -89,10 +89,10 @@ def test_a_loss_is_named_also_when_the_offset_is_forgotten(kafka: KafkaCase, cas
     delete_records(here.site, f"raw.{SOURCE}", 0, 25)
     ingest = here.launch("ingest")
     ingest.ends(4)
-    assert "begins at 25, ingest stood at 20: retention took 5 offsets unread" in ingest.said
+    assert "starts at 25, but ingest was at 20: retention deleted 5 unread offsets" in ingest.said
     command = here.finality("sources", "close-gap", SOURCE, "0")
     command.ends(0)
-    assert "offsets 20 to 24 are named as lost" in command.said
+    assert "offsets 20 to 24 are recorded as lost" in command.said
 
 
 @pytest.mark.parametrize("left", [0, 5])

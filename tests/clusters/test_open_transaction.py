@@ -23,9 +23,9 @@ def test_an_open_transaction_holds_log_time_until_it_ends(kafka: KafkaCase) -> N
     producer.produce(topic, b"b", partition=0)
     producer.flush(60)
     kafka.fill(topic, [b"c"])  # by somebody else, and nobody can read it yet
-    until(lambda: f"{topic}, partition 0: a transaction is open since" in watch.held(), watch.held)
+    until(lambda: f"{topic}, partition 0: a transaction has been open for" in watch.held(), watch.held)
     producer.commit_transaction(60)
-    until(lambda: "ingest stands at offset 1" in watch.held(), watch.held)
+    until(lambda: "ingest is at offset 1" in watch.held(), watch.held)
     consumer.commit(offsets=[TopicPartition(topic, 0, 4)], asynchronous=False)
     consumer.close()
     until(lambda: not watch.held(), watch.held)

@@ -92,5 +92,8 @@ def test_one_of_several_servers_is_enough_to_start() -> None:
 
 
 def test_sentinels_that_know_no_such_name_say_so() -> None:
-    with with_sentinel() as (_, _, sentinel), pytest.raises(DependencyError, match="knows no 'vote'; check the name"):
+    with (
+        with_sentinel() as (_, _, sentinel),
+        pytest.raises(DependencyError, match="does not know the service 'vote'; check the name"),
+    ):
         _store(f"sentinel://{sentinel.place}/vote").check()

@@ -78,14 +78,16 @@ def test_every_service_does_all_its_work_with_its_rights(secured: Secured, sites
         here.expire("log", partition, marker.block_offset)
     running.append(here.launch("copier", "--site", "dr", config=configs["copier"]))
     running[-1].says("ready", load.step)
-    assert "dr begins with its verified state" in running[-1].said
+    assert "dr starts from its verified state" in running[-1].said
     running.append(here.launch("reconciler", "--site", "dr", "--flush-ms", "0", config=configs["standby"]))
     here.write_input(0, b"\xff", ((KIND, REJECTED), (CAUSE, b"BROKEN")))
     here.await_outcomes(work, load)
     _people_ask(here, configs["people"])
     _api_lets_in(here, configs["api"])
     validator = here.finality("run", "validator", "--listen", "127.0.0.1:0", config=configs["validator"])
-    until(lambda: "people are told from here" in validator.said, lambda: f"a validator that leads: {validator}")
+    until(
+        lambda: "job alerts are sent from this site" in validator.said, lambda: f"a validator that leads: {validator}"
+    )
     running.append(validator)
     _fleets_are_scaled(here, configs["scaler"])
     assert [service.code for service in running] == [None] * len(running), running

@@ -48,7 +48,7 @@ def test_a_topic_that_takes_too_little_is_named(case: Callable[..., Case]) -> No
     here.set_input("max.message.bytes", 1500)
     ingest = here.launch("ingest")
     ingest.ends(2)
-    assert "takes records of 1500 bytes" in ingest.said
+    assert "accepts records of up to 1500 bytes" in ingest.said
     assert "max.message.bytes" in ingest.said
 
 

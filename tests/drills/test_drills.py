@@ -124,7 +124,7 @@ def test_the_next_drill_removes_what_a_killed_one_left(sites: Callable[..., Site
     out = str(here.folder / "drills")
     planned = str(small("planned", here.folder))
     killed = here.finality("drills", "run", planned, "--out", out)
-    killed.says("200 events a second")
+    killed.says("200 events per second")
     left = f"{here.namespace}-drill-"
     until(lambda: any(b":vote:" in key for key in redis_keys(here, left)), "a vote")
     killed.kill()
@@ -132,7 +132,7 @@ def test_the_next_drill_removes_what_a_killed_one_left(sites: Callable[..., Site
     until(lambda: not list((here.folder / "drills" / "runs").glob("*/")), "the end of its services")
     again = here.finality("drills", "run", planned, "--out", out)
     again.says(left)
-    assert "was left by a drill that was killed: removed" in again.said
+    assert "left over from a drill that was killed" in again.said
     until(lambda: again.code is not None, lambda: f"the end of {again}", patience_s=LONG_S)
     assert (topic_names(here.kafka, left), redis_keys(here, left)) == ([], set())
 
@@ -144,7 +144,7 @@ def test_a_drill_whose_server_dies_says_so_in_its_report(
 ) -> None:
     here = sites()
     drill = here.finality("drills", "run", str(small("planned", here.folder)), "--out", str(tmp_path))
-    drill.says("dr follows and could take over")
+    drill.says("dr is a standby and ready to take over")
     server = stack1.brokers("dr")[0] if what == "broker" else stack1.redis
     assert server is not None
     server.kill()

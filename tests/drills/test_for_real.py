@@ -54,13 +54,13 @@ def the_wrong_name_changes_nothing(here: SiteCase, scenario: Path) -> None:
     words = ("-m", "finality", "--config", here.config, "drills", "run", scenario, "--for-real")
     person = Terminal([sys.executable, *words], here.folder)
     try:
-        person.until("will lead afterwards: ")
+        person.until("will be active afterwards: ")
         person.type("dr\n")
         assert person.end() == 2, person.said
     finally:
         person.close()
-    assert "primary leads now; the lead goes from primary to dr to primary" in person.said
-    assert "primary will lead afterwards, not dr: nothing was done" in person.said
+    assert "primary is active now; the active role will move from primary to dr to primary" in person.said
+    assert "primary would be active afterwards, not dr; nothing was changed" in person.said
 
 
 @pytest.mark.chaos

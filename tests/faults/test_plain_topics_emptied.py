@@ -48,7 +48,7 @@ def test_a_quiet_topic_keeps_a_tail_and_an_emptied_one_stops_by_name(case: Calla
     here.finality("setup", "resume", "outcomes", "--partition", "0", "--after", last).ends(0)
     again = here.finality("setup", "resume", "outcomes", "--partition", "0", "--after", last)
     again.ends(2)
-    assert "goes on by itself" in again.said
+    assert "the projector resumes automatically" in again.said
     here.launch("projector")
     here.launch("reconciler", "--lease-ms", "1000")
     here.await_outcomes(work, load)

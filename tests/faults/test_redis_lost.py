@@ -54,7 +54,7 @@ def test_a_redis_that_dies_and_forgets_is_survived(case: Callable[..., Case], st
     here.await_outcomes(work, load)
     print(f"redis: {here.watch.terms} terms, longest silence {here.watch.longest_silence_s:.1f} s")
     for voter in voters:
-        voter.says("over after ")
+        voter.says("resolved after ")
         told = [line.partition("Redis at ")[0] for line in voter.said.splitlines() if "cannot be reached" in line]
-        assert (told[0], told[1][:11], len(told)) == ("", "over after ", 2), f"{voter} says it once, and its end"
+        assert (told[0], told[1][:15], len(told)) == ("", "resolved after ", 2), f"{voter} says it once, and its end"
     here.judge(work)

@@ -96,11 +96,11 @@ def test_a_new_machine_goes_on_from_kafka_alone(case: Callable[..., Case], stack
     contract.write_text(CONTRACT)
     early = here.finality("contracts", "apply", str(contract), "--wait", "1")
     early.ends(3)
-    assert "not folded everywhere after 1 s" in early.said
+    assert "not all partitions processed the command within 1 s" in early.said
     here.launch("reconciler", "--lease-ms", "1000").says("ready")
     applied = here.finality("contracts", "apply", str(contract))
     applied.ends(0)
-    assert "folded by 2 of 2 partitions" in applied.said
+    assert "processed by 2 of 2 partitions" in applied.said
     verify = here.finality("verify")
     verify.ends(4)  # this needs the whole log, and says so
     assert "RETENTION_OVERTOOK" in verify.said

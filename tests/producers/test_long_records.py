@@ -14,7 +14,7 @@ def test_a_record_that_is_too_long_keeps_no_other_back(stack1: Stack) -> None:
     rows: list[dict[str, object]] = [{"job": key, "phase": "SUCCEEDED"} for key in keys]
     rows[1]["labels"] = {"text": "x" * 9_000_000}
     with running_finality(stack1.primary.bootstrap, stack1.redis_url) as site:
-        with pytest.raises(UsageError, match="1 such records were left out, all others were sent"):
+        with pytest.raises(UsageError, match="1 oversized record skipped, all others were sent"):
             site.send(*rows)
         assert [site.outcome(keys[0]), site.outcome(keys[2])] == ["SATISFIED", "SATISFIED"]
         assert site.outcomes().keys() == {keys[0], keys[2]}

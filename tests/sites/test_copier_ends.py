@@ -26,7 +26,7 @@ def test_a_planned_takeover_is_the_last_thing_that_is_copied(sites: Callable[...
     assert copier.code is None, "the other partition is still to be copied"
     here.write_input(1, TAKE_OVER, ((KIND, COMMAND),))
     copier.ends(5)
-    assert "leads itself now" in copier.said
+    assert "the target site is now active" in copier.said
     assert here.differences() == [], "what was said before the takeover is there, its own entry too"
     here.write_input(0, b"too late", ((KIND, COMMAND),))
     before = end_offsets(here.dr.kafka, here.dr.names.topic("input"))
@@ -45,4 +45,4 @@ def test_a_forced_takeover_ends_the_copy_at_once(sites: Callable[..., SiteCase])
     until(lambda: appender.flush(1.0) == 0, "the command")
     appender.close()
     copier.ends(5)
-    assert "leads itself now" in copier.said
+    assert "the target site is now active" in copier.said

@@ -60,10 +60,10 @@ def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callab
     work = Workload(borg_rows(400))
     standby = here.launch("reconciler", "--site", "dr", "--flush-ms", "0")
     load, _ = aged(here, work)
-    standby.says("waiting: partition 0 of site dr holds nothing yet", load.step)
+    standby.says("waiting: partition 0 of site dr is still empty", load.step)
     copier = here.copier()
     copier.says("ready", load.step)
-    assert copier.said.count("dr begins with its verified state") == len(PARTITIONS)
+    assert copier.said.count("dr starts from its verified state") == len(PARTITIONS)
     standby.says("recovered 2 partitions", load.step)
     assert "2 from the state" in standby.said
     here.write_input(0, b"\xff", ((KIND, REJECTED), (CAUSE, b"BROKEN")))
@@ -73,7 +73,7 @@ def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callab
     here.judge(work)
     again = here.copier()
     again.says("ready")
-    assert "begins with" not in again.said, "a site begins once"
+    assert "starts from" not in again.said, "a site begins once"
     await_equal(here, again)
     done = finality("--config", here.config, "verify", "--against", "dr", "--json", folder=here.folder)
     assert done.code == 0, done.err
@@ -122,6 +122,6 @@ def test_no_site_begins_with_a_state_that_was_changed(sites: Callable[..., SiteC
     refused = here.copier()
     refused.ends(4)
     assert "RETENTION_OVERTOOK" in refused.said
-    assert "does not stand for what was removed" in refused.said
+    assert "does not cover" in refused.said
     for kind in ("input", "log", "state"):
         assert end_offsets(here.dr.kafka, here.dr.names.topic(kind), (0,)) == {0: 0}, "nothing was written"

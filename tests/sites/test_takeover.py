@@ -118,7 +118,7 @@ def test_a_takeover_that_is_killed_again_and_again_goes_on(sites: Callable[..., 
     here = sites()
     work = Workload(borg_rows(300))
     load, _ = running(here, work)
-    for last_word in ("dr is to take over", "certified", "copied"):
+    for last_word in ("dr is taking over", "certified", "copied"):
         tool = here.finality("site", "takeover", "--planned", "--to", "dr")
         until(lambda tool=tool, word=last_word: word in tool.said or tool.code is not None, last_word, load.step)
         tool.kill()

@@ -21,11 +21,11 @@ def test_it_takes_over_when_the_site_is_gone_and_its_witness_agrees(sites: Calla
     word, fenced = here.folder / "it is gone", here.folder / "fenced"
     witness, fence = f"test -e '{word}'", f"touch '{fenced}'"
     watcher = here.finality("site", "watch", "--after", "10", "--witness", witness, "--fence", fence)
-    watcher.says("primary leads, and answers", meanwhile=load.step)
+    watcher.says("primary is active and reachable", meanwhile=load.step)
     for service in near:
         service.kill()
-    watcher.says("primary is gone: no voter runs there")
-    watcher.says("no takeover: test -e")
+    watcher.says("primary is down: no voter is running there")
+    watcher.says("no failover: the witness test -e")
     assert not fenced.exists()
     word.touch()
     watcher.ends(0)

@@ -74,7 +74,7 @@ def shown(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shown]:
     changes = {"PATH": bare_path(folder / "bin"), "JAVA_HOME": ""}
     terminal = Terminal([shutil.which("make"), "demo", f"JSON={file}"], ROOT, changes)
     try:
-        terminal.until("Enter ends it.\n")
+        terminal.until("Press Enter to stop the demo.\n")
         yield Shown(terminal, json.loads(file.read_text()))
     finally:
         terminal.close()

@@ -65,7 +65,9 @@ def test_two_at_once_do_not_meet_and_one_with_an_event_missing_fails(tmp_path: P
 
         out, err = lacking.communicate(timeout=LIMIT_S)
         assert lacking.returncode == 1, out + err
-        assert err.splitlines()[-1].startswith("finality: 1 job(s) differ from the truth; the first: "), err
+        assert err.splitlines()[-1].startswith(
+            "finality: the outcomes of 1 job differ from the known results; the first is "
+        ), err
         figures = json.loads((folder / "short.json").read_text())
         assert (figures["truth_ok"], figures["events_in"], figures["verify"]["ok"]) == (False, 158_119, True)
         assert list((folder / ".finality" / "demo").iterdir()) == []
@@ -114,7 +116,7 @@ def interrupted_at(folder: Path, line: str, number: signal.Signals) -> None:
 
 @pytest.mark.parametrize(
     ("line", "number"),
-    [("starting 1 broker", signal.SIGINT), ("every partition has folded", signal.SIGKILL)],
+    [("starting 1 broker", signal.SIGINT), ("every partition has processed", signal.SIGKILL)],
 )
 def test_whoever_ends_it_leaves_nothing_behind(line: str, number: signal.Signals, tmp_path: Path) -> None:
     interrupted_at(tmp_path, line, number)

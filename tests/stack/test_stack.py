@@ -78,9 +78,9 @@ def test_a_stack_that_was_stopped_comes_back_with_its_data(folder: Folder) -> No
     second.heal(PATIENCE_S)
     assert {"ready"} == {row.state for row in survey(second.home)}
 
-    with pytest.raises(UsageError, match=r"has 1 brokers, not 3: .* --delete"):
+    with pytest.raises(UsageError, match=r"has 1 brokers, not 3; .* --delete"):
         Stack.start(folder.stacks, brokers=3, with_dr=False)
-    with pytest.raises(UsageError, match="runs with other options"):
+    with pytest.raises(UsageError, match="is running with other options"):
         Stack.start(folder.stacks, with_dr=False, overrides={"log.cleaner.backoff.ms": "1000"})
     assert {"ready"} == {row.state for row in survey(second.home)}
 
@@ -106,7 +106,7 @@ def test_after_kill_9_of_the_tool_the_next_up_cleans_and_succeeds(folder: Folder
     tool.communicate()
 
     _, err = folder.run("up", "--timeout", "150")
-    assert "cleaning up after a start of 'default' that did not end" in err
+    assert "cleaning up after an incomplete start of 'default'" in err
     assert {"ready"} == {row.state for row in survey(folder.home())}
 
 
@@ -143,7 +143,7 @@ input()
 def test_two_commands_at_once_exclude_each_other(folder: Folder) -> None:
     with alone(folder.home()):
         line = folder.failure("up", code=1)
-        assert f"another command (process {os.getpid()}) is at work on stack 'default'" in line
+        assert f"another command (process {os.getpid()}) is using stack 'default'" in line
         with pytest.raises(Failed):
             stop_stack(folder.home(), delete=False)
 
@@ -167,7 +167,7 @@ def test_the_second_start_makes_an_archive_of_classes_and_brokers_use_it(
     said: list[str] = []
     for name in ("first", "second"):
         Stack.start(folder.stacks, name, with_dr=False, deadline_s=PATIENCE_S, progress=said.append).delete()
-    assert sum("archive of Kafka's classes" in line for line in said) == 1
+    assert sum("class archive for Kafka" in line for line in said) == 1
     third = Stack.start(folder.stacks, "third", with_dr=False, deadline_s=PATIENCE_S)
     command = subprocess.run(
         ["ps", "-ww", "-o", "args=", "-p", str(third.brokers()[0].pid)], capture_output=True, text=True, check=True
@@ -203,7 +203,7 @@ def test_data_of_another_kafka_is_not_touched(folder: Folder) -> None:
     assert plan is not None
     document = json.loads((stack.home / "stack.json").read_text())
     (stack.home / "stack.json").write_text(json.dumps({**document, "kafka": "3.9.0"}))
-    with pytest.raises(UsageError, match=r"is of Kafka 3\.9\.0, this is .*--delete"):
+    with pytest.raises(UsageError, match=r"is from Kafka 3\.9\.0, but this release uses .*--delete"):
         Stack.start(folder.stacks, with_dr=False)
     write_plan(stack.home, plan)
     assert (stack.home / "data" / "primary-1" / "meta.properties").exists()

@@ -46,7 +46,7 @@ def test_a_broker_that_does_not_start_is_one_line_with_its_reason_and_log(folder
 
 
 def test_a_server_that_does_not_answer_in_time_is_named(folder: Folder) -> None:
-    with pytest.raises(DependencyError, match=r"(redis|primary-1\S*) (is not ready|has not ended) after 0 s"):
+    with pytest.raises(DependencyError, match=r"(redis|primary-1\S*) (is not ready|has not finished) after 0 s"):
         Stack.start(folder.stacks, with_dr=False, deadline_s=0.2)
     assert folder.running() == []
 
@@ -105,7 +105,7 @@ def small_disk(tmp_path: Path) -> Iterator[Folder]:
 
 def test_a_disk_that_becomes_full_is_one_line(small_disk: Folder) -> None:
     line = small_disk.failure("up", code=3)
-    assert "no room on the disk" in line
+    assert "not enough disk space" in line
 
 
 def test_a_limit_of_file_sizes_is_one_line(folder: Folder) -> None:
@@ -118,7 +118,7 @@ def test_a_disk_with_too_little_room_is_refused_before_anything_starts(
 ) -> None:
     usage = shutil.disk_usage(folder.path)
     monkeypatch.setattr(shutil, "disk_usage", lambda path: usage._replace(free=1_000_000))
-    with pytest.raises(DependencyError, match=r"1 MB free, 2 broker\(s\) need 128 MB"):
+    with pytest.raises(DependencyError, match=r"1 MB free, but 128 MB are needed for 2 brokers"):
         Stack.start(folder.stacks)
     assert folder.running() == []
 

@@ -150,7 +150,7 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
             back = until(
                 lambda: (said := finality("site", "fold", "1", folder=tmp_path)).code != 3 and said, "a refusal"
             )
-            assert (back.code, "there is no way back" in back.err) == (2, True)
+            assert (back.code, "cannot be downgraded" in back.err) == (2, True)
             ask(tmp_path, "replay", "new.ndjson", "--source", "canonical")
 
             def told() -> bool:

@@ -41,7 +41,7 @@ def check(**where: str) -> None:
         assert site.outcome("default/canonical/default/nightly/1") == "SATISFIED"
         assert site.outcome("default/canonical/default/nightly/2") == "VIOLATED"
         site.end("ingest")
-        with pytest.raises(Failed, match="ingest has ended"):
+        with pytest.raises(Failed, match="ingest exited with"):
             site.outcome("default/canonical/default/nightly/3")
 
 

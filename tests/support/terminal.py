@@ -27,19 +27,20 @@ GOLDEN = ROOT / "tests" / "golden" / "terminal"
 COLUMNS = 100
 PATIENCE_S = 900.0
 _PASSING = re.compile(  # lines that depend on how fast the machine is, or on what it did before
-    r"^(Apache Kafka .*: |making an archive|formatting|waiting for|another process is filling|[\d,]+ sent, ).*\n", re.M
+    r"^(Apache Kafka .*: |creating a class|formatting|waiting for|another process is filling|[\d,]+ sent, ).*\n",
+    re.M,
 )
 _VOLATILE = (
     (re.compile(r"\b[0-9a-f]{64}\b"), "‹hash›"),
     (re.compile(r"\b[0-9a-f]{16}…"), "‹hash›…"),
     (re.compile(r"\b\d+(\.\d+)? s\b"), "‹time›"),
     (re.compile(r"\b\d+ ms\b"), "‹time›"),
-    (re.compile(r"\b\d+ records were not copied"), "‹n› records were not copied"),
+    (re.compile(r"\brecords not replicated: \d+"), "records not replicated: ‹n›"),
     (re.compile(r"\b\d{8}T\d{6}-"), "‹time›-"),
     (re.compile(r"[\d,]+ events/s"), "‹rate› events/s"),
     (re.compile(r"[\d,]+ entries in"), "‹n› entries in"),  # records that ingest repeats may bring one more digest
     (re.compile(r"\b(after|index|position|in|port|process) \d+(?:,\d{3})*(?=[ ,:\n])"), r"\1 ‹n›"),
-    (re.compile(r"(wants|to|--port) \d{4,5}\b"), r"\1 ‹n›"),
+    (re.compile(r"(needs|to|--port) \d{4,5}\b"), r"\1 ‹n›"),
     (re.compile(r"demo-[0-9a-f]{6}"), "demo-‹name›"),
 )
 

@@ -47,7 +47,7 @@ class AlertNotes:
     def remove(self, ident: str) -> None:
         """End a silence now. Raises `UsageError` for no such one, `DependencyError`."""
         if ident not in self.listing.silences:
-            raise UsageError(f"there is no silence {ident!r}; 'finality alerts silences' names them")
+            raise UsageError(f"silence {ident!r} does not exist; run 'finality alerts silences' to list them")
         self._shared.notes.say(note_key(SILENCE, ident), None, time.time_ns())
         self._shared.write()
 
@@ -56,14 +56,14 @@ def check_silence(silence: Silence, now: int) -> None:
     """Raises `UsageError` that says what is wrong with it."""
     for name, text in (("reason", silence.reason), ("owner", silence.owner), ("contract", silence.contract)):
         if not text or not text.isprintable() or len(text) > _LONGEST:
-            raise UsageError(f"a silence's {name} has 1 to {_LONGEST} printable characters")
+            raise UsageError(f"the {name} of a silence must have 1 to {_LONGEST} printable characters")
     if silence.ends and silence.ends <= max(now, silence.begins):
-        raise UsageError("the silence would be over before it begins")
+        raise UsageError("the silence would end before it starts; choose a later end")
     if silence.every:
         every_of(silence.every)
         zone_of(silence.zone)
         if not 0 < silence.lasts <= _WEEK_MS:
-            raise UsageError("a silence that comes back lasts up to 7d each time")
+            raise UsageError("a recurring silence can last at most 7d each time; use a shorter --for")
 
 
 def _now() -> int:

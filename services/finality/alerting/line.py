@@ -194,15 +194,16 @@ class Line:
             named = None if answer.after_s is None else round(answer.after_s * 1000)
             self._not_before = self._tick() + (max(pause, self._kind.rhythm.calm) if named is None else named)
         self._pauses[under.ident, under.turn] = (under.tries, self._tick() + pause)
-        said = f"it answered {answer.status} {answer.text}".rstrip() if answer.status else answer.text
-        text = f"{self.name} takes no alerts at present: {said}"
+        said = f"it responded with {answer.status} {answer.text}".rstrip() if answer.status else answer.text
+        text = f"receiver {self.name} is not accepting job alerts: {said}"
         self._log.begins("alerts_not_sent", text, self.name, _CALM_S, receiver=self.name)
 
     def _say_refused(self, alert: Standing, answer: Answer) -> None:
         self._log.event(
             "alert_refused",
-            f"{self.name} refused the alert {alert.cause} of {alert.contract}: {answer.status} {answer.text}".rstrip()
-            + f"; it is not sent again. Try 'finality alerts test {self.name}'",
+            f"receiver {self.name} rejected the job alert {alert.cause} for {alert.contract}: {answer.status} "
+            f"{answer.text}".rstrip()
+            + f"; it will not be retried. Check the receiver with 'finality alerts test {self.name}'",
             "error",
             receiver=self.name,
         )
@@ -211,7 +212,7 @@ class Line:
         self.is_gone = True
         self._log.event(
             "alerts_unwanted",
-            f"{self.name} answered 410: it wants no more alerts, and gets none until its settings change",
+            f"receiver {self.name} responded with 410 Gone; it gets no more job alerts until its settings change",
             "error",
             receiver=self.name,
         )

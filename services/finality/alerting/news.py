@@ -9,11 +9,12 @@ from urllib.parse import quote, urlencode
 from finality.alerting.problem import ENDINGS
 from finality.alerting.standing import KNOWN, BrokenJob, Standing
 from finality.core.contracts.quantity import format_duration
+from finality.core.plurals import counted
 
 __all__ = ["News", "iso", "moment", "news_of", "words_of"]
 
-_ONE = {"DRIFT": "lacks what is due", "PROBE": "fails its liveness probe"}
-_MANY = {"DRIFT": "lack what is due", "PROBE": "fail their liveness probe"}
+_ONE = {"DRIFT": "has overdue requirements", "PROBE": "fails its liveness probe"}
+_MANY = {"DRIFT": "have overdue requirements", "PROBE": "fail their liveness probe"}
 _SHOWN = {"DRIFT": {"owing": "true"}}  # which jobs the dashboard's list has
 _KEY = "/%-._~:@!$'()*+,;="  # what a job's key may hold
 
@@ -45,11 +46,11 @@ class News(NamedTuple):
     @property
     def title(self) -> str:
         """One line without a mark-up."""
-        jobs = "1 job" if self.number == 1 else f"{self.number:,} jobs"
+        jobs = counted(self.number, "job", grouped=True)
         jobs = f"more than {KNOWN:,} jobs" if self.number > KNOWN else jobs
         said = (_ONE if self.number == 1 else _MANY).get(self.cause, f"ended {self.cause}")
         text = f"{jobs} of {self.contract} ({self.tenant}) {said}"
-        return self.mark + (text if self.is_open else f"Over{self._lasted()}: {text}")
+        return self.mark + (text if self.is_open else f"Resolved{self._lasted()}: {text}")
 
     @property
     def link(self) -> str:
@@ -91,7 +92,7 @@ def words_of(job: BrokenJob) -> tuple[str, str]:
     lacks = [f"{name} {owed}, got {job.got.get(name, 'MISSING')}" for name, owed in job.owed.items()]
     if job.lacks > len(job.owed):
         lacks.append(f"and {job.lacks - len(job.owed)} more")
-    tries = "" if job.attempts is None else f"try {job.attempts}"
+    tries = "" if job.attempts is None else f"attempt {job.attempts}"
     rest = (job.text, f"since {moment(job.since)}", tries, job.proof)
     return "; ".join(lacks), "; ".join(filter(None, rest))
 

@@ -45,7 +45,7 @@ def every_of(text: str) -> Every:
     days = _days(found["days"]) if found else None
     if found is None or not days or int(found["hour"]) > 23 or int(found["minute"]) > 59:
         raise UsageError(
-            f"{text!r} is no such time; write it like 'Sat 22:00', 'Mon-Fri 18:30' or '22:00' for each day"
+            f"{text!r} is not a valid recurring time; use 'Sat 22:00', 'Mon-Fri 18:30', or '22:00' for every day"
         )
     return Every(days, time(int(found["hour"]), int(found["minute"])))
 

@@ -139,7 +139,7 @@ class Alerting:
                 says = {"settings": _settings(self._options.receivers[line.name])}
                 self._followed.notes.say(note_key(_UNWANTED, line.name), says, self._clock.wall_ns())
         if self._followed.trouble:
-            text = f"the topic of notes takes no record: {self._followed.trouble}"
+            text = f"cannot write to the notes topic: {self._followed.trouble}"
             SERVICE_LOG.begins("notes_not_written", text, calm_s=_CALM_S)
         self._changed |= news
         if self._clock.monotonic_ns() - self._kept >= _KEPT_NS:

@@ -33,9 +33,9 @@ class Tried(NamedTuple):
 def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
     """Ask all receivers, or that one; each message once. Raises `UsageError` for none, and for a key that is wrong."""
     if not options.receivers:
-        raise UsageError("no receiver is configured: add a table [alerts.receivers.NAME]")
+        raise UsageError("no receiver for job alerts is configured; add a table [alerts.receivers.NAME]")
     if name and name not in options.receivers:
-        raise UsageError(f"there is no receiver {name!r}; configured are {', '.join(options.receivers)}")
+        raise UsageError(f"receiver {name!r} is not configured; use one of {', '.join(options.receivers)}")
     kinds = {known: kind_of(known, row) for known, row in options.receivers.items() if name in ("", known)}
     route = receiver_route(options)
     for known, kind in kinds.items():
@@ -66,4 +66,4 @@ def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
 
 
 def _shown(answer: Answer) -> str:
-    return f"{answer.status} {answer.text}".rstrip() if answer.status else f"no answer: {answer.text}"
+    return f"{answer.status} {answer.text}".rstrip() if answer.status else f"no response: {answer.text}"

@@ -108,7 +108,7 @@ class ApiService:
     def step(self) -> int:
         """Read and write a little. Raises `DependencyError` while brokers are away; the server goes on."""
         if not self._server.lives:
-            raise FinalityError("the API's server has ended by itself; start the service again")
+            raise FinalityError("the API server stopped unexpectedly; restart the service")
         return self._index.step()
 
     def figures(self) -> list[Figure]:

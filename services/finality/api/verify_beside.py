@@ -34,12 +34,12 @@ class VerifyBeside:
         try:
             if not receive.poll(self._most_s):
                 raise Retry(
-                    f"partition {partition} takes longer than {self._most_s:g} s: run 'finality verify --partition "
-                    f"{partition}' instead"
+                    f"verifying partition {partition} takes longer than {self._most_s:g} s; run 'finality verify "
+                    f"--partition {partition}' instead"
                 )
             found: dict[str, Any] | FinalityError = receive.recv()
         except EOFError:
-            raise DependencyError(f"computing partition {partition} again was broken off; ask again") from None
+            raise DependencyError(f"verification of partition {partition} was interrupted; retry the request") from None
         finally:
             receive.close()
             self.close()

@@ -28,7 +28,9 @@ from finality.site.promises.orders import order_row, orders_in
 
 __all__ = ["app"]
 
-app = typer.Typer(no_args_is_help=True, help="Actions: what is done when a job misses its contract.")
+app = typer.Typer(
+    no_args_is_help=True, help="Check, test and pause the actions that run when a job misses its contract."
+)
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 _ACTIONS = "actions"
 
@@ -38,7 +40,7 @@ def _shared(ctx: typer.Context) -> SharedNotes:
     clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
     found = SharedNotes(clusters, Names.of(context.namespace))
     for site, error in found.away.items():
-        note(f"{site} could not be asked: {error}")
+        note(f"site {site} is unreachable: {error}")
     return found
 
 
@@ -46,7 +48,7 @@ def _shared(ctx: typer.Context) -> SharedNotes:
 def check(
     files: Annotated[list[Path], typer.Argument(help="Action files.")],
 ) -> None:
-    """Name every fault of action files; exit code 2 when there is any.
+    """Validate action files. Exits with 2 if any file has an error.
 
     Example: finality actions check rerun.yaml
     """
@@ -69,11 +71,13 @@ def check(
 @app.command("try")
 def try_out(
     ctx: typer.Context,
-    action: Annotated[str, typer.Argument(help="Its name.")],
-    job: Annotated[str, typer.Option(help="Key of a job; it need not exist.")],
+    action: Annotated[str, typer.Argument(help="Name of the action.")],
+    job: Annotated[str, typer.Option(help="Job key. The job does not have to exist.")],
     as_json: AsJson = False,
 ) -> None:
-    """Say what an action would do for a job. Nothing is changed: requests that only ask are sent, others are shown.
+    """Show what an action would do for a job, without changing anything.
+
+    Read-only requests are sent. All other requests are only printed.
 
     Example: finality actions try rerun-step --job acme/canonical/prod/nightly/7
     """
@@ -82,12 +86,14 @@ def try_out(
     known = actions_of(context)
     if (order.tenant, action) not in known:
         names = ", ".join(sorted(name for tenant, name in known if tenant == order.tenant)) or "none"
-        raise UsageError(f"tenant {order.tenant} has no action {action!r}; there are: {names}")
+        raise UsageError(f"tenant {order.tenant} has no action {action!r}; available actions: {names}")
     chosen = known[order.tenant, action]
     try:
         result = carry_out(chosen, Means(context.actions, chosen.spec, order, is_rehearsal=True))
     except Away as away:
-        raise DependencyError(f"the target of {action} is away ({away}): check its url, or try later") from None
+        raise DependencyError(
+            f"the target of {action} is unreachable ({away}); check its url, or retry later"
+        ) from None
     if as_json:
         show_json({"ok": result.ok, "request": result.request, "answer": result.answer})
     else:
@@ -99,11 +105,11 @@ def try_out(
 @app.command("list")
 def list_orders(
     ctx: typer.Context,
-    job: Annotated[str, typer.Option(help="Key of a job; default all.")] = "",
-    limit: Annotated[int, typer.Option(help="So many at most, the newest.", min=1)] = 50,
+    job: Annotated[str, typer.Option(help="Only this job key. Default: all jobs.")] = "",
+    limit: Annotated[int, typer.Option(help="Maximum number of requests to show, newest first.", min=1)] = 50,
     as_json: AsJson = False,
 ) -> None:
-    """Orders of the last 30 days: what was sent, and what came back.
+    """List the action requests of the last 30 days, with their results.
 
     Example: finality actions list --limit 20
     """
@@ -116,18 +122,20 @@ def list_orders(
     cells = [
         (show_moment(done.begun * 10**6), done.action, done.state, done.job, done.answer[:60]) for _, done in found
     ]
-    show_table(("begun", "action", "state", "job", "answer"), cells)
+    show_table(("started", "action", "state", "job", "response"), cells)
     if pause is not None:
-        note(f"all actions rest: {pause.owner}, {pause.reason}")
+        note(f"all actions are paused by {pause.owner}: {pause.reason}")
 
 
 @app.command()
 def pause(
     ctx: typer.Context,
-    reason: Annotated[str, typer.Option(help="Why, for those who wonder.")],
-    owner: Annotated[str, typer.Option(help="Who wants it; default who is logged in.")] = "",
+    reason: Annotated[str, typer.Option(help="Reason for the pause.")],
+    owner: Annotated[str, typer.Option(help="Who is responsible. Default: the current user.")] = "",
 ) -> None:
-    """Let all actions rest, of every site, within seconds. Orders wait, and expire as they would anyway.
+    """Pause all actions at all sites.
+
+    The pause takes effect within seconds. Action requests are queued and still expire at their usual time.
 
     Example: finality actions pause --reason 'the cluster moves'
     """
@@ -135,19 +143,19 @@ def pause(
     says = {"owner": owner or getpass.getuser(), "reason": reason, "since": now // 10**6}
     shared.notes.say(note_key(PAUSE, _ACTIONS), says, now)
     shared.write()
-    note("all actions rest until: finality actions resume")
+    note("all actions are paused; to resume them, run: finality actions resume")
 
 
 @app.command()
 def resume(ctx: typer.Context) -> None:
-    """Let them go on.
+    """Resume actions after a pause.
 
     Example: finality actions resume
     """
     shared, now = _shared(ctx), time.time_ns()
     if pause_of(shared.notes, now) is None:
-        note("no pause is on")
+        note("actions are not paused")
         return
     shared.notes.say(note_key(PAUSE, _ACTIONS), None, now)
     shared.write()
-    note("actions go on")
+    note("actions are resumed")

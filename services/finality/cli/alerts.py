@@ -21,14 +21,16 @@ from finality.core.errors import Failed, UsageError
 
 __all__ = ["app"]
 
-app = typer.Typer(no_args_is_help=True, help="Alerts on jobs: open ones, a test of their receivers, silences.")
+app = typer.Typer(no_args_is_help=True, help="List, test and silence job alerts.")
 
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 
 
 @app.command("list")
 def show(ctx: typer.Context, as_json: AsJson = False) -> None:
-    """Name all open alerts: one for each contract and cause.
+    """List open job alerts, one for each contract and cause.
+
+    For system alerts, run 'finality site status'.
 
     Example: finality alerts list
     """
@@ -46,10 +48,14 @@ def show(ctx: typer.Context, as_json: AsJson = False) -> None:
 @app.command("test")
 def try_out(
     ctx: typer.Context,
-    receiver: Annotated[str, typer.Argument(help="Its name in the configuration; default all.")] = "",
+    receiver: Annotated[
+        str, typer.Argument(help="Name of the receiver in the configuration. Default: all receivers.")
+    ] = "",
     as_json: AsJson = False,
 ) -> None:
-    """Send a test alert and its end, and say what each receiver answered. Exit 1 where one did not take them.
+    """Send a test job alert, resolve it, and show each receiver's response.
+
+    Exits with 1 if a receiver did not accept them.
 
     Example: finality alerts test oncall
     """
@@ -57,27 +63,31 @@ def try_out(
     if as_json:
         show_json({"answers": [row._asdict() for row in tried]})
     else:
-        rows = [(row.receiver, row.message, "taken" if row.is_taken else "not taken", row.answer) for row in tried]
-        show_table(("receiver", "message", "result", "answer"), rows)
+        rows = [
+            (row.receiver, row.message, "accepted" if row.is_taken else "not accepted", row.answer) for row in tried
+        ]
+        show_table(("receiver", "message", "result", "response"), rows)
     missed = sorted({row.receiver for row in tried if not row.is_taken})
     if missed:
-        raise Failed(f"{', '.join(missed)} did not take the test: check url and key in the configuration")
+        raise Failed(f"{', '.join(missed)} did not accept the test alert; check url and key in the configuration")
 
 
 @app.command()
 def silence(
     ctx: typer.Context,
-    contract: Annotated[str, typer.Option(help="Whose alerts: a contract's name or a pattern, such as 'nightly*'.")],
-    reason: Annotated[str, typer.Option(help="Why, for those who wonder.")],
-    lasts: Annotated[str, typer.Option("--for", help="How long, such as 2h; with --every, each time.")],
-    tenant: Annotated[str, typer.Option(help="Whose contract, or a pattern.")] = "*",
-    every: Annotated[str, typer.Option(help="It comes back: 'Sat 22:00', 'Mon-Fri 18:30', or '22:00' each day.")] = "",
-    zone: Annotated[str, typer.Option(help="Zone of --every, such as Europe/Zurich.")] = "UTC",
-    begins: Annotated[str, typer.Option("--from", help="When it begins, such as 2027-03-10T22:00Z; default now.")] = "",
-    until: Annotated[str, typer.Option(help="With --every: when it ends for good; default never.")] = "",
-    owner: Annotated[str, typer.Option(help="Who wants it; default who is logged in.")] = "",
+    contract: Annotated[str, typer.Option(help="Contract name or pattern, such as 'nightly*'.")],
+    reason: Annotated[str, typer.Option(help="Reason for the silence.")],
+    lasts: Annotated[str, typer.Option("--for", help="Duration, such as 2h. With --every, of each occurrence.")],
+    tenant: Annotated[str, typer.Option(help="Tenant name or pattern.")] = "*",
+    every: Annotated[str, typer.Option(help="Repeat at 'Sat 22:00', 'Mon-Fri 18:30', or daily at '22:00'.")] = "",
+    zone: Annotated[str, typer.Option(help="Time zone of --every, such as Europe/Zurich.")] = "UTC",
+    begins: Annotated[str, typer.Option("--from", help="Start time, such as 2027-03-10T22:00Z. Default: now.")] = "",
+    until: Annotated[str, typer.Option(help="With --every: when to stop repeating. Default: never.")] = "",
+    owner: Annotated[str, typer.Option(help="Who is responsible. Default: the current user.")] = "",
 ) -> None:
-    """Tell nobody of some alerts for a while. What is still broken at the end is told then.
+    """Suppress notifications for matching job alerts for a period.
+
+    Job alerts that are still open when the silence ends are sent then.
 
     Example: finality alerts silence --contract nightly --reason "new disks" --for 2h
     """
@@ -86,7 +96,7 @@ def silence(
     except ValueError as error:
         raise UsageError(f"--for {lasts!r} {error}") from None
     if until and not every:
-        raise UsageError("--until belongs to --every; a single silence ends after --for")
+        raise UsageError("--until requires --every; use --for to set the length of a single silence")
     now = SystemClock().wall_ns()
     start = (moment_of(begins, now) if begins else now) // 10**6
     ends = (moment_of(until, now) // 10**6 if until else 0) if every else start + span
@@ -94,12 +104,12 @@ def silence(
     made = Silence(tenant, contract, reason, owner or _login(), start, ends, every, zone, span if every else 0)
     ident = notes.add(made)
     _tell_away(notes)
-    note(f"silence {ident}: {_when(made)}; end it before with: finality alerts unsilence {ident}")
+    note(f"silence {ident}: {_when(made)}; to end it early, run: finality alerts unsilence {ident}")
 
 
 @app.command()
 def silences(ctx: typer.Context, as_json: AsJson = False) -> None:
-    """Name all silences that are not over.
+    """List current and future silences of job alerts.
 
     Example: finality alerts silences
     """
@@ -119,15 +129,17 @@ def silences(ctx: typer.Context, as_json: AsJson = False) -> None:
 
 
 @app.command()
-def unsilence(ctx: typer.Context, ident: Annotated[str, typer.Argument(metavar="ID", help="Of the silence.")]) -> None:
-    """End a silence now. What is broken is told within seconds.
+def unsilence(
+    ctx: typer.Context, ident: Annotated[str, typer.Argument(metavar="ID", help="ID of the silence.")]
+) -> None:
+    """End a silence now. Open job alerts are sent within seconds.
 
     Example: finality alerts unsilence 5f3a9c01
     """
     notes = AlertNotes(context_of(ctx))
     notes.remove(ident)
     _tell_away(notes)
-    note(f"silence {plain(ident)} is over")
+    note(f"silence {plain(ident)} has ended")
 
 
 def _told(alert: Standing) -> list[str]:
@@ -147,9 +159,9 @@ def _login() -> str:
     try:
         return getpass.getuser()
     except (OSError, KeyError):
-        raise UsageError("nobody is logged in by name: say whose silence it is with --owner") from None
+        raise UsageError("the current user is unknown; specify --owner") from None
 
 
 def _tell_away(notes: AlertNotes) -> None:
     for site, error in notes.away.items():
-        note(f"{site} could not be asked, and learns of changes later: {error}")
+        note(f"site {site} is unreachable and will receive changes later: {error}")

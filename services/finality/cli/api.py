@@ -16,8 +16,8 @@ from finality.core.errors import UsageError
 
 __all__ = ["app"]
 
-app = typer.Typer(no_args_is_help=True, help="The HTTP API: who may use it.")
-token = typer.Typer(no_args_is_help=True, help="Tokens: made, listed, removed.")
+app = typer.Typer(no_args_is_help=True, help="Manage access to the HTTP API.")
+token = typer.Typer(no_args_is_help=True, help="Create, list and revoke API tokens.")
 app.add_typer(token, name="token")
 
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
@@ -34,19 +34,19 @@ class Role(StrEnum):
 
 @app.callback()
 def _api() -> None:
-    """The HTTP API: who may use it."""
+    """Manage access to the HTTP API."""
 
 
 @token.command()
 def add(
     ctx: typer.Context,
-    name: Annotated[str, typer.Option(help="Whose it is, for lists and logs.")],
-    role: Annotated[Role, typer.Option(help="What it is good for; producer: to send events, and nothing else.")],
-    tenant: Annotated[list[str], typer.Option(help=f"Whose jobs exist for it; '{ALL}': everybody's.")],
-    expires: Annotated[str, typer.Option(help="How long it lasts, such as 90d; default until it is removed.")] = "",
+    name: Annotated[str, typer.Option(help="Name of the token, shown in lists and logs.")],
+    role: Annotated[Role, typer.Option(help="Role of the token. A producer can only send events.")],
+    tenant: Annotated[list[str], typer.Option(help=f"Tenant whose jobs the token can access, or '{ALL}' for all.")],
+    expires: Annotated[str, typer.Option(help="Lifetime, such as 90d. Default: no expiry.")] = "",
     as_json: AsJson = False,
 ) -> None:
-    """Make a token and print it. It is shown this once; only its hash is kept.
+    """Create a token and print it. It is shown only once, because only its hash is stored.
 
     Example: finality api token add --role reader --tenant acme --name grafana --expires 90d
     """
@@ -55,20 +55,20 @@ def add(
     except ValueError as error:
         raise UsageError(f"--expires {expires!r} {error}") from None
     if expires and not lasts:
-        raise UsageError("--expires 0 would end it at once")
+        raise UsageError("--expires must be greater than 0")
     tokens = Tokens(context_of(ctx))
     made = tokens.add(name, role.value, tenant, lasts)
     _tell_away(tokens)
     if as_json:
         show_json({"id": made.id, "name": name, "token": made.text})
         return
-    note("keep it now: it is not shown again")
+    note("save this token now; it will not be shown again")
     typer.echo(made.text)
 
 
 @token.command("list")
 def show(ctx: typer.Context, as_json: AsJson = False) -> None:
-    """Name all tokens that count, and when they were used last, to the hour.
+    """List valid tokens and when each was last used, to the hour.
 
     Example: finality api token list
     """
@@ -91,24 +91,24 @@ def show(ctx: typer.Context, as_json: AsJson = False) -> None:
         show_json({"tokens": rows})
     else:
         cells = [[", ".join(cell) if isinstance(cell, list) else cell for cell in row.values()] for row in rows]
-        show_table(("name", "id", "role", "tenants", "created", "ends", "used"), cells)
+        show_table(("name", "id", "role", "tenants", "created", "expires", "last used"), cells)
 
 
 @token.command()
-def remove(ctx: typer.Context, name: Annotated[str, typer.Argument(help="Its name or id.")]) -> None:
-    """Take a token back. It ends within seconds, and so do the sessions that it began.
+def remove(ctx: typer.Context, name: Annotated[str, typer.Argument(help="Name or ID of the token.")]) -> None:
+    """Revoke a token. The token and its sessions stop working within seconds.
 
     Example: finality api token remove grafana
     """
     tokens = Tokens(context_of(ctx))
     tokens.remove(name)
     _tell_away(tokens)
-    note(f"{plain(name)} is removed")
+    note(f"token {plain(name)} was removed")
 
 
 def _tell_away(tokens: Tokens) -> None:
     for site, error in tokens.away.items():
-        note(f"{site} could not be asked, and learns of it later: {error}")
+        note(f"site {site} is unreachable and will receive the change later: {error}")
 
 
 def _moment(time_ns: int) -> str:

@@ -21,6 +21,7 @@ from finality.cli.sources import Zone, source_names
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.errors import DependencyError, UsageError
 from finality.core.jobs.outcome import OUTCOMES
+from finality.core.plurals import counted
 from finality.runtime.notes import note
 from finality.site.await_command import await_command
 from finality.site.contracts import (
@@ -39,26 +40,28 @@ from finality.sources.files import FileRecords
 
 __all__ = ["app", "apply_contract"]
 
-app = typer.Typer(no_args_is_help=True, help="Contracts: what jobs owe.")
+app = typer.Typer(no_args_is_help=True, help="Check, apply and inspect contracts, which define what jobs must achieve.")
 
 
 @app.callback()
 def _contracts() -> None:
-    """Contracts: what jobs owe."""
+    """Check, apply and inspect contracts, which define what jobs must achieve."""
 
 
 Files = Annotated[list[Path], typer.Argument(help="Contract files, YAML or JSON, or folders of them.")]
-Site = Annotated[str, typer.Option(help="Site of the configuration; default the one that leads.")]
-ControlSite = Annotated[str, typer.Option(help="Site that takes the command; default the one that leads.")]
+Site = Annotated[str, typer.Option(help="Site to use. Default: the active site.")]
+ControlSite = Annotated[str, typer.Option(help="Site to send the command to. Default: the active site.")]
 MAX_LINE = 300  # characters of a fault
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 Tenant = Annotated[str, typer.Option(help="Tenant of the contract.")]
-Wait = Annotated[float, typer.Option(help="Seconds to wait until every partition has folded it; 0 = do not.")]
+Wait = Annotated[
+    float, typer.Option(help="Seconds to wait until every partition has processed the command; 0 = do not wait.")
+]
 
 
 @app.command()
 def check(files: Files, as_json: AsJson = False) -> None:
-    """Name every fault of contract files; exit code 2 when there is any. Warnings alone do not fail.
+    """Validate contract files. Exits with 2 if there is an error; warnings alone do not fail.
 
     Example: finality contracts check nightly.yaml
     """
@@ -99,7 +102,9 @@ def _row(path: Path, contract: Contract | None, faults: list[Fault]) -> dict[str
 
 @app.command()
 def apply(ctx: typer.Context, files: Files, site: ControlSite = "", wait: Wait = 30, as_json: AsJson = False) -> None:
-    """Apply contracts, and say how far each partition has come (exit 3 when some partition has not folded one in time).
+    """Apply contracts and wait until every partition has processed them.
+
+    Exits with 3 if a partition does not process them in time.
 
     Example: finality contracts apply nightly.yaml
     """
@@ -115,22 +120,23 @@ def apply(ctx: typer.Context, files: Files, site: ControlSite = "", wait: Wait =
     if as_json:
         show_json({"applied": rows})
     if wait and any(len(row["partitions"]) < handle.genesis.partitions for row in rows):
-        raise _not_everywhere(wait, "and events that come first are judged without it", "apply")
+        raise _not_everywhere(wait, "so earlier events are evaluated without it", "apply")
 
 
 def _note_folded(what: str, number: int, folded: int, handle: OpenSite) -> None:
-    note(f"{what}: command {number}, folded by {folded} of {handle.genesis.partitions} partitions")
+    note(f"{what}: command {number}, processed by {folded} of {counted(handle.genesis.partitions, 'partition')}")
 
 
 def _not_everywhere(wait: float, result: str, verb: str) -> DependencyError:
     return DependencyError(
-        f"not folded everywhere after {wait:g} s, {result}; see that a reconciler runs, and {verb} it again"
+        f"not all partitions processed the command within {wait:g} s, {result}; check that a reconciler is running, "
+        f"and {verb} it again"
     )
 
 
 @app.command("list")
 def list_contracts(ctx: typer.Context, site: Site = "", as_json: AsJson = False) -> None:
-    """The newest version of every contract that was applied.
+    """List the latest version of every applied contract.
 
     Example: finality contracts list
     """
@@ -162,7 +168,7 @@ def show(
     site: Site = "",
     as_json: AsJson = False,
 ) -> None:
-    """A contract as it was applied last, in the form in which 'apply' takes it.
+    """Print the latest version of a contract, in the format that 'apply' accepts.
 
     Example: finality contracts show nightly
     """
@@ -178,13 +184,15 @@ def _applied(handle: OpenSite, tenant: str, name: str) -> Applied:
     known = applied_contracts(handle)
     if (tenant, name) not in known:
         names = ", ".join(sorted(name for owner, name in known if owner == tenant)) or "none"
-        raise UsageError(f"no contract {name[:80]!r} of tenant {tenant[:80]!r} is applied; there are: {names[:150]}")
+        raise UsageError(
+            f"contract {name[:80]!r} of tenant {tenant[:80]!r} is not applied; applied contracts: {names[:150]}"
+        )
     return known[tenant, name]
 
 
 @app.command()
 def expected(ctx: typer.Context, site: Site = "", as_json: AsJson = False) -> None:
-    """When the next runs are due, and which never came, of each contract with 'expect'.
+    """Show upcoming and missed runs for each contract that has 'expect'.
 
     Example: finality contracts expected
     """
@@ -214,12 +222,12 @@ def expected(ctx: typer.Context, site: Site = "", as_json: AsJson = False) -> No
     ]
     show_table(("tenant", "contract", "next", "last missed", "of the last ten"), cells)
     if not all(row.is_minded for row in found):
-        note("some are new, or nobody minds them: see that 'finality run validator' runs")
+        note("some contracts are new or not monitored; check that the validator is running ('finality run validator')")
 
 
 @app.command()
 def diff(ctx: typer.Context, files: Files, site: Site = "", as_json: AsJson = False) -> None:
-    """What 'apply' would change; exit code 1 when that is anything.
+    """Show what 'apply' would change. Exits with 1 if there are changes.
 
     Example: finality contracts diff contracts/
     """
@@ -252,7 +260,9 @@ def remove(
     wait: Wait = 30,
     as_json: AsJson = False,
 ) -> None:
-    """Remove a contract: jobs that begin from now on are judged without it; open ones keep the version that they have.
+    """Remove a contract.
+
+    New jobs are evaluated without it. Open jobs keep the version that they started with.
 
     Example: finality contracts remove nightly
     """
@@ -265,22 +275,28 @@ def remove(
     else:
         _note_folded(f"{name} removed", place[1], len(folded), handle)
     if wait and len(folded) < handle.genesis.partitions:
-        raise _not_everywhere(wait, "and events that come first are still judged by it", "remove")
+        raise _not_everywhere(wait, "so earlier events are still evaluated against it", "remove")
 
 
 @app.command("dry-run")
 def dry_run(
-    contract_file: Annotated[Path, typer.Argument(help="The contract, several in one file, or a folder of them.")],
-    files: Annotated[list[Path], typer.Argument(help="Files of job events, plain or packed; - = standard input.")],
+    contract_file: Annotated[
+        Path, typer.Argument(help="A file with one or more contracts, or a folder of such files.")
+    ],
+    files: Annotated[list[Path], typer.Argument(help="Files of job events, plain or compressed; - = standard input.")],
     source: Annotated[
-        str, typer.Option(help="Pin the source instead of detecting it.", autocompletion=source_names)
+        str, typer.Option(help="Use this source instead of detecting it.", autocompletion=source_names)
     ] = "",
     zone: Zone = "",
-    fail_on: Annotated[str, typer.Option(help="End with 1 if a job comes to one of these outcomes, A,B.")] = "",
-    limit: Annotated[int, typer.Option(help="Jobs that fall short to list; 0 = all.", min=0)] = 50,
+    fail_on: Annotated[
+        str, typer.Option(help="Exit with 1 if any job has one of these comma-separated outcomes.")
+    ] = "",
+    limit: Annotated[
+        int, typer.Option(help="Maximum number of jobs with unmet requirements to list; 0 = all.", min=0)
+    ] = 50,
     as_json: AsJson = False,
 ) -> None:
-    """Fold recorded data against contracts, without any broker, and show what would come of it.
+    """Evaluate recorded events against contracts and show the outcomes. Needs no Kafka.
 
     Example: finality contracts dry-run borg.yaml job-events.csv.gz --fail-on VIOLATED,UNPROVEN
     """
@@ -309,7 +325,7 @@ def _outcomes(text: str) -> list[str]:
     names = [name.strip().upper() for name in text.split(",") if name.strip()]
     for name in names:
         if name not in known:
-            raise UsageError(f"--fail-on: {name[:40]!r} is no outcome; use {', '.join(known)}")
+            raise UsageError(f"--fail-on: {name[:40]!r} is not a valid outcome; use {', '.join(known)}")
     return names
 
 
@@ -321,14 +337,19 @@ def _print_results(
     for row in short[: limit or None]:
         typer.echo(plain(f"{row['outcome']:9}  {row['job']}: {_owed(row)}"))
     if 0 < limit < len(short):
-        note(f"{len(short) - limit:,} more fall short; --limit 0 lists them all")
+        note(
+            f"{counted(len(short) - limit, 'more job', grouped=True)} with unmet requirements; --limit 0 lists them all"
+        )
     names = ", ".join(contract.name for contract in contracts)
-    note(f"{len(results)} of {len(rehearsal.said)} jobs are selected by {names}; {rejected} records rejected")
-    note("at the end of the recording the settle time was let pass; what had not ended then is OPEN")
+    note(
+        f"{len(results)} of {counted(len(rehearsal.said), 'job')} selected by {names}; {counted(rejected, 'record')} "
+        "rejected"
+    )
+    note("the settle time was allowed to pass after the last event; jobs that had not ended by then are OPEN")
     tenants = sorted({job.partition("/")[0] for job in rehearsal.said})
     for contract in contracts:
         if tenants and contract.tenant not in tenants:
-            note(f"{contract.name} is for tenant {contract.tenant}; these jobs are of {', '.join(tenants)}")
+            note(f"{contract.name} is for tenant {contract.tenant}, but these jobs belong to {', '.join(tenants)}")
 
 
 def _owed(row: dict[str, Any]) -> str:

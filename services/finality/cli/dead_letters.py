@@ -13,6 +13,7 @@ import typer
 from finality.cli.output import plain, show_json, show_table
 from finality.cli.site_option import chosen_site
 from finality.core.errors import DependencyError, Failed, UsageError
+from finality.core.plurals import counted
 from finality.core.results.dead_letter import Letter, codes_of, place_of, raw_headers, remedy, ways_out
 from finality.kafka.resend import reoffer, source_topics
 from finality.runtime.notes import note
@@ -22,12 +23,12 @@ from finality.sources.registry import NAMED, source_by_name
 
 __all__ = ["app"]
 
-app = typer.Typer(no_args_is_help=True, help="Records that could not be folded: why, their bytes, a second try.")
+app = typer.Typer(no_args_is_help=True, help="List, inspect and replay records that could not be processed.")
 _SHOWN = 2_000
 
-_Site = Annotated[str, typer.Option(help="Site of the configuration; default the one that leads.")]
-_Code = Annotated[str, typer.Option(help="Only this cause, such as BAD_ROW.")]
-_Topic = Annotated[str, typer.Option(help="Only records of this source topic, or of the source of that name.")]
+_Site = Annotated[str, typer.Option(help="Site to use. Default: the active site.")]
+_Code = Annotated[str, typer.Option(help="Only this error code, such as BAD_ROW.")]
+_Topic = Annotated[str, typer.Option(help="Only records from this source topic or source.")]
 _Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 
 
@@ -37,10 +38,12 @@ def list_letters(
     site: _Site = "",
     code: _Code = "",
     topic: _Topic = "",
-    limit: Annotated[int, typer.Option(help="At most so many, 0 = all.", min=0)] = 50,
+    limit: Annotated[int, typer.Option(help="Maximum number to show; 0 = all.", min=0)] = 50,
     json: _Json = False,
 ) -> None:
-    """Dead letters with their cause, place and source. A running projector publishes them.
+    """List dead letters with their error code, position and source.
+
+    Dead letters appear only while a projector is running.
 
     Example: finality dead-letters list --code BAD_ROW
     """
@@ -70,12 +73,12 @@ def list_letters(
 @app.command()
 def show(
     ctx: typer.Context,
-    place: Annotated[str, typer.Argument(help="PARTITION:INDEX, as 'dead-letters list' has it.")],
+    place: Annotated[str, typer.Argument(help="PARTITION:INDEX, as shown by 'dead-letters list'.")],
     site: _Site = "",
     save: Annotated[Path | None, typer.Option(help="Write the raw bytes to this file.")] = None,
     json: _Json = False,
 ) -> None:
-    """One dead letter: its cause, its raw bytes, and what to do.
+    """Show a dead letter's error, its raw bytes and how to fix it.
 
     Example: finality dead-letters show 2:1043 --save record.bin
     """
@@ -87,14 +90,14 @@ def show(
             save.write_bytes(letter.value)
         except OSError as error:
             raise DependencyError(f"{save} cannot be written: {error.strerror}") from None
-        note(f"{len(letter.value)} bytes written to {save}")
+        note(f"{counted(len(letter.value), 'byte')} written to {save}")
     if json:
         content = {"entry": letter.entry, "remedy": remedy(letter), "value": base64.b64encode(letter.value).decode()}
         headers = [[name, (value or b"").decode("utf-8", "replace")] for name, value in raw_headers(letter.headers)]
         show_json({**_row(letter, topics), **content, "headers": headers})
         return
-    typer.echo(f"{letter.place}  {letter.code}, {letter.job or 'no job could be read'}")
-    typer.echo(f"  from {_origin(letter, topics)}, published {_time(letter)}, {len(letter.value)} bytes")
+    typer.echo(f"{letter.place}  {letter.code}, {letter.job or 'job unknown'}")
+    typer.echo(f"  from {_origin(letter, topics)}, published {_time(letter)}, {counted(len(letter.value), 'byte')}")
     if letter.fault["detail"]:
         typer.echo(plain(f"  {letter.fault['detail']}"))
     for line in (remedy(letter), *ways_out(letter)):
@@ -102,33 +105,35 @@ def show(
     text = letter.value[:_SHOWN].decode("utf-8", "backslashreplace")
     typer.echo("\n".join(plain(line) for line in text.splitlines()))
     if len(letter.value) > _SHOWN:
-        typer.echo(f"… {len(letter.value) - _SHOWN} bytes more; --save FILE has all")
+        typer.echo(f"… {counted(len(letter.value) - _SHOWN, 'more byte')}; use --save FILE to get the whole record")
 
 
 @app.command()
 def replay(
     ctx: typer.Context,
-    places: Annotated[list[str] | None, typer.Argument(help="PARTITION:INDEX of each letter.")] = None,
+    places: Annotated[list[str] | None, typer.Argument(help="PARTITION:INDEX of each dead letter.")] = None,
     site: _Site = "",
     code: _Code = "",
     topic: _Topic = "",
     every: Annotated[bool, typer.Option("--all", help="All dead letters.")] = False,
-    to: Annotated[str, typer.Option(help="Source, or its topic, that they belong to; default: where they were.")] = "",
-    source: Annotated[str, typer.Option(help="Source that knows these records, whatever their topic is for.")] = "",
-    again: Annotated[bool, typer.Option("--again", help="Also what was sent again before.")] = False,
+    to: Annotated[
+        str, typer.Option(help="Source or source topic to send them to. Default: their original topic.")
+    ] = "",
+    source: Annotated[str, typer.Option(help="Parse the records as this source, regardless of their topic.")] = "",
+    again: Annotated[bool, typer.Option("--again", help="Include records that were already replayed.")] = False,
     json: _Json = False,
 ) -> None:
-    """Send the raw records of dead letters again, once their producer, topic or settings are right.
+    """Send the raw records of dead letters again, after you have fixed the cause.
 
     Example: finality dead-letters replay --code BAD_COLUMNS --to google-borg
     """
     if not (places or code or topic or every):
-        raise UsageError("say which dead letters: PARTITION:INDEX, --code, --topic or --all")
+        raise UsageError("specify which dead letters to replay: PARTITION:INDEX, --code, --topic or --all")
     handle = chosen_site(ctx, site)
     topics = source_topics(handle.kafka, handle.names.raw(""))
     target = _topic_of(handle, to)
     if target and target not in topics.values():
-        raise UsageError(f"there is no source topic {target}; known are {', '.join(sorted({*topics.values()}))}")
+        raise UsageError(f"source topic {target} does not exist; use one of {', '.join(sorted({*topics.values()}))}")
     chosen = [_find(handle, place) for place in places or ()] if places else list(letters_of(handle))
     found = _choose(iter(chosen), code, _topic_of(handle, topic), topics)
     more = [(NAMED, source_by_name(source).name.encode())] if source else []
@@ -139,24 +144,24 @@ def replay(
         rows = [(", ".join(row.letters), row.topic or "-", row.why or "sent again") for row in done]
         show_table(("letters", "topic", "what was done"), rows)
     if done and all(row.why for row in done):
-        raise Failed(f"none of {len(done)} records was sent again: {done[0].why}")
+        raise Failed(f"no record was replayed ({len(done)} selected): {done[0].why}")
 
 
 def _choose(letters: Iterator[Letter], code: str, topic: str, topics: dict[str, str]) -> list[Letter]:
     every = list(letters)
     if code and every and code not in codes_of(every):
-        raise UsageError(f"no dead letter has the cause {code}; there are {', '.join(codes_of(every))}")
+        raise UsageError(f"no dead letter has the code {code}; codes found: {', '.join(codes_of(every))}")
     return [row for row in every if code in ("", row.code) and topic in ("", _topic_name(row, topics))]
 
 
 def _find(site: OpenSite, text: str) -> Letter:
     place = place_of(text)
     if place is None or place[0] >= site.genesis.partitions:
-        raise UsageError(f"{text!r} is no place of a dead letter; write PARTITION:INDEX, such as 0:17")
+        raise UsageError(f"{text!r} is not a valid dead letter position; use PARTITION:INDEX, such as 0:17")
     for letter in letters_of(site, iter((place[0],))):
         if letter.number == place[1]:
             return letter
-    raise UsageError(f"no dead letter lies at {text}; 'finality dead-letters list' shows them")
+    raise UsageError(f"there is no dead letter at {text}; run 'finality dead-letters list' to list them")
 
 
 def _topic_of(site: OpenSite, word: str) -> str:
@@ -171,7 +176,7 @@ def _topic_name(letter: Letter, topics: dict[str, str]) -> str:
 def _origin(letter: Letter, topics: dict[str, str]) -> str:
     if letter.origin is None:
         return "no source topic"
-    topic = _topic_name(letter, topics) or f"a topic that is gone ({letter.origin.topic_id})"
+    topic = _topic_name(letter, topics) or f"a deleted topic ({letter.origin.topic_id})"
     return f"{topic} {letter.origin.partition}@{letter.origin.offset}"
 
 

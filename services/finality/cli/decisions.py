@@ -17,22 +17,22 @@ from finality.site.promises.decisions import Decision, decisions_in
 
 __all__ = ["app"]
 
-app = typer.Typer(no_args_is_help=True, help="Why fleets have their sizes.")
+app = typer.Typer(no_args_is_help=True, help="Explain the autoscaling decisions for fleets.")
 
 
 @app.callback()
 def _group() -> None:
-    """A group, so that there may be more commands."""
+    """Explain the autoscaling decisions for fleets."""
 
 
 @app.command("show")
 def show(
     ctx: typer.Context,
-    fleet: Annotated[str, typer.Argument(help="SITE/FLEET; default all.")] = "",
-    limit: Annotated[int, typer.Option(help="At most so many, the newest first.", min=1)] = 10,
+    fleet: Annotated[str, typer.Argument(help="SITE/FLEET. Default: all fleets.")] = "",
+    limit: Annotated[int, typer.Option(help="Maximum number to show, newest first.", min=1)] = 10,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Show decisions of the last seven days: what was seen, which rules were asked, and what followed.
+    """Show the scaling decisions of the last seven days, with their inputs, rules and results.
 
     Example: finality decisions show primary/etl
     """
@@ -64,7 +64,7 @@ def _picture(name: str, at: int, row: Decision) -> str:
     seen = {
         "busy": row.busy,
         "waiting": row.waiting,
-        "workers there": row.there,
+        "workers running": row.there,
         "needed": row.needed,
         "contracts met": None if row.percent is None else f"{row.percent:.2f} %",
         "late": None if row.late_ms is None else f"{row.late_ms} ms",

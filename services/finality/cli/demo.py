@@ -25,6 +25,7 @@ from finality.clock import SystemClock
 from finality.core.errors import DependencyError, Failed
 from finality.core.log.packs import events_in
 from finality.core.log.read_entries import LogView
+from finality.core.plurals import counted
 from finality.core.records import Record
 from finality.drills.conduct import conduct
 from finality.kafka.client.read_to_end import read_to_end
@@ -120,15 +121,15 @@ class _Wires:
 
 def _lose_a_site() -> dict[str, Any]:
     """The second act: a drill on servers of its own. Its part of the figures."""
-    typer.echo("\nNow a site that leads is killed under load, and a second one takes over; a minute more.")
+    typer.echo("\nNext is a failover drill: the active site is killed under load. It takes about a minute.")
     with Bar("drill") as bar:
         document, folder = conduct(_DRILL, None, "", DRILLS, None, lambda line: bar.show(0, line), bar.show)
     (takeover,) = document["takeovers"] or [dict.fromkeys(("fault_ms", "certified_ms", "missed", "missed_ms"))]
     report = folder / "report.html"
     served = takeover["certified_ms"]
     typer.echo(
-        f"takeover {'nothing was certified' if served is None else f'certified again {served} ms after the command'}; "
-        f"{takeover['missed']} records were not copied, and {document['lost']} are lost"
+        f"failover {'nothing was certified' if served is None else f'certified again {served} ms after the command'}; "
+        f"records not replicated: {takeover['missed']}, lost: {document['lost']}"
     )
     typer.echo(f"report   {report}\n         {verify_command(document, folder)}")
     return {
@@ -162,7 +163,9 @@ class _Screen:
         self._began = self._began or now
         rate = marks.published / max(now - self._began, 1)
         lag = max(0, marks.sent - marks.published)
-        text = f"{marks.sent:,} sent, {marks.taken:,} taken, {marks.published:,} published, lag {lag:,}, {rate:,.0f}/s"
+        text = (
+            f"{marks.sent:,} sent, {marks.taken:,} ingested, {marks.published:,} published, lag {lag:,}, {rate:,.0f}/s"
+        )
         if self._bar.live:
             self._bar.show(marks.published, text, marks.sent)
         elif now - self._told >= _TELL_S:
@@ -171,14 +174,17 @@ class _Screen:
 
 
 def demo(
-    json: Annotated[Path | None, typer.Option(help="Also write the figures to this file.")] = None,
+    json: Annotated[Path | None, typer.Option(help="Also write the results to this file.")] = None,
     keep: Annotated[bool, typer.Option(help="Leave the stack and its services running afterwards.")] = False,
-    data: Annotated[Path | None, typer.Option(help="Another file of Borg job events.", hidden=True)] = None,
-    no_drill: Annotated[bool, typer.Option("--no-drill", help="Without the second act, a failover drill.")] = False,
+    data: Annotated[
+        Path | None, typer.Option(help="Use this file of Borg job events instead of the bundled one.", hidden=True)
+    ] = None,
+    no_drill: Annotated[bool, typer.Option("--no-drill", help="Skip the failover drill at the end.")] = False,
 ) -> None:
-    """Run the main job end to end with real data, then lose a site; exit 0 only if every outcome is the known truth.
+    """Run the whole pipeline on real data, then run a failover drill.
 
-    On a terminal it stays up until Enter, so that you can look around.
+    Exits with 0 only if every outcome matches the known result. On a terminal, the services keep running until you
+    press Enter.
 
     Example: finality demo --json figures.json
     """
@@ -200,7 +206,7 @@ def demo(
             if not report.ok:
                 raise Failed(_what_is_wrong(report))
             if drill and not drill["drill"]["equal"]:
-                raise Failed(f"the second site does not say the same; see {drill['drill']['report']}")
+                raise Failed(f"the failover drill missed its goals; see {drill['drill']['report']}")
             if keep or (sys.stdin.isatty() and sys.stdout.isatty()):
                 for name in SERVICES:
                     wires.start(name)
@@ -232,7 +238,7 @@ def _own_stack(keep: bool) -> Iterator[Stack]:
 
 def _linger(stack: Stack, keep: bool) -> None:
     program = sys.argv[0] if Path(sys.argv[0]).name == "finality" else f"{shlex.quote(sys.executable)} -m finality"
-    typer.echo("\nIt is all still there, and the services run. Try in another terminal, in this folder:\n")
+    typer.echo("\nThe services are still running. Try these commands in another terminal, in this folder:\n")
     if not keep:
         typer.echo(f"  export FINALITY_CONFIG={shlex.quote(os.path.relpath(stack.context_path))}")
     for words in (
@@ -240,13 +246,13 @@ def _linger(stack: Stack, keep: bool) -> None:
         f"jobs show {SHOWN_JOB}",
         f"replay --source canonical {shlex.quote(os.path.relpath(packaged('models.ndjson')))}   # or a file of yours",
         "verify",
-        "run api   # the dashboard; it says where",
+        "run api   # prints the URL of the dashboard",
     ):
         typer.echo(f"  {program} {words}")
     if keep:
-        typer.echo(f"\nThis ends it:\n  {program} stack down --name {stack.name} --delete")
+        typer.echo(f"\nTo stop the demo, run:\n  {program} stack down --name {stack.name} --delete")
         return
-    typer.echo("\nEnter ends it.")
+    typer.echo("\nPress Enter to stop the demo.")
     with suppress(KeyboardInterrupt):
         sys.stdin.readline()
 
@@ -254,10 +260,13 @@ def _linger(stack: Stack, keep: bool) -> None:
 def _what_is_wrong(report: Report) -> str:
     if report.differences:
         first = report.differences[0]
-        return f"{len(report.differences)} job(s) differ from the truth; the first: {first.place}: {first.detail}"
+        return (
+            f"the outcomes of {counted(len(report.differences), 'job')} differ from the known results; the first is "
+            f"{first.place}: {first.detail}"
+        )
     if not report.figures["verify"]["ok"]:
-        return "the independent refold differs from the attested log; run 'finality verify' for the place"
-    return f"a byte was flipped at index {report.tamper.flipped}, the refold named {report.tamper.named}"
+        return "the independent recomputation differs from the certified log; run 'finality verify' to find where"
+    return f"a byte was flipped at index {report.tamper.flipped}, but verification reported {report.tamper.named}"
 
 
 def _print(report: Report) -> None:
@@ -277,15 +286,15 @@ def _print(report: Report) -> None:
     )
     typer.echo(f"  {told}\n")
     wrong = len(report.differences)
-    typer.echo(f"truth    {'every job, one by one: equal' if not wrong else f'{wrong} jobs DIFFER'}")
+    typer.echo(f"truth    {'every job, one by one: equal' if not wrong else f'DIFFERENT in {wrong} of them'}")
     _print_shown(report)
     verdict = "equal" if figures["verify"]["ok"] else "DIFFERENT"
-    typer.echo(f"verify   {figures['entries']:,} entries in {figures['blocks']:,} blocks, computed again: {verdict}")
+    typer.echo(f"verify   {figures['entries']:,} entries in {figures['blocks']:,} blocks, recomputed: {verdict}")
     tamper = report.tamper
     if figures["tamper"]["found"]:
         typer.echo(f"tamper   one byte flipped in a copy: found, partition {tamper.partition}, index {tamper.flipped}")
     typer.echo(
-        f"figures  first outcome after {figures['seconds_to_first_outcome']:.1f} s, all of this after "
+        f"timing   first outcome after {figures['seconds_to_first_outcome']:.1f} s, finished after "
         f"{figures['seconds_total']:.1f} s; {figures['events_per_s']:,} events/s"
     )
 

@@ -21,15 +21,15 @@ from finality.verify.drill_report import check_report
 __all__ = ["OUT", "app", "verify_command"]
 
 OUT = REPORTS
-app = typer.Typer(no_args_is_help=True, help="Failover drills: break a site on purpose, and prove what came of it.")
+app = typer.Typer(no_args_is_help=True, help="Run failover drills and verify their signed reports.")
 
-Out = Annotated[Path, typer.Option("--out", help="Folder of the reports.")]
+Out = Annotated[Path, typer.Option("--out", help="Folder for drill reports.")]
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 
 
 @app.command("list")
 def list_drills(ctx: typer.Context, out: Out = OUT, json: AsJson = False) -> None:
-    """The scenarios that there are, and the drills so far, with what got worse.
+    """List the available scenarios and past drills, with any regressions.
 
     Example: finality drills list
     """
@@ -54,36 +54,48 @@ def list_drills(ctx: typer.Context, out: Out = OUT, json: AsJson = False) -> Non
             )
             for row in rows
         ]
-        show_table(("began (UTC)", "scenario", "verdict", "certified after ms", "not copied", "worse", "report"), table)
+        show_table(
+            ("began (UTC)", "scenario", "verdict", "certified after ms", "not replicated", "worse", "report"), table
+        )
 
 
 @app.command()
 def run(
     ctx: typer.Context,
-    scenario: Annotated[str, typer.Argument(help="A name from 'finality drills list', or a file of yours.")],
-    stack: Annotated[bool, typer.Option("--stack", help="On local servers, made for this drill.")] = False,
-    first: Annotated[str, typer.Option(help="The site that leads at first; default the first one by the file.")] = "",
-    out: Out = OUT,
-    key: Annotated[Path | None, typer.Option(help="Private key that signs; default one of this machine.")] = None,
-    for_real: Annotated[
-        bool, typer.Option("--for-real", help="Switch the sites that are in use; asks for a name first.")
+    scenario: Annotated[str, typer.Argument(help="A scenario name from 'finality drills list', or a scenario file.")],
+    stack: Annotated[
+        bool, typer.Option("--stack", help="Run on local servers that are started for this drill.")
     ] = False,
-    confirm: Annotated[str, typer.Option(help="--for-real: the site that will lead afterwards.")] = "",
+    first: Annotated[
+        str, typer.Option(help="Site that is active at the start. Default: the first in the configuration.")
+    ] = "",
+    out: Out = OUT,
+    key: Annotated[
+        Path | None, typer.Option(help="Private key for signing the report. Default: this machine's key.")
+    ] = None,
+    for_real: Annotated[
+        bool, typer.Option("--for-real", help="Switch the production sites. Asks for confirmation first.")
+    ] = False,
+    confirm: Annotated[
+        str, typer.Option(help="With --for-real: confirm the site that will be active afterwards.")
+    ] = "",
     json: AsJson = False,
 ) -> None:
-    """Run a drill, in a namespace of its own: your jobs, topics and services are left alone, unless you say --for-real.
+    """Run a failover drill in its own namespace.
 
-    Exit 0: all goals are met; 1: one is missed, or the drill broke off (the report says why), or no site could take
-    over now; 2: the scenario is wrong.
+    Your jobs, topics and services are not affected unless you use --for-real.
+
+    Exits with 0 if all goals are met, 1 if a goal is missed, the drill is aborted or the standby is not ready, and 2 if
+    the scenario is invalid.
 
     Example: finality drills run primary-killed --stack
     """
     from finality.drills.conduct import conduct
 
     if for_real and stack:
-        raise UsageError("--for-real is about the sites of your configuration, --stack about new ones: say one of them")
+        raise UsageError("--for-real uses your configured sites and --stack starts new ones; specify only one of them")
     if confirm and not for_real:
-        raise UsageError("--confirm belongs to --for-real")
+        raise UsageError("--confirm requires --for-real")
     if for_real:
         document, folder = run_for_real(scenario, context_of(ctx), first, confirm, out, key)
     else:
@@ -103,7 +115,7 @@ def _show(document: dict[str, Any], folder: Path) -> None:
     for row in document["takeovers"]:
         served = "nothing was certified" if row["certified_ms"] is None else f"certified after {row['certified_ms']} ms"
         missed = "unknown" if row["missed"] is None else f"{row['missed']:,}"
-        typer.echo(f"{row['from']} to {row['to']}, {row['kind']}: {served}; records that were not copied: {missed}")
+        typer.echo(f"{row['from']} to {row['to']}, {row['kind']}: {served}; records not replicated: {missed}")
     show_table(
         ("goal", "at most", "found", "verdict"),
         [
@@ -127,13 +139,14 @@ def verify_command(document: dict[str, Any], folder: Path) -> str:
 
 @app.command()
 def verify(
-    report: Annotated[Path, typer.Argument(help="Folder of a report.")],
-    key: Annotated[str, typer.Option(help="Public key of who signed it: 64 hex digits, or a file with them.")],
+    report: Annotated[Path, typer.Argument(help="Folder that contains the report.")],
+    key: Annotated[str, typer.Option(help="The signer's public key: 64 hex digits, or a file that contains them.")],
     json: AsJson = False,
 ) -> None:
-    """Compute every figure of a report again, from its raw records, with code that the drill does not use.
+    """Check a report's signature and recompute its results with independent code.
 
-    Exit 4: the signature, a file or a figure is wrong; 1: raw records are missing; 2: there is no report.
+    Exits with 4 if the signature, a file or a result is wrong, 1 if raw records are missing, and 2 if there is no
+    report.
 
     Example: finality drills verify .finality/drills/20260504T100000-planned --key key.pub
     """
@@ -142,25 +155,29 @@ def verify(
         show_json(document)
     elif document["differences"]:
         show_table(
-            ("what", "the report says", "found"),
+            ("what", "reported", "found"),
             [(row["what"], str(row["said"]), str(row["found"])) for row in document["differences"]],
         )
     else:
         note(
-            f"{document['report']}: signature, files and every figure are right; its verdict is {document['verdict']!r}"
+            f"{document['report']}: the signature, files and all results are correct; its verdict is "
+            f"{document['verdict']!r}"
         )
     if document["differences"]:
         first = document["differences"][0]
         raise IntegrityFault(
-            "REPORT_DIFFERS", f"{first['what']}: the report says {first['said']}, found was {first['found']}"
+            "REPORT_DIFFERS",
+            f"{first['what']}: the report has {first['said']}, but verification found {first['found']}",
         )
 
 
 @app.command()
 def key(
-    file: Annotated[Path | None, typer.Argument(help="Private key; default that of this machine's drills.")] = None,
+    file: Annotated[
+        Path | None, typer.Argument(help="Private key file. Default: this machine's key for drills.")
+    ] = None,
 ) -> None:
-    """The public key that belongs to this machine's reports; the private one is made the first time.
+    """Print the public key for this machine's reports. Creates the private key on first use.
 
     Example: finality drills key
     """
@@ -176,7 +193,11 @@ def _key_of(text: str) -> str:
         try:
             found = Path(text).read_text("ascii").strip()
         except (OSError, UnicodeDecodeError) as error:
-            raise UsageError(f"{text} is neither a public key (64 hex digits) nor a file with one: {error}") from None
+            raise UsageError(
+                f"{text} is neither a public key (64 hex digits) nor a readable key file: {error}"
+            ) from None
     if len(found) != 64 or found.strip("0123456789abcdef"):
-        raise UsageError(f"{text} holds no public key of 64 hex digits; 'finality drills key' prints one")
+        raise UsageError(
+            f"{text} does not contain a public key of 64 hex digits; run 'finality drills key' to print one"
+        )
     return found

@@ -29,13 +29,16 @@ def run_for_real(
     told = read_scenario(scenario)
     require_harmless(told)
     if not confirm and not sys.stdin.isatty():
-        raise UsageError("--for-real asks which site will lead afterwards, and this is no terminal: add --confirm SITE")
+        raise UsageError(
+            "--for-real needs confirmation, but this is not a terminal; add --confirm SITE with the site that will be "
+            "active afterwards"
+        )
     plan = plan_of(told, context, first)
     require_room(out, plan.extent)
     for line in [*plan.lines, f"report: {out}"]:
         note(line)
-    typed = confirm or typer.prompt("Type the name of the site that will lead afterwards", err=True)
+    typed = confirm or typer.prompt("Type the name of the site that will be active afterwards", err=True)
     if typed != plan.last:
-        raise UsageError(f"{plan.last} will lead afterwards, not {typed}: nothing was done")
-    with ended_by_signals("stopped; no service was ended"), Bar("drill") as bar:
+        raise UsageError(f"{plan.last} would be active afterwards, not {typed}; nothing was changed")
+    with ended_by_signals("interrupted; no service was stopped"), Bar("drill") as bar:
         return conduct_real(plan, out, key, bar.say if bar.live else note)

@@ -13,6 +13,7 @@ from finality.clock import show_moment
 from finality.core.contracts.quantity import parse_duration
 from finality.core.errors import UsageError
 from finality.core.names import Names
+from finality.core.plurals import counted
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import read_notes
 from finality.scaling.processes import state_of, stop_workers
@@ -20,7 +21,7 @@ from finality.site.promises.decisions import FLEET, FleetState
 
 __all__ = ["app"]
 
-app = typer.Typer(no_args_is_help=True, help="Fleets of workers whose size follows from met contracts.")
+app = typer.Typer(no_args_is_help=True, help="Inspect and stop autoscaled fleets of workers.")
 _COLUMNS = ("fleet", "workers", "mode", "since")
 
 
@@ -28,7 +29,7 @@ _COLUMNS = ("fleet", "workers", "mode", "since")
 def show(
     ctx: typer.Context, as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False
 ) -> None:
-    """Say how many workers each fleet should have.
+    """Show the desired number of workers for each fleet.
 
     Example: finality fleets list
     """
@@ -52,8 +53,10 @@ def show(
 
 
 @app.command()
-def stop(ctx: typer.Context, fleet: Annotated[str, typer.Argument(help="Its name in the configuration.")]) -> None:
-    """End the workers that 'finality run fleet' started on this machine. Stop that service first.
+def stop(
+    ctx: typer.Context, fleet: Annotated[str, typer.Argument(help="Name of the fleet in the configuration.")]
+) -> None:
+    """Stop the workers that 'finality run fleet' started on this machine. Stop that service first.
 
     Example: finality fleets stop etl
     """
@@ -61,6 +64,6 @@ def stop(ctx: typer.Context, fleet: Annotated[str, typer.Argument(help="Its name
     options = context.fleets.get(fleet)
     if options is None or not options.command:
         known = ", ".join(name for name, row in context.fleets.items() if row.command) or "none"
-        raise UsageError(f"there is no fleet {fleet!r} with a command; known: {known}")
+        raise UsageError(f"no fleet {fleet!r} with a command is configured; fleets with a command: {known}")
     count = stop_workers(state_of(context, fleet), parse_duration(options.grace) / 1e9)
-    plain(f"{count} workers of {fleet} have ended")
+    plain(f"stopped {counted(count, 'worker')} of {fleet}")

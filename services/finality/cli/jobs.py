@@ -22,6 +22,7 @@ from finality.core.job_key import is_job_key, partition_of
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.log.commands import CommandRecord
 from finality.core.log.read_entries import CertifiedEntry
+from finality.core.plurals import counted
 from finality.core.results.job_filter import OPEN, FoundJob, JobFilter, find_jobs
 from finality.runtime.build_projector import read_model_writer_of
 from finality.runtime.notes import note
@@ -35,7 +36,7 @@ from finality.site.promises.orders import recorded_orders
 
 __all__ = ["app", "checked_key", "proof_of"]
 
-app = typer.Typer(no_args_is_help=True, help="How jobs ended, what they still lack, and the proof.")
+app = typer.Typer(no_args_is_help=True, help="List and inspect jobs: outcomes, unmet requirements and proofs.")
 _SAYS = ("delta", "outcome", "amendment")
 
 
@@ -65,29 +66,31 @@ def proof_of(attested: CertifiedEntry, partition: int) -> dict[str, Any]:
 def list_jobs(
     ctx: typer.Context,
     pattern: Annotated[
-        str, typer.Argument(help="Only jobs whose key is like this, * standing for any text; a word is found anywhere.")
+        str, typer.Argument(help="Only jobs whose key matches. * matches any text; a plain word matches anywhere.")
     ] = "",
-    site: Annotated[str, typer.Option(help="Site of the configuration; default the one that leads.")] = "",
-    tenant: Annotated[str, typer.Option(help="Only of this tenant.")] = "",
-    source: Annotated[str, typer.Option(help="Only of this source, such as dbt.")] = "",
+    site: Annotated[str, typer.Option(help="Site to use. Default: the active site.")] = "",
+    tenant: Annotated[str, typer.Option(help="Only jobs of this tenant.")] = "",
+    source: Annotated[str, typer.Option(help="Only jobs from this source, such as dbt.")] = "",
     outcome: Annotated[
         str, typer.Option(help="Only this outcome; OPEN for jobs that have none.", autocompletion=_outcome_names)
     ] = "",
-    since: Annotated[str, typer.Option(help="Only those that ended since: 2h ago, or a time such as 2026-03-10.")] = "",
-    follow: Annotated[
-        bool, typer.Option("--follow", "-f", help="Then each job whose outcome appears, until Ctrl-C.")
+    since: Annotated[
+        str, typer.Option(help="Only jobs that ended within a duration (2h) or since a time (2026-03-10).")
+    ] = "",
+    follow: Annotated[bool, typer.Option("--follow", "-f", help="Keep printing new outcomes until Ctrl-C.")] = False,
+    limit: Annotated[int, typer.Option(help="Maximum number to show; 0 = all.", min=0)] = 50,
+    json: Annotated[
+        bool, typer.Option("--json", help="Print one JSON document, or one per line with --follow.")
     ] = False,
-    limit: Annotated[int, typer.Option(help="At most so many, 0 = all.", min=0)] = 50,
-    json: Annotated[bool, typer.Option("--json", help="Print one JSON document; with --follow one a line.")] = False,
 ) -> None:
-    """Jobs and how they ended.
+    """List jobs and their outcomes.
 
     Example: finality jobs list 'acme/*/training/*' --outcome VIOLATED --since 1d
     """
     moment = moment_of(since, SystemClock().wall_ns()) if since else 0
     wanted = JobFilter(pattern, tenant, source, outcome, moment)
     if follow and outcome.upper() == OPEN:
-        raise UsageError("--follow shows outcomes as they appear, and open jobs have none: leave out one of the two")
+        raise UsageError("--follow shows new outcomes, and open jobs have none; omit --follow or --outcome OPEN")
     handle = chosen_site(ctx, site)
     words = latest_entries(handle)
     found = find_jobs(words.jobs, wanted)
@@ -105,7 +108,7 @@ def list_jobs(
     if len(shown) < len(found):
         typer.echo(f"{len(shown)} of {len(found)}; --limit 0 shows all")
     if words.jobs and not found:
-        note(f"none of {len(words.jobs)} jobs fits; there are {_kinds(words.jobs)}")
+        note(f"no match among {counted(len(words.jobs), 'job')}; the jobs belong to {_kinds(words.jobs)}")
     for line in words.notes:
         note(line)
 
@@ -171,7 +174,7 @@ def _standing(job: dict[str, Any]) -> str:
 def checked_key(key: str) -> str:
     """The key of a job as it was typed. Raises `UsageError` when it is none."""
     if not is_job_key(key):
-        raise UsageError(f"{key!r} is no job key; write tenant/source/instance/kind/id, percent-encoded")
+        raise UsageError(f"{key!r} is not a valid job key; use tenant/source/instance/kind/id, percent-encoded")
     return key
 
 
@@ -179,10 +182,10 @@ def checked_key(key: str) -> str:
 def show(
     ctx: typer.Context,
     key: Annotated[str, typer.Argument(help="Job key: tenant/source/instance/kind/id.")],
-    site: Annotated[str, typer.Option(help="Site of the configuration; default the one that leads.")] = "",
+    site: Annotated[str, typer.Option(help="Site to use. Default: the active site.")] = "",
     json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """One job: its outcome, delta, history and proof.
+    """Show a job's outcome, requirements, history and proof.
 
     Example: finality jobs show default/google-borg/default/job/6251639640
     """
@@ -193,7 +196,7 @@ def show(
     partition, history, trouble = history_of(handle, key, order)
     said = [row for row in history if row.decoded()["kind"] in _SAYS]
     if not said:
-        raise UsageError(f"no certified entry in the log names job {key}; 'finality jobs list' shows what is there")
+        raise UsageError(f"job {key} is not in the certified log; run 'finality jobs list' to list the jobs")
     document = said[-1].decoded()
     answer = {
         "key": key,
@@ -214,15 +217,15 @@ def show(
         return
     _print_job(answer)
     if trouble:
-        note(f"read from the log itself; read model: {trouble}")
+        note(f"read directly from the certified log; job table: {trouble}")
 
 
 @app.command()
 def rebuild(
     ctx: typer.Context,
-    site: Annotated[str, typer.Option(help="Site of the configuration; default the one that leads.")] = "",
+    site: Annotated[str, typer.Option(help="Site to use. Default: the active site.")] = "",
 ) -> None:
-    """Drop the table of jobs and build it again from the certified log, beside running projectors or without any.
+    """Rebuild the job table from the certified log. Projectors can keep running.
 
     Example: finality jobs rebuild --site primary
     """
@@ -238,7 +241,7 @@ def rebuild(
             writer.step()
     finally:
         writer.close()
-    note(f"the read model of {handle.name} is true up to the end of the log; {writer.counts['rows']} rows written")
+    note(f"the job table of {handle.name} is up to date; {counted(writer.counts['rows'], 'row')} written")
 
 
 def _print_job(answer: dict[str, Any]) -> None:
@@ -249,7 +252,7 @@ def _print_job(answer: dict[str, Any]) -> None:
     ]
     show_table(("item", "expected", "actual", "verdict"), rows)
     if answer["outcome"] == "EXPIRED" and "deadline" not in answer["expected"]:
-        typer.echo("its deadline had passed; entries of fold version 1 do not say by how much")
+        typer.echo("the deadline had passed; fold version 1 does not record by how much")
     for order in answer.get("orders", ()):
         typer.echo(
             plain(f"{order['begun']}  {order['action']}: {order['state']}; {order['request']}; {order['answer']}")
@@ -274,18 +277,22 @@ def _with_excess(item: str, expected: str, actual: str) -> str:
 
 
 _Key = Annotated[str, typer.Argument(help="Job key: tenant/source/instance/kind/id.")]
-_Site = Annotated[str, typer.Option(help="Site that takes the command; default the one that leads.")]
-_Wait = Annotated[float, typer.Option(help="Seconds to wait until the job's partition has folded it; 0 = do not.")]
+_Site = Annotated[str, typer.Option(help="Site to send the command to. Default: the active site.")]
+_Wait = Annotated[
+    float, typer.Option(help="Seconds to wait until the job's partition has processed the command; 0 = do not wait.")
+]
 _Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 _WHY = {
-    "JOB_IS_FINAL": "its outcome is final and was published; contradicting evidence amends it",
+    "JOB_IS_FINAL": "its outcome is final and already published; only contradicting events can amend it",
     "NO_SUCH_JOB": "no open job has this key; 'finality jobs list --outcome OPEN' shows them",
 }
 
 
 @app.command()
 def quarantine(ctx: typer.Context, key: _Key, site: _Site = "", wait: _Wait = 30, json: _Json = False) -> None:
-    """Conclude nothing from a job whose evidence is in dispute: no outcome, no compensation. Its events are kept.
+    """Quarantine a job whose events are disputed.
+
+    The job gets no outcome and triggers no action until it is released. Its events are kept.
 
     Example: finality jobs quarantine default/google-borg/default/job/6251639640
     """
@@ -294,7 +301,7 @@ def quarantine(ctx: typer.Context, key: _Key, site: _Site = "", wait: _Wait = 30
 
 @app.command()
 def release(ctx: typer.Context, key: _Key, site: _Site = "", wait: _Wait = 30, json: _Json = False) -> None:
-    """End a job's quarantine: what should have followed from its evidence follows now.
+    """Release a job from quarantine and evaluate its events.
 
     Example: finality jobs release default/google-borg/default/job/6251639640
     """
@@ -313,12 +320,13 @@ def _order(ctx: typer.Context, op: str, key: str, site: str, wait: float, json: 
         raise UsageError(f"job {key}: {_WHY[code]}")
     if partition is None and wait:
         raise DependencyError(
-            f"command {done.place[1]} is in control, but was not folded within {wait:g} s; check that reconcilers run"
+            f"command {done.place[1]} was written to the control topic but not processed within {wait:g} s; check "
+            "that the reconcilers are running"
         )
     if json:
         show_json({"key": key, "number": done.place[1], "op": op, "partition": partition})
         return
-    note(f"{key}: {op} is command {done.place[1]}" + (f", folded by partition {partition}" if wait else ""))
+    note(f"{key}: {op} is command {done.place[1]}" + (f", processed by partition {partition}" if wait else ""))
 
 
 def _is_answered(answers: Answers) -> bool:

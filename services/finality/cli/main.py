@@ -64,10 +64,11 @@ def _version(value: bool) -> None:
 def _globals(
     context: typer.Context,
     config: Annotated[
-        str | None, typer.Option(help="Context file; default FINALITY_CONFIG, then .finality/stack/current.toml.")
+        str | None,
+        typer.Option(help="Configuration file. Default: FINALITY_CONFIG, then .finality/stack/current.toml."),
     ] = None,
-    debug: Annotated[bool, typer.Option("--debug", help="Show the trace of an error.")] = False,
-    no_color: Annotated[bool, typer.Option("--no-color", help="No colours; NO_COLOR=1 says the same.")] = False,
+    debug: Annotated[bool, typer.Option("--debug", help="Show a stack trace for errors.")] = False,
+    no_color: Annotated[bool, typer.Option("--no-color", help="Disable colours, like NO_COLOR=1.")] = False,
     version: Annotated[
         bool, typer.Option("--version", callback=_version, is_eager=True, help="Show the version.")
     ] = False,
@@ -87,7 +88,10 @@ def command_line(only: str = "") -> typer.Typer:
         cls=_InOrder,
         no_args_is_help=True,
         pretty_exceptions_enable=False,
-        help="How every job ended, and the proof of it.\n\nExample: finality sources check events.ndjson",
+        help=(
+            "Track how every job ended, check it against its contract, and prove the result.\n\nExample: finality "
+            "sources check events.ndjson"
+        ),
         context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
     )
     app.callback()(_globals)
@@ -126,7 +130,9 @@ def run() -> None:
         code = 0
     except Exception as error:
         code = _say(
-            f"unexpected {type(error).__name__}: {_line(str(error))}; run it again with --debug for the place", 1
+            f"unexpected {type(error).__name__}: {_line(str(error))}; run the command again with --debug for a stack "
+            "trace",
+            1,
         )
     sys.exit(code)
 

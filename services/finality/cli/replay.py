@@ -11,6 +11,7 @@ from finality.cli.output import show_json
 from finality.cli.progress import Bar
 from finality.cli.site_option import chosen_site
 from finality.cli.sources import source_names
+from finality.core.plurals import counted
 from finality.runtime.notes import note
 from finality.site.replay import send_files
 
@@ -19,23 +20,23 @@ __all__ = ["replay", "send_files"]
 
 def replay(
     ctx: typer.Context,
-    files: Annotated[list[Path], typer.Argument(help="Files of that source; .gz is read as it is.")],
+    files: Annotated[list[Path], typer.Argument(help="Files in the source's format, plain or .gz.")],
     source: Annotated[
-        str, typer.Option(help="Name of the source, see 'finality sources list'.", autocompletion=source_names)
+        str, typer.Option(help="Name of the source; see 'finality sources list'.", autocompletion=source_names)
     ],
-    site: Annotated[str, typer.Option(help="Site of the configuration; default the one that leads.")] = "",
-    rate: Annotated[float, typer.Option(help="Records a second; 0 = as fast as they are taken.")] = 0,
+    site: Annotated[str, typer.Option(help="Site to use. Default: the active site.")] = "",
+    rate: Annotated[float, typer.Option(help="Records per second; 0 = no limit.")] = 0,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Send recorded data to a raw topic.
+    """Send recorded events to a source topic.
 
     Example: finality replay --source google-borg job-events.csv.gz --rate 5000
     """
     sent = 0
     with Bar(f"sending to {source}") as bar:
         for sent in send_files(chosen_site(ctx, site), source, files, rate):
-            bar.show(sent, f"{sent:,} records")
+            bar.show(sent, counted(sent, "record", grouped=True))
     if as_json:
         show_json({"source": source, "sent": sent})
     else:
-        note(f"{sent} records sent to {source}")
+        note(f"{counted(sent, 'record')} sent to {source}")

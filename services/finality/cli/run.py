@@ -43,35 +43,39 @@ class LogLevel(StrEnum):
 
 def run(
     ctx: typer.Context,
-    service: Annotated[Service, typer.Argument(help="Which service.")],
-    site: Annotated[str, typer.Option(help="Site of the context.")] = "",
-    replica: Annotated[str, typer.Option(help="Voter id.")] = "r1",
-    slot: Annotated[str, typer.Option(help="Which partitions: k/n takes those with number mod n = k.")] = "0/1",
+    service: Annotated[Service, typer.Argument(help="Service to run.")],
+    site: Annotated[str, typer.Option(help="Site from the configuration.")] = "",
+    replica: Annotated[str, typer.Option(help="Voter ID.")] = "r1",
+    slot: Annotated[str, typer.Option(help="Partitions to handle: k/n selects those whose number mod n is k.")] = "0/1",
     origin: Annotated[
         str,
-        typer.Option("--from", help="copier: the site to copy from; ingest: one that was taken over from, to read on."),
+        typer.Option(
+            "--from", help="copier: site to replicate from. ingest: former active site to recover events from."
+        ),
     ] = "",
-    topic: Annotated[list[str] | None, typer.Option(help="ingest: raw topics to read (default: all).")] = None,
+    topic: Annotated[list[str] | None, typer.Option(help="ingest: source topics to read. Default: all.")] = None,
     http: Annotated[
         str,
-        typer.Option(envvar="FINALITY_HTTP", help="Serve /metrics, /livez, /readyz at [HOST:]PORT; default nowhere."),
+        typer.Option(envvar="FINALITY_HTTP", help="Serve /metrics, /livez and /readyz at [HOST:]PORT. Default: off."),
     ] = "",
     listen: Annotated[
-        str, typer.Option(help="api, validator, scaler: serve it at HOST:PORT; default 127.0.0.1:8080, :8090, :8091.")
+        str, typer.Option(help="api, validator, scaler: HOST:PORT to listen on. Default: 127.0.0.1:8080, :8090, :8091.")
     ] = "",
-    tls_cert: Annotated[str, typer.Option(help="The same: certificate, a PEM file; default none.")] = "",
-    tls_key: Annotated[str, typer.Option(help="The same: its private key.")] = "",
+    tls_cert: Annotated[str, typer.Option(help="TLS certificate for --listen, as a PEM file.")] = "",
+    tls_key: Annotated[str, typer.Option(help="Private key for --tls-cert.")] = "",
     index: Annotated[
-        Path | None, typer.Option(help="The same, and fleet: file of its index of jobs; default a temporary one.")
+        Path | None, typer.Option(help="api, validator, scaler, fleet: job index file. Default: a temporary file.")
     ] = None,
-    wait: Annotated[float, typer.Option(help="Seconds to wait for brokers and Redis at the start.")] = 60,
+    wait: Annotated[float, typer.Option(help="Seconds to wait for Kafka and Redis at startup.")] = 60,
     log_format: Annotated[
-        LogFormat | None, typer.Option(help="Lines for people or programs; default: as configured, else by terminal.")
+        LogFormat | None, typer.Option(help="Log format. Default: as configured, else text on a terminal.")
     ] = None,
-    log_level: Annotated[LogLevel | None, typer.Option(help="Say this and worse; default: as configured.")] = None,
-    drills: Annotated[Path | None, typer.Option(help="api: folder of drill reports; default .finality/drills.")] = None,
+    log_level: Annotated[LogLevel | None, typer.Option(help="Minimum log level. Default: as configured.")] = None,
+    drills: Annotated[
+        Path | None, typer.Option(help="api: folder of drill reports. Default: .finality/drills.")
+    ] = None,
 ) -> None:
-    """Run one service in the foreground; SIGTERM drains it.
+    """Run one service in the foreground. SIGTERM stops it gracefully.
 
     Example: finality run reconciler --site primary --replica r1 --slot 0/1
     """

@@ -13,6 +13,7 @@ from finality.cli.output import show_json, show_table
 from finality.core.errors import Failed, UsageError
 from finality.core.hashing import stream_id
 from finality.core.names import PLAIN_TOPICS
+from finality.core.plurals import counted
 from finality.core.results.plain_record import Projected
 from finality.kafka.plain_topics import resume_plain
 from finality.kafka.setup import create_topics as admin
@@ -33,11 +34,11 @@ from finality.site.voter_keys import make_key, public_key
 
 __all__ = ["app", "apply_setup"]
 
-app = typer.Typer(no_args_is_help=True, help="Create topics and genesis; check what is there.")
+app = typer.Typer(no_args_is_help=True, help="Create and check topics, permissions and keys.")
 
 
 Principals = Annotated[
-    list[str] | None, typer.Option("--principal", help="SERVICE=PRINCIPAL, where it is not User:NAMESPACE-SERVICE.")
+    list[str] | None, typer.Option("--principal", help="SERVICE=PRINCIPAL. Default: User:NAMESPACE-SERVICE.")
 ]
 
 
@@ -54,16 +55,20 @@ class LogTime(StrEnum):
 @app.command()
 def apply(
     ctx: typer.Context,
-    partitions: Annotated[int, typer.Option(help="Input partitions, fixed for ever.")] = 8,
-    log_time: Annotated[LogTime, typer.Option(help="ticks, or events for replays of recorded data.")] = LogTime.TICKS,
-    active: Annotated[str, typer.Option(help="The site that begins.")] = "primary",
+    partitions: Annotated[int, typer.Option(help="Number of input partitions. It cannot be changed later.")] = 8,
+    log_time: Annotated[
+        LogTime, typer.Option(help="Source of log time: ticks, or events for replays of recorded data.")
+    ] = LogTime.TICKS,
+    active: Annotated[str, typer.Option(help="Site that is active first.")] = "primary",
     memory_days: Annotated[int, typer.Option(help="How long finished jobs are remembered.")] = 30,
-    acls: Annotated[bool, typer.Option("--acls", help="Also give each service its rights in Kafka.")] = False,
+    acls: Annotated[bool, typer.Option("--acls", help="Also create the Kafka ACLs for each service.")] = False,
     principal: Principals = None,
-    no_create: Annotated[bool, typer.Option("--no-create", help="Wait for topics that others create.")] = False,
+    no_create: Annotated[
+        bool, typer.Option("--no-create", help="Do not create topics; wait for an administrator to create them.")
+    ] = False,
     json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Create topics and genesis at every site. Safe to run twice.
+    """Create the topics and the genesis record at every site. It is safe to run this again.
 
     Example: finality setup apply --partitions 8
     """
@@ -77,19 +82,22 @@ def apply(
         show_json({**made, "granted": rights} if acls else made)
     else:
         genesis = done.record.genesis
-        rules = f", {sum(map(len, granted.values()))} access rules" if acls else ""
-        note(f"{created} topics{rules} created; genesis {genesis.nonce[:8]}, {genesis.partitions} partitions")
+        rules = f", {counted(sum(map(len, granted.values())), 'access rule')}" if acls else ""
+        note(
+            f"{counted(created, 'topic')}{rules} created; genesis {genesis.nonce[:8]}, "
+            f"{counted(genesis.partitions, 'partition')}"
+        )
 
 
 @app.command()
 def plan(
     ctx: typer.Context,
-    partitions: Annotated[int, typer.Option(help="Input partitions.")] = 8,
-    generation: Annotated[int, typer.Option(help="Of the topics; see 'finality site failback'.", min=1)] = 1,
+    partitions: Annotated[int, typer.Option(help="Number of input partitions.")] = 8,
+    generation: Annotated[int, typer.Option(help="Topic generation; see 'finality site failback'.", min=1)] = 1,
     principal: Principals = None,
     json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Print the topics and access rules that `setup apply --acls` makes, for whoever may create them. Asks no server.
+    """Print the topics and ACLs that 'setup apply --acls' would create. Contacts no server.
 
     Example: finality setup plan --json
     """
@@ -113,9 +121,9 @@ def plan(
 
 @app.command()
 def key(
-    file: Annotated[Path, typer.Argument(help="Where the private key is or shall be; it stays there.")],
+    file: Annotated[Path, typer.Argument(help="Private key file. It is created if it does not exist.")],
 ) -> None:
-    """The public key of a voter; makes its private key when the file does not exist.
+    """Print a voter's public key. Creates the private key if the file does not exist.
 
     Example: finality setup key r1.pem
     """
@@ -129,16 +137,16 @@ def redis_users(
     ctx: typer.Context,
     passwords: Annotated[
         Path,
-        typer.Argument(help="A file with a line 'VOTER PASSWORD' for each voter, and for 'projector' and 'reader'."),
+        typer.Argument(help="File with one line 'NAME PASSWORD' for each voter, 'projector' and 'reader'."),
     ],
-    site: Annotated[str, typer.Option(help="Site whose voters these are.")] = "primary",
+    site: Annotated[str, typer.Option(help="Site that the voters belong to.")] = "primary",
     serve: Annotated[
         bool, typer.Option("--serve", help="Also let the voters write the job table, as 'finality serve' does.")
     ] = False,
 ) -> None:
-    """Lines for Redis's ACL file: each voter may speak for itself only. Passwords stand in them as hashes.
+    """Print a Redis ACL file in which each voter can write only its own votes.
 
-    The projector writes the table of jobs; 'reader' is for people's commands.
+    Passwords are printed as hashes. The user 'projector' writes the job table, and 'reader' is for CLI commands.
 
     Example: finality setup redis-users voters.txt
     """
@@ -147,13 +155,13 @@ def redis_users(
     except (OSError, UnicodeDecodeError) as error:
         raise UsageError(f"{passwords} cannot be read: {error}") from None
     if not rows or any(len(row) != 2 for row in rows):
-        raise UsageError(f"{passwords}: write one line 'VOTER PASSWORD' for each voter")
+        raise UsageError(f"{passwords}: each line must have the form 'VOTER PASSWORD'")
     handle = open_site(context_of(ctx), site)
     names, voters = vote_store_names(handle), dict(rows)
     free = voters.keys() - set(handle.context.site(site).voters)  # a voter may be called so as well
     others = {name: voters.pop(name) for name in _TABLE_USERS if name in free}
     if len(others) == 1:
-        raise UsageError(f"{passwords}: write a line for both {' and '.join(_TABLE_USERS)}, or for neither")
+        raise UsageError(f"{passwords}: add a line for both {' and '.join(_TABLE_USERS)}, or for neither")
     table = read_model_lines(names, site, **others) if others else []
     typer.echo("\n".join([*acl_lines(names, site, voters, serve), *table]))
 
@@ -161,18 +169,20 @@ def redis_users(
 def _principals(rows: list[str] | None) -> dict[str, str]:
     wrong = [row for row in rows or () if "=" not in row]
     if wrong:
-        raise UsageError(f"--principal {wrong[0]}: write SERVICE=PRINCIPAL, such as ingest=User:ingest")
+        raise UsageError(f"--principal {wrong[0]}: use SERVICE=PRINCIPAL, such as ingest=User:ingest")
     return dict(row.split("=", 1) for row in rows or ())
 
 
 @app.command()
 def check(
     ctx: typer.Context,
-    acls: Annotated[bool, typer.Option("--acls", help="Also compare the rights of each service.")] = False,
+    acls: Annotated[bool, typer.Option("--acls", help="Also check the Kafka ACLs of each service.")] = False,
     principal: Principals = None,
     json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Compare topics, settings and servers with the plan; exit 1 when something differs, 2 before the first `apply`.
+    """Compare topics, settings and servers with the plan.
+
+    Exits with 1 if something differs, and 2 if 'setup apply' has not been run yet.
 
     Example: finality setup check
     """
@@ -199,25 +209,30 @@ def check(
     if absent is not None:
         raise absent
     if rows:
-        raise Failed(f"{len(rows)} settings differ from the plan; change them, or the plan")
+        raise Failed(
+            f"found {counted(len(rows), 'difference')} from the plan; correct the settings, or change the configuration"
+        )
 
 
 @app.command()
 def resume(
     ctx: typer.Context,
-    topic: Annotated[str, typer.Argument(help=f"Plain topic: {', '.join(PLAIN_TOPICS)}.")],
-    partition: Annotated[int, typer.Option(help="Its empty partition.", min=0)],
-    after: Annotated[int, typer.Option(help="Index (header fn-index) that its readers saw last.", min=1)],
-    site: Annotated[str, typer.Option(help="Site of the context.")] = "primary",
+    topic: Annotated[str, typer.Argument(help=f"Output topic: {', '.join(PLAIN_TOPICS)}.")],
+    partition: Annotated[int, typer.Option(help="The empty partition.", min=0)],
+    after: Annotated[int, typer.Option(help="Last index (header fn-index) that the topic's consumers read.", min=1)],
+    site: Annotated[str, typer.Option(help="Site from the configuration.")] = "primary",
 ) -> None:
-    """Let the projector go on in an empty plain topic, such as one that retention emptied (TAIL_GONE): behind what its
-    readers saw last.
+    """Let the projector resume writing to an emptied output topic (TAIL_GONE).
+
+    It continues after the last index that the topic's consumers read.
 
     Example: finality setup resume outcomes --partition 2 --after 1043
     """
     handle = open_site(context_of(ctx), site)
     if topic not in PLAIN_TOPICS or partition >= handle.genesis.partitions:
-        raise UsageError(f"there is no {topic} partition {partition}; topics are {', '.join(PLAIN_TOPICS)}")
+        raise UsageError(
+            f"{topic} partition {partition} does not exist; the output topics are {', '.join(PLAIN_TOPICS)}"
+        )
     seen, last = None, 0
     for attested in entries_left(handle, partition):
         last = max(last, attested.number)
@@ -225,9 +240,13 @@ def resume(
             seen = attested
             break
     if seen is None:
-        state = f"has no index {after} yet: its log ends at {last}" if after > last else f"lost index {after}"
+        state = (
+            f"has no index {after} yet; its certified log ends at {last}"
+            if after > last
+            else f"no longer contains index {after}"
+        )
         raise UsageError(f"partition {partition} {state}")
     name = handle.names.topic(topic)
     mark = Projected(seen, "mark", "", 0, "", True).out(partition, stream_id(handle.genesis_value, partition), None)
     resume_plain(handle.kafka, name, partition, handle.names.transactional_id("projector", topic, partition), mark)
-    note(f"{name} partition {partition} goes on after index {after}")
+    note(f"{name} partition {partition} resumes after index {after}")

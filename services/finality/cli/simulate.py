@@ -11,6 +11,7 @@ import typer
 from finality import __version__
 from finality.cli.output import show_json, show_table
 from finality.core.errors import Failed, UsageError
+from finality.core.plurals import counted
 from finality.lab.simulation.failures.plan import KINDS, ON_DEMAND
 from finality.lab.simulation.seeds import Case, Report, Summary, add_to_corpus, read_corpus, run_cases
 from finality.runtime.notes import note
@@ -21,17 +22,21 @@ _SHOWN = 5
 
 
 def simulate(
-    seeds: Annotated[int, typer.Option(min=1, help="How many seeds to run.")] = 20,
-    first: Annotated[int, typer.Option(help="The first of them.")] = 0,
-    seed: Annotated[int, typer.Option(help="Only this seed, with the end of its trace.")] = -1,
+    seeds: Annotated[int, typer.Option(min=1, help="Number of seeds to run.")] = 20,
+    first: Annotated[int, typer.Option(help="First seed.")] = 0,
+    seed: Annotated[int, typer.Option(help="Run only this seed, and print the end of its trace.")] = -1,
     faults: Annotated[str, typer.Option(help=f"Kinds of faults, or 'none': {', '.join(KINDS + ON_DEMAND)}.")] = "all",
-    keep: Annotated[str, typer.Option(help="With --seed: numbers of the only faults to keep.")] = "",
-    corpus: Annotated[Path | None, typer.Option(help="File of cases that failed once; run first, added to.")] = None,
-    until_broken: Annotated[bool, typer.Option("--until-broken", help="Stop at the first seed that breaks.")] = False,
-    processes: Annotated[int, typer.Option(help="Processes; 0 takes every core.")] = 0,
+    keep: Annotated[str, typer.Option(help="With --seed: inject only the faults with these numbers.")] = "",
+    corpus: Annotated[
+        Path | None, typer.Option(help="File of earlier failures. They run first, and new ones are added.")
+    ] = None,
+    until_broken: Annotated[bool, typer.Option("--until-broken", help="Stop at the first seed that fails.")] = False,
+    processes: Annotated[int, typer.Option(help="Number of processes; 0 = one per core.")] = 0,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Try to break the services in a simulation; the same seed does the same again (exit 1 if one breaks).
+    """Test the services against faults in a deterministic simulation.
+
+    The same seed always gives the same run. Exits with 1 if a seed fails.
 
     Example: finality simulate --seeds 100
     """
@@ -51,7 +56,7 @@ def simulate(
     else:
         _show(summary)
     if summary.failed:
-        raise Failed(f"{len(summary.failed)} of {summary.seeds} seeds broke something at commit {_commit()}")
+        raise Failed(f"{len(summary.failed)} of {counted(summary.seeds, 'seed')} failed at commit {_commit()}")
 
 
 def _kinds_of(text: str) -> tuple[str, ...]:
@@ -60,13 +65,13 @@ def _kinds_of(text: str) -> tuple[str, ...]:
     kinds = tuple(text.split(","))
     for kind in kinds:
         if kind not in KINDS + ON_DEMAND:
-            raise UsageError(f"no fault is called {kind!r}; there are {', '.join(KINDS + ON_DEMAND)}")
+            raise UsageError(f"{kind!r} is not a known kind of fault; use one of {', '.join(KINDS + ON_DEMAND)}")
     return kinds
 
 
 def _numbers_of(text: str) -> tuple[int, ...]:
     if not all(word.isdigit() for word in text.split(",")):
-        raise UsageError(f"--keep {text!r}: write numbers of faults, such as 0,3")
+        raise UsageError(f"--keep {text!r}: use comma-separated fault numbers, such as 0,3")
     return tuple(int(word) for word in text.split(","))
 
 
@@ -94,11 +99,11 @@ def _show(summary: Summary) -> None:
     rows = sorted(summary.steps.items())
     show_table(("step", "times"), rows)
     if summary.missed:
-        note(f"never taken: {', '.join(summary.missed)}")
+        note(f"paths never taken: {', '.join(summary.missed)}")
     rate = summary.seconds / summary.minutes
     note(
-        f"{summary.seeds} seeds, {len(summary.failed)} broke something; {summary.seconds:.0f} simulated seconds, "
-        f"{rate:.0f} a minute, {summary.events / summary.minutes / 60:.0f} events a second"
+        f"{counted(summary.seeds, 'seed')}, {len(summary.failed)} failed; {summary.seconds:.0f} simulated seconds, "
+        f"{rate:.0f} per minute, {summary.events / summary.minutes / 60:.0f} events per second"
     )
 
 

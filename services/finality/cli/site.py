@@ -17,6 +17,7 @@ from finality.cli.site_watch import watch
 from finality.core.errors import DependencyError, Failed, IntegrityFault, UsageError
 from finality.core.log.commands import CommandRecord
 from finality.core.log.genesis import FOLD_VERSIONS, Voters
+from finality.core.plurals import counted
 from finality.runtime.notes import note
 from finality.site.await_command import await_command
 from finality.site.lag import lag_of
@@ -27,16 +28,18 @@ from finality.site.status import idle_line, rows_of, tips_of
 
 __all__ = ["app", "judge", "lag", "lag_of"]
 
-app = typer.Typer(no_args_is_help=True, help="Sites: how they stand, who votes, which fold rules.")
+app = typer.Typer(no_args_is_help=True, help="Show site status, change voters, and switch the active site.")
 app.command("fork")(fork)
 app.command("switchover")(switchover)
 app.command("failover")(failover)
 app.command("takeover")(takeover)
 app.command("watch")(watch)
 app.command("failback")(failback)
-Wait = Annotated[float, typer.Option(help="Seconds to wait until every partition has folded it; 0 = do not.")]
-Name = Annotated[str, typer.Option(help="Site of the configuration; default the one that leads.")]
-Blind = Annotated[bool, typer.Option("--blind", help="Do not ask whether the voters are ready for it.")]
+Wait = Annotated[
+    float, typer.Option(help="Seconds to wait until every partition has processed the command; 0 = do not wait.")
+]
+Name = Annotated[str, typer.Option(help="Site to use. Default: the active site.")]
+Blind = Annotated[bool, typer.Option("--blind", help="Skip the check that the voters are ready.")]
 
 
 @app.command()
@@ -44,7 +47,7 @@ def lag(
     ctx: typer.Context,
     json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Say how far each other site is behind the one that leads.
+    """Show the replication lag of each standby site.
 
     Example: finality site lag
     """
@@ -52,7 +55,7 @@ def lag(
     active = leading_site(context)
     others = [name for name in context.sites if name != active.name]
     if not others:
-        raise UsageError(f"{context.path} names one site only; add a table [sites.dr]")
+        raise UsageError(f"{context.path} defines only one site; add a table [sites.dr]")
     found = {name: lag_of(active, open_site(context, name)) for name in others}
     if json:
         show_json({"from": active.name, "sites": found})
@@ -65,16 +68,21 @@ def lag(
             for row in rows
         ],
     )
-    note(f"what {', '.join(others)} lacks of {active.name}; 'finality verify --against {others[0]}' compares it")
+    note(
+        f"replication lag of {', '.join(others)} behind {active.name}; run 'finality verify --against {others[0]}' to "
+        "compare the data"
+    )
 
 
 @app.command()
 def status(
     ctx: typer.Context,
-    site: Annotated[str, typer.Option(help="Only this site; default all of the context.")] = "",
+    site: Annotated[str, typer.Option(help="Only this site. Default: all sites.")] = "",
     json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Marks, voters, open alerts. Exit 4: a replica is quarantined; 3: something is away; 1: another alert.
+    """Show partition progress, voter health and open system alerts.
+
+    Exits with 4 if a replica is quarantined, 3 if Kafka or Redis is unreachable, and 1 for any other system alert.
 
     Example: finality site status
     """
@@ -98,12 +106,13 @@ def judge(found: list[dict[str, Any]]) -> None:
     grave = [alert for alert in alerts if alert["name"] == "QUARANTINED"]
     if grave:
         raise IntegrityFault(
-            "QUARANTINED", f"{len(grave)} open; first: {grave[0]['text'].removeprefix('QUARANTINED: ')}"
+            "QUARANTINED",
+            f"{counted(len(grave), 'open system alert')}; first: {grave[0]['text'].removeprefix('QUARANTINED: ')}",
         )
     if away:
-        raise DependencyError(f"{len(away)} could not be asked; first: {away[0]}")
+        raise DependencyError(f"{counted(len(away), 'status request')} failed; first: {away[0]}")
     if alerts:
-        raise Failed(f"{len(alerts)} alerts are open; first: {alerts[0]['text']}")
+        raise Failed(f"{counted(len(alerts), 'open system alert')}; first: {alerts[0]['text']}")
     debts = [debt for document in found for debt in document.get("debts", ())]
     if debts:
         raise Failed(f"{debts[0]['what']}; {debts[0]['why']}")
@@ -116,7 +125,7 @@ def _show(document: dict[str, Any]) -> None:
         typer.echo(f"{document['site']}: {role}")
     else:
         of = len(document["voters"])
-        rule = f"{document['quorum']} of {of} voters certify, fold version {document['fold']}"
+        rule = f"quorum {document['quorum']} of {counted(of, 'voter')}, fold version {document['fold']}"
         typer.echo(f"{document['site']}: {role}, epoch {document['epoch']}, {rule}")
     columns = ("partition", "leader", "term", "input", "position", "folded", "attested", "published")
     if document["partitions"]:
@@ -125,13 +134,13 @@ def _show(document: dict[str, Any]) -> None:
             (row["voter"], {True: "yes", False: "NO", None: "?"}[row["lives"]], len(row["leads"]), _cell(row["behind"]))
             for row in document["voters"]
         ]
-        show_table(("voter", "lives", "leads", "entries behind"), rows)
+        show_table(("voter", "running", "leads", "entries behind"), rows)
     for alert in document["alerts"]:
-        typer.echo(alert["text"])
+        typer.echo(f"system alert: {alert['text']}")
     for debt in document["debts"]:
         typer.echo(f"{debt['what']}; {debt['why']}")
     for line in document["unreachable"]:
-        typer.echo(f"not asked: {line}")
+        typer.echo(f"unavailable: {line}")
 
 
 def _cell(value: object) -> object:
@@ -141,13 +150,13 @@ def _cell(value: object) -> object:
 @app.command()
 def voters(
     ctx: typer.Context,
-    names: Annotated[list[str], typer.Argument(help="All voters of the site from now on.")],
+    names: Annotated[list[str], typer.Argument(help="The site's complete new list of voters.")],
     site: Name = "",
-    quorum: Annotated[int, typer.Option(help="Equal votes that certify; default: their majority.")] = 0,
+    quorum: Annotated[int, typer.Option(help="Number of voters that must agree. Default: a majority.")] = 0,
     wait: Wait = 30,
     blind: Blind = False,
 ) -> None:
-    """Change who votes at a site. New voters must run already: start them first, stop old ones last.
+    """Change a site's voters. Start new voters before this command, and stop old ones after it.
 
     Example: finality site voters r1 r2 r4
     """
@@ -155,15 +164,20 @@ def voters(
     site = handle.name
     needed = quorum or len(names) // 2 + 1
     if len(set(names)) != len(names) or not len(names) // 2 < needed <= len(names):
-        raise UsageError(f"{needed} equal votes are no majority of {', '.join(names)}; name each voter once")
+        raise UsageError(
+            f"a quorum of {needed} is not a valid majority of {', '.join(names)}; check --quorum, and list each voter "
+            "once"
+        )
     tip = tips_of(handle)[0]
     if tip.voters_of(site) is None:
-        raise UsageError(f"site {site!r} is not in the genesis; known are {', '.join(row.site for row in tip.sites)}")
+        raise UsageError(f"site {site!r} is not in the genesis; use one of {', '.join(row.site for row in tip.sites)}")
     if tip.active == handle.home and not blind:
         ready = _living(handle, tuple(names))
         if len(ready) < needed:
             silent = ", ".join(name for name in names if name not in ready)
-            raise Failed(f"nothing would be certified any more: {silent} do not run; start them, or say --blind")
+            raise Failed(
+                f"certification would stop, because these voters are not running: {silent}; start them, or use --blind"
+            )
     row = Voters(needed, site, tuple(names), _keys_of(handle, tip.voters_of(site), names))
     sites = tuple([row if known.site == site else known for known in tip.sites])
     _command(handle, CommandRecord(epoch=0, number=0, op="voters", sites=sites), wait)
@@ -172,28 +186,28 @@ def voters(
 @app.command()
 def fold(
     ctx: typer.Context,
-    version: Annotated[int, typer.Argument(help="The fold version that rules from now on.")],
+    version: Annotated[int, typer.Argument(help="The new fold version.")],
     site: Name = "",
     wait: Wait = 30,
     blind: Blind = False,
 ) -> None:
-    """Change the fold version, once every voter of every site runs a build that knows it.
+    """Change the fold version. Every voter at every site must run a release that supports it.
 
     Example: finality site fold 2
     """
     if version not in FOLD_VERSIONS:
-        raise UsageError(f"this build knows fold version {', '.join(map(str, FOLD_VERSIONS))}, not {version}")
+        raise UsageError(f"this release supports fold version {', '.join(map(str, FOLD_VERSIONS))}, not {version}")
     handle = chosen_site(ctx, site)
     tip = tips_of(handle)[0]
     if version < tip.fold:
-        raise UsageError(f"fold version {tip.fold} rules, and there is no way back from it: see docs/RELEASES.md")
+        raise UsageError(f"fold version {tip.fold} is in effect and cannot be downgraded; see docs/RELEASES.md")
     for rule in () if blind else tip.sites:  # standbys fold the same log
         ready = _living(open_site(handle.context, rule.site), rule.voters)
         late = [name for name in rule.voters if min(map(_knows, ready.get(name, [""]))) < version]
         if late:
             raise Failed(
-                f"{', '.join(late)} at site {rule.site} do not run a build that knows version {version}; start one, "
-                "or say --blind"
+                f"these voters at site {rule.site} are not running a release that supports version {version}: "
+                f"{', '.join(late)}; start or upgrade them, or use --blind"
             )
     _command(handle, CommandRecord(epoch=0, number=0, op="fold", fold=version), wait)
 
@@ -207,7 +221,7 @@ def _keys_of(handle: OpenSite, rule: Voters | None, names: list[str]) -> tuple[s
     missing = [name for name in names if name not in known]
     if missing:
         raise UsageError(
-            f"votes are signed here: add the public key of {', '.join(missing)} to sites.{handle.name}.keys"
+            f"votes are signed at this site; add the public key of {', '.join(missing)} to sites.{handle.name}.keys"
         )
     return tuple([known[name] for name in names])
 
@@ -217,7 +231,7 @@ def _living(site: OpenSite, names: tuple[str, ...]) -> dict[str, list[str]]:
     troubles: list[str] = []
     views, lives = rows_of(site, names, troubles)
     if not views:
-        raise DependencyError(f"{troubles[0]}; or say --blind")
+        raise DependencyError(f"{troubles[0]}; use --blind to skip this check")
     return {name: [view.rows[name].boot for view in views.values() if name in view.rows] for name in lives}
 
 
@@ -231,6 +245,9 @@ def _command(site: OpenSite, command: CommandRecord, wait: float) -> None:
     done = give_command(site, lambda epoch, number: replace(command, epoch=epoch, number=number))
     total = site.genesis.partitions
     folded = len(await_command(site, done.place, wait))
-    note(f"{command.op}: command {done.place[1]}, folded by {folded} of {total} partitions")
+    note(f"{command.op}: command {done.place[1]}, processed by {folded} of {counted(total, 'partition')}")
     if wait and folded < total:
-        raise Failed(f"{total - folded} partitions have not folded it after {wait:g} s; see 'finality site status'")
+        raise Failed(
+            f"{counted(total - folded, 'partition')} did not process the command within {wait:g} s; see 'finality "
+            "site status'"
+        )

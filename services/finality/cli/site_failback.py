@@ -9,6 +9,7 @@ import typer
 from finality.cli.context import context_of
 from finality.cli.output import show_json
 from finality.core.log.accept_input import Home
+from finality.core.plurals import counted
 from finality.runtime.notes import note
 from finality.site.takeover import Wanted, take_over
 from finality.site.takeover.failback import View, fail_back, missing, step_of
@@ -19,18 +20,21 @@ __all__ = ["failback"]
 
 def failback(
     ctx: typer.Context,
-    to: Annotated[str, typer.Option(help="The site that shall lead again; default the one that began.")] = "",
-    prepare: Annotated[bool, typer.Option("--prepare", help="Let it follow only; nobody moves yet.")] = False,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Only say what comes next.")] = False,
-    no_create: Annotated[bool, typer.Option("--no-create", help="Wait for topics that others create.")] = False,
+    to: Annotated[str, typer.Option(help="Site to make active again. Default: the original active site.")] = "",
+    prepare: Annotated[bool, typer.Option("--prepare", help="Only make it a standby; do not switch over yet.")] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Only show the next step.")] = False,
+    no_create: Annotated[
+        bool, typer.Option("--no-create", help="Do not create topics; wait for an administrator to create them.")
+    ] = False,
     wait: Annotated[
-        float, typer.Option(help="Seconds to wait until it follows, and again until it leads.", min=0)
+        float, typer.Option(help="Seconds to wait for it to catch up, and again for it to become active.", min=0)
     ] = 60,
     json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Let a site lead again after a takeover. Where it had gone on alone, it gets new topics first.
+    """Make the original site active again after a switchover or failover.
 
-    Says which services to start, and waits for them. Stopped anywhere, it goes on when you run it again.
+    If the site has unreplicated records, it gets new topics first. The command lists the services that must run, and
+    waits for them; 'finality serve' starts them automatically. If it is interrupted, run it again to continue.
 
     Example: finality site failback --prepare
     """
@@ -43,7 +47,7 @@ def failback(
         WayBack(context, to, wait, lead, creates=not no_create), note, prepare=prepare, dry_run=dry_run
     )
     if created:
-        note(f"{len(created)} topics were created; where Kafka has access rules, run 'finality setup apply --acls'")
+        note(f"created {counted(len(created), 'topic')}; if Kafka uses ACLs, run 'finality setup apply --acls'")
     if json:
         show_json(_document(view, created))
 

@@ -13,6 +13,7 @@ import typer
 from finality.cli.context import context_of
 from finality.cli.output import plain, show_json, show_table
 from finality.core.errors import DependencyError, Failed
+from finality.core.plurals import counted
 from finality.core.records import Record
 from finality.runtime.notes import note
 from finality.site.fork import Orphan, fork_of
@@ -24,15 +25,16 @@ _SHOWN = 20
 
 def fork(
     ctx: typer.Context,
-    epoch: Annotated[int, typer.Option(help="The epoch that the takeover began; 0 = the last one.", min=0)] = 0,
+    epoch: Annotated[int, typer.Option(help="Epoch that the takeover started; 0 = the latest.", min=0)] = 0,
     save: Annotated[
         Path | None, typer.Option(help="Write the records that only the old site has to this file.")
     ] = None,
     json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Name each record that was not copied before a takeover, and what became of it. Changes nothing.
+    """List the records that were not replicated before a takeover, and whether they were recovered.
 
-    Exit 1: some were not offered again; 3: the old site does not answer, so only the shared part is told.
+    Changes nothing. Exits with 1 if some are not recovered yet, and 3 if the old site is unreachable, in which case
+    only the shared history is shown.
 
     Example: finality site fork
     """
@@ -51,10 +53,11 @@ def fork(
         _show(report)
     if save is not None:
         note(
-            f"{len(report['orphans'])} records written to {save}, one JSON document a line, with their bytes as base64"
+            f"{counted(len(report['orphans']), 'record')} written to {save}, one JSON document per line, with the "
+            "bytes in base64"
         )
     if trouble:
-        raise DependencyError(f"what only {report['from']['site']} has is not known: {trouble}")
+        raise DependencyError(f"cannot determine which records exist only at {report['from']['site']}: {trouble}")
     _judge(report)
 
 
@@ -65,12 +68,12 @@ def _judge(report: dict[str, Any]) -> None:
     records, unread = report["sums"]["fates"]["OPEN"] - commands, report["sums"]["unread"]
     if records or unread:
         raise Failed(
-            f"{new} lacks {records} records that {old} had taken, and {unread} that lie unread in its source topics; "
-            f"'finality run ingest --from {old} --site {new}' gives them again"
+            f"{new} is missing {counted(records, 'record')} that {old} had ingested, and {unread} still unread in its "
+            f"source topics; run 'finality run ingest --from {old} --site {new}' to recover them"
         )
     if commands:
-        raise Failed(f"{commands} commands reached {old} only; give them to {new} where they still hold")
-    note("nothing is owed" if report["fork"] else "no fork: both sites have one history")
+        raise Failed(f"{counted(commands, 'command')} reached only {old}; repeat at {new} those that still apply")
+    note("nothing is left to recover" if report["fork"] else "no fork: both sites have the same history")
 
 
 def _open(path: Path) -> TextIO:
@@ -101,7 +104,7 @@ def _show(report: dict[str, Any]) -> None:
     typer.echo(
         f"epoch {report['epoch']}: {new} took over from {old} at {report['ordered']['at']}, {report['kind']}{fenced}"
     )
-    typer.echo("both have the same up to")
+    typer.echo("both sites are identical up to")
     beyond = [
         row["beyond"] or dict.fromkeys(("old_records", "old_entries", "new_entries"), "?")
         for row in report["partitions"]
@@ -123,18 +126,20 @@ def _show(report: dict[str, Any]) -> None:
     point, fates = report["recovery_point"], report["sums"]["fates"]
     if any(fates.values()):
         counts = ", ".join(f"{count} {fate}" for fate, count in fates.items() if count)
-        typer.echo(f"not copied: {point['records']} source records of the last {point['ms']} ms; {counts}")
+        typer.echo(
+            f"not replicated: {counted(point['records'], 'source record')} from the last {point['ms']} ms; {counts}"
+        )
     listed = [row for row in report["orphans"] if row["fate"] != "TICK"]
     if listed:
         show_table(("place", "kind", "job", "source", "fate"), [_orphan_row(row) for row in listed[:_SHOWN]])
     if len(listed) > _SHOWN:
-        typer.echo(f"the first {_SHOWN}; --json has more, --save all")
+        typer.echo(f"showing the first {_SHOWN}; use --json for more, or --save for all")
     told = [row for row in report["outcomes"] if row["verdict"] != "same"]
     if told:
         cells = [(row["job"], row["outcome"], row["now"] or "open") for row in told[:_SHOWN]]
         show_table(("job", f"outcome at {old}", f"now at {new}"), cells)
     if len(told) > _SHOWN:
-        typer.echo(f"the first {_SHOWN}; --json has more")
+        typer.echo(f"showing the first {_SHOWN}; use --json for more")
     if report["unread"]:
         places = [(row["topic"], row["partition"], row["first"], row["last"]) for row in report["unread"]]
         show_table(("unread source", "partition", "first offset", "last offset"), places)

@@ -66,23 +66,28 @@ def failover(
 def takeover(
     ctx: typer.Context,
     planned: Annotated[
-        bool, typer.Option("--planned", help="Both sites run: nothing is lost, and the old one follows.")
+        bool, typer.Option("--planned", help="Switchover: both sites are running, and no data is lost.")
     ] = False,
-    forced: Annotated[bool, typer.Option("--forced", help="The site that leads is lost, or cut off.")] = False,
-    to: Annotated[str, typer.Option(help="The site that is to lead; default the other one.")] = "",
-    fenced: Annotated[str, typer.Option(help="--forced: how the old site was stopped, for the record.")] = "",
+    forced: Annotated[bool, typer.Option("--forced", help="Failover: the active site is down or unreachable.")] = False,
+    to: Annotated[str, typer.Option(help="The site to make active. Default: the other site.")] = "",
+    fenced: Annotated[str, typer.Option(help="With --forced: how you stopped the old site. This is recorded.")] = "",
     accept_fork: Annotated[
-        bool, typer.Option("--accept-fork", help="--forced: the old site may go on; what only it has is offered again.")
+        bool,
+        typer.Option("--accept-fork", help="With --forced: continue even though the old site may still be running."),
     ] = False,
-    behind: Annotated[int, typer.Option(help="--planned: records that the copy may lack.", min=0)] = 10_000,
-    wait: Annotated[float, typer.Option(help="Seconds to wait until every partition is led.", min=0)] = 60,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Check everything, change nothing.")] = False,
+    behind: Annotated[
+        int, typer.Option(help="With --planned: largest replication lag to accept, in records.", min=0)
+    ] = 10_000,
+    wait: Annotated[float, typer.Option(help="Seconds to wait until every partition has a leader.", min=0)] = 60,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Run all checks without changing anything.")] = False,
     json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Let another site lead. Killed or timed out, it goes on when it is run again.
+    """Make another site active: a switchover (--planned) or a failover (--forced).
 
-    Exit 1: not now, or not yet in every partition; 3: a site does not answer; 4: the copy is wrong; 5: somebody else
-    was first.
+    If it is interrupted or times out, run it again with --to.
+
+    Exits with 1 if the sites are not ready or a partition has no leader yet, 3 if a site is unreachable, 4 if the
+    standby's data is inconsistent, and 5 if another takeover came first.
 
     Example: finality site takeover --planned
     """
@@ -98,11 +103,16 @@ def _show(document: dict[str, Any]) -> None:
     """The end of it, for people."""
     old, new = document["from"], document["to"]
     if not document["ordered"]:
-        typer.echo(f"{new} could take over from {old}; nothing was changed")
+        typer.echo(f"{new} is ready to take over from {old}; nothing was changed")
         return
     times = {row["name"]: row["ms"] for row in document["phases"]}
-    served = f", and certified {times['serving']} ms after the command" if "serving" in times else ""
-    typer.echo(f"{new} leads in epoch {document['epoch']}{served}")
+    served = f", and certified its first entries {times['serving']} ms after the command" if "serving" in times else ""
+    typer.echo(f"{new} is active in epoch {document['epoch']}{served}")
     for row in document["debts"]:
-        typer.echo(f"still owed: {row['what']} ({row['why']}); run it again with --to {new} when that has changed")
-    typer.echo(f"next: finality run ingest --from {old} --site {new}, and 'finality site fork' for what was not copied")
+        typer.echo(
+            f"still pending: {row['what']} ({row['why']}); when that is resolved, run the command again with --to {new}"
+        )
+    typer.echo(
+        f"next: run 'finality run ingest --from {old} --site {new}' ('finality serve' does this automatically), then "
+        "'finality site fork' to see what was not replicated"
+    )

@@ -22,14 +22,16 @@ _WAIT_S = 60.0
 
 def watch(
     ctx: typer.Context,
-    site: Annotated[str, typer.Option(help="The site that takes over; run this there.")] = "dr",
-    after: Annotated[float, typer.Option(help="Seconds for which the site that leads must be gone.", min=10)] = 60,
+    site: Annotated[str, typer.Option(help="The standby site to fail over to. Run this command there.")] = "dr",
+    after: Annotated[
+        float, typer.Option(help="Seconds that the active site must be down before a failover.", min=10)
+    ] = 60,
     witness: Annotated[
-        list[str] | None, typer.Option(help="A command that must agree, by exit 0, that it is gone; may be repeated.")
+        list[str] | None, typer.Option(help="Command that must exit with 0 to confirm the outage. Can be repeated.")
     ] = None,
-    fence: Annotated[str, typer.Option(help="A command that makes sure that the old site is off.")] = "",
+    fence: Annotated[str, typer.Option(help="Command that makes sure that the old site is stopped.")] = "",
 ) -> None:
-    """Take over by itself when the site that leads is gone. Ends when this site leads.
+    """Fail over automatically when the active site is down. Exits once this site is active.
 
     Example: finality site watch --after 60 --fence '/opt/fence primary'
     """
@@ -43,7 +45,7 @@ def watch(
         if not known:
             raise DependencyError("; ".join(row.trouble for row in seen.values()))
         leads = max(known).site
-        return Sight(leads, seen[leads].trouble or ("" if seen[leads].voters else "no voter runs there"))
+        return Sight(leads, seen[leads].trouble or ("" if seen[leads].voters else "no voter is running there"))
 
     def lead(fenced: str) -> None:
         wanted = Wanted(planned=False, forced=True, to=site, fenced=fenced, accept_fork=not fence)

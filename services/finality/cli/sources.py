@@ -20,6 +20,7 @@ from finality.core.jobs.fold import Fold
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.state import State
 from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
+from finality.core.plurals import counted
 from finality.core.records import EVENT
 from finality.runtime.notes import note
 from finality.sources.files import FileRecords
@@ -27,10 +28,10 @@ from finality.sources.registry import SOURCES
 
 __all__ = ["Zone", "app", "check_files", "name_gap", "source_names"]
 
-app = typer.Typer(no_args_is_help=True, help="Formats that are understood; what a file says.")
+app = typer.Typer(no_args_is_help=True, help="List the supported source formats and check files against them.")
 _CODES, _KINDS, _METRICS = 5, 5, 6  # shown to people
 
-Zone = Annotated[str, typer.Option(help="Zone of times that carry none, such as UTC or Europe/Berlin.")]
+Zone = Annotated[str, typer.Option(help="Time zone for times that have none, such as UTC or Europe/Berlin.")]
 
 
 def source_names(begin: str) -> list[str]:
@@ -40,7 +41,7 @@ def source_names(begin: str) -> list[str]:
 
 @app.command("list")
 def list_sources(as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False) -> None:
-    """What each source takes, how it orders, what identifies a job.
+    """List each source's input format, event ordering and job identity.
 
     Example: finality sources list
     """
@@ -54,15 +55,15 @@ def list_sources(as_json: Annotated[bool, typer.Option("--json", help="Print one
 
 @app.command()
 def check(
-    files: Annotated[list[Path], typer.Argument(help="Files of job events, plain or packed; - is standard input.")],
+    files: Annotated[list[Path], typer.Argument(help="Files of job events, plain or compressed; - = standard input.")],
     source: Annotated[
-        str, typer.Option(help="Pin the source instead of detecting it.", autocompletion=source_names)
+        str, typer.Option(help="Use this source instead of detecting it.", autocompletion=source_names)
     ] = "",
     zone: Zone = "",
-    limit: Annotated[int, typer.Option(help="Jobs shown, 0 = all.", min=0)] = 20,
+    limit: Annotated[int, typer.Option(help="Maximum number of jobs to show; 0 = all.", min=0)] = 20,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Map files without any broker: how every job in them ended, conflicts, unknown words.
+    """Parse files and show how each job ended, with conflicts and unknown statuses. Needs no Kafka.
 
     Example: finality sources check events.ndjson
     """
@@ -92,11 +93,11 @@ def _show(found: dict[str, Any], limit: int) -> None:
         ],
     )
     phases = ", ".join(f"{phase} {count}" for phase, count in found["by_phase"].items())
-    note(f"{len(jobs)} jobs ({phases or 'none'}); {len(shown)} shown")
+    note(f"{counted(len(jobs), 'job')} ({phases or 'none'}); {len(shown)} shown")
     records = found["records"]
     note(
-        f"{records['total']} records: {records['rejected']} rejected, {records['unknown']} with unknown words, "
-        f"{records['duplicates']} repeated"
+        f"{counted(records['total'], 'record')}: {records['rejected']} rejected, {records['unknown']} with unknown "
+        f"statuses, {counted(records['duplicates'], 'duplicate')}"
     )
     for code, count in list(found["rejections"].items())[:_CODES]:
         note(f"  rejected: {code} ({count}), first {plain(found['first_rejections'][code])}")
@@ -104,8 +105,8 @@ def _show(found: dict[str, Any], limit: int) -> None:
         note(f"  unknown: {plain(word)} ({count})")
     for row in [row for row in found["evidence"] if row["ended"]][:_KINDS]:
         note(
-            f"a contract for source {plain(row['source'])}, kind {plain(row['kind'])} can judge the runTime of "
-            f"{row['runTime']} and the latency of {row['latency']} of {row['ended']} ended jobs"
+            f"a contract for source {plain(row['source'])}, kind {plain(row['kind'])} can evaluate the runTime of "
+            f"{row['runTime']} and the latency of {row['latency']} of {counted(row['ended'], 'finished job')}"
         )
         if row["metrics"]:
             note(f"  metrics: {plain(', '.join(list(row['metrics'])[:_METRICS]))}")
@@ -114,12 +115,14 @@ def _show(found: dict[str, Any], limit: int) -> None:
 @app.command("close-gap")
 def close_gap(
     ctx: typer.Context,
-    source: Annotated[str, typer.Argument(help="Its raw topic's last word, such as dbt.")],
+    source: Annotated[str, typer.Argument(help="Last part of the source topic's name, such as dbt.")],
     partition: Annotated[int, typer.Argument(help="Partition of that topic.", min=0)],
-    site: Annotated[str, typer.Option(help="Site of the configuration; default the one that leads.")] = "",
+    site: Annotated[str, typer.Option(help="Site to use. Default: the active site.")] = "",
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Name source records that retention took before ingest read them; then ingest goes on behind them.
+    """Acknowledge source records that retention deleted before ingest read them.
+
+    Ingest can then continue after the gap.
 
     Example: finality sources close-gap dbt 3
     """
@@ -128,10 +131,11 @@ def close_gap(
         show_json(gap)
     elif gap["closed"]:
         note(
-            f"offsets {gap['since']} to {gap['upto'] - 1} are named as lost; start ingest, it goes on at {gap['upto']}"
+            f"offsets {gap['since']} to {gap['upto'] - 1} are recorded as lost; start ingest, which will resume at "
+            f"{gap['upto']}"
         )
     else:
-        note(f"nothing is missing: ingest stands at {gap['since']}, the partition begins at {gap['upto']}")
+        note(f"nothing is missing: ingest is at offset {gap['since']}, and the partition starts at {gap['upto']}")
 
 
 def name_gap(ctx: typer.Context, site: str, source: str, partition: int) -> dict[str, Any]:
@@ -163,7 +167,7 @@ def _check(records: FileRecords) -> dict[str, Any]:
                 for code in _fold(fold, position, event):
                     records.refuse(Rejected(code), reading)
             if records.total % 1_000 == 0:
-                bar.show(records.total, f"{records.total:,} records")
+                bar.show(records.total, counted(records.total, "record", grouped=True))
     found = [job for _, job in sorted(_all_jobs(fold.state).items())]
     jobs = [_row(job) for job in found]
     rejected = records.refused.total()

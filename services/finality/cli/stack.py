@@ -14,6 +14,7 @@ import typer
 
 from finality.cli.output import show_json, show_table
 from finality.core.errors import Failed, UsageError
+from finality.core.plurals import counted
 from finality.runtime.notes import note
 
 __all__ = ["DIRECTORY", "app", "ended_by_signals"]
@@ -21,24 +22,24 @@ __all__ = ["DIRECTORY", "app", "ended_by_signals"]
 DIRECTORY = Path(".finality/stack")
 FOLLOW_S = 0.2
 
-app = typer.Typer(no_args_is_help=True, help="The local stack: primary and DR Kafka, Redis; nothing but Python needed.")
+app = typer.Typer(no_args_is_help=True, help="Run local Kafka clusters and Redis for development. Needs only Python.")
 
-Name = Annotated[str, typer.Option(help="Which stack; several run side by side.")]
+Name = Annotated[str, typer.Option(help="Name of the stack. Several stacks can run side by side.")]
 
 
 @app.command()
 def up(
     name: Name = "default",
-    brokers: Annotated[int, typer.Option(help="Brokers of the primary site, 1 or 3.")] = 1,
-    dr_brokers: Annotated[int, typer.Option(help="Brokers of the DR site, 1 or 3.")] = 1,
-    voters: Annotated[int, typer.Option(help="Voters r1 to rV of a site.")] = 1,
-    port: Annotated[int | None, typer.Option(help="First of a block of ports; default: free ones.")] = None,
-    redis: Annotated[
-        str, typer.Option(help="redis:// address of a server that is there; default: one of our own.")
-    ] = "",
-    timeout: Annotated[float, typer.Option(help="Seconds that all servers together may take.")] = 180.0,
+    brokers: Annotated[int, typer.Option(help="Number of brokers at the primary site: 1 or 3.")] = 1,
+    dr_brokers: Annotated[int, typer.Option(help="Number of brokers at the DR site: 1 or 3.")] = 1,
+    voters: Annotated[int, typer.Option(help="Number of voters at each site, named r1, r2 and so on.")] = 1,
+    port: Annotated[int | None, typer.Option(help="First port of the range to use. Default: any free ports.")] = None,
+    redis: Annotated[str, typer.Option(help="redis:// URL of an existing server. Default: start one.")] = "",
+    timeout: Annotated[float, typer.Option(help="Seconds to wait for all servers to start.")] = 180.0,
 ) -> None:
-    """Start it, wait until all of it answers, and make it the current configuration. Running parts stay as they are.
+    """Start the stack, wait until it is ready, and make it the current configuration.
+
+    Servers that are already running are left alone.
 
     Example: finality stack up --brokers 3
     """
@@ -57,7 +58,7 @@ def up(
             deadline_s=timeout,
             progress=note,
         )
-    note(f"up in {time.monotonic() - began:.1f} s; context: {DIRECTORY / 'current.toml'}")
+    note(f"up in {time.monotonic() - began:.1f} s; configuration: {DIRECTORY / 'current.toml'}")
     for site in stack.plan.clusters:
         typer.echo(f"{site:8} kafka {stack.cluster(site).advertised}  redis {stack.redis_urls[site]}")
 
@@ -65,9 +66,9 @@ def up(
 @app.command()
 def status(
     name: Name = "default",
-    as_json: Annotated[bool, typer.Option("--json", help="One JSON document.")] = False,
+    as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """What runs, where it listens, and whether it answers. Exit 1 when a part does not.
+    """Show each server's address and health. Exits with 1 if a server is not ready.
 
     Example: finality stack status
     """
@@ -83,19 +84,21 @@ def status(
         )
     missing = [row.name for row in rows if row.state != "ready"]
     if missing:
-        raise Failed(f"not ready: {', '.join(missing)}; 'finality stack up --name {name}' starts what does not run")
+        raise Failed(
+            f"not ready: {', '.join(missing)}; run 'finality stack up --name {name}' to start the missing servers"
+        )
 
 
 @app.command()
 def logs(
     process: Annotated[
-        str | None, typer.Argument(help="One process, such as primary-1 or redis; default: all.")
+        str | None, typer.Argument(help="Process name, such as primary-1 or redis. Default: all.")
     ] = None,
     name: Name = "default",
-    lines: Annotated[int, typer.Option("--lines", "-n", help="How many last lines of each.")] = 20,
-    follow: Annotated[bool, typer.Option("--follow", "-f", help="Go on with what is added, until Ctrl-C.")] = False,
+    lines: Annotated[int, typer.Option("--lines", "-n", help="Number of lines to show from each log.")] = 20,
+    follow: Annotated[bool, typer.Option("--follow", "-f", help="Keep printing new lines until Ctrl-C.")] = False,
 ) -> None:
-    """The last lines of the logs, also of a start that failed.
+    """Show the end of the servers' logs, even after a failed start.
 
     Example: finality stack logs primary-1 --follow
     """
@@ -103,7 +106,7 @@ def logs(
     chosen = [file for file in files if process in (None, file.stem)]
     if not chosen:
         known = ", ".join(file.stem for file in files) or "none"
-        raise UsageError(f"no log of {process or 'any process'} in stack {name!r}; there are: {known}")
+        raise UsageError(f"no log for {process or 'any process'} in stack {name!r}; available logs: {known}")
     places: dict[Path, int] = {}
     for file in chosen:
         content = file.read_bytes()
@@ -117,9 +120,9 @@ def logs(
 @app.command()
 def down(
     name: Name = "default",
-    delete: Annotated[bool, typer.Option("--delete", help="Forget its data and logs too.")] = False,
+    delete: Annotated[bool, typer.Option("--delete", help="Also delete the stack's data and logs.")] = False,
 ) -> None:
-    """End all of it, whatever state it is in. Data stays for the next `up` unless --delete is given.
+    """Stop all servers of the stack. The data is kept unless you use --delete.
 
     Example: finality stack down --delete
     """
@@ -127,10 +130,13 @@ def down(
 
     home = DIRECTORY / name
     if not home.is_dir():
-        note(f"no stack {name!r} in {DIRECTORY}: nothing to end")
+        note(f"no stack {name!r} in {DIRECTORY}: nothing to stop")
         return
     count = stop_stack(home, delete)
-    note(f"stack {name!r}: {count} process(es) ended" + ("; its folder is deleted" if delete else ""))
+    note(
+        f"stack {name!r}: {counted(count, 'process', 'processes')} stopped"
+        + ("; its folder was deleted" if delete else "")
+    )
 
 
 def _home(name: str, planned: bool = True) -> Path:

@@ -21,6 +21,7 @@ from finality.cli.output import show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.site_option import chosen_site
 from finality.core.errors import IntegrityFault, UsageError
+from finality.core.plurals import counted
 from finality.runtime.notes import note
 from finality.settings import Context
 from finality.site.compare import compare_sites
@@ -36,7 +37,7 @@ def verify_site(context: Context, site: str, partitions: list[int]) -> list[dict
     workers = min(total, os.cpu_count() or 1)
     verdicts = []
     found: Iterator[dict[str, Any]]
-    with Bar(f"computing {site} again", total) as bar, ExitStack() as open_ones:
+    with Bar(f"recomputing {site}", total) as bar, ExitStack() as open_ones:
         if workers == 1:
             found = map(verify_partition, [context] * total, [site] * total, partitions)
         else:  # not by fork: a child that inherits a Kafka client, but not its threads, may wait for them for ever
@@ -44,7 +45,7 @@ def verify_site(context: Context, site: str, partitions: list[int]) -> list[dict
             found = pool.map(verify_partition, [context] * total, [site] * total, partitions)
         for verdict in found:
             verdicts.append(verdict)
-            bar.show(len(verdicts), f"{len(verdicts)} of {total} partitions", total)
+            bar.show(len(verdicts), f"{len(verdicts)} of {counted(total, 'partition')}", total)
     return verdicts
 
 
@@ -55,14 +56,15 @@ def _end_at_once() -> None:
 
 def verify(
     ctx: typer.Context,
-    site: Annotated[str, typer.Option(help="Site of the configuration; default the one that leads.")] = "",
-    partition: Annotated[int, typer.Option(help="Only this partition; default all.")] = -1,
-    against: Annotated[str, typer.Option(help="Compare with the log of this site instead.")] = "",
+    site: Annotated[str, typer.Option(help="Site to use. Default: the active site.")] = "",
+    partition: Annotated[int, typer.Option(help="Only this partition. Default: all.")] = -1,
+    against: Annotated[str, typer.Option(help="Compare with the certified log of this site instead.")] = "",
     json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Prove that the certified log is what the input says, or name the first difference (exit 4).
+    """Check that the certified log matches its input.
 
-    With --against, prove that another site holds the same log.
+    With --against, check that another site has the same certified log. Exits with 4 and shows the first difference if
+    there is one.
 
     Example: finality verify --site primary
     """
@@ -94,13 +96,13 @@ def verify(
         ]
         show_table(("partition", "entries", "blocks", "ignored", "not yet published", "verdict"), rows)
         if not bad:
-            note(f"every certified entry of {site} is what its input says")
+            note(f"every certified entry of {site} matches its input")
     if bad:
         first = bad[0]["difference"]
         raise IntegrityFault(
             "CHAIN_DIFFERS",
-            f"{site} partition {bad[0]['partition']} index {first['index']} (input position {first['position']}): "
-            f"the log says otherwise than its input; class {first['class']}",
+            f"{site} partition {bad[0]['partition']} index {first['index']} (input position {first['position']}): the "
+            f"certified log does not match its input; class {first['class']}",
         )
 
 
@@ -114,13 +116,13 @@ def show_comparison(site: str, against: str, verdicts: list[dict[str, Any]], jso
             (row["partition"], row["index"], row["behind"], row["reads"], "equal" if row["ok"] else "DIFFERS")
             for row in verdicts
         ]
-        show_table(("partition", "equal up to index", "not yet copied", "records read", "verdict"), rows)
+        show_table(("partition", "equal up to index", "not yet replicated", "records read", "verdict"), rows)
         if not bad:
-            note(f"{against} holds the same log as {site}, as far as it was copied")
+            note(f"the certified log of {against} matches that of {site}, as far as it has been replicated")
     if bad:
         first = bad[0]["difference"]
         raise IntegrityFault(
             "COPY_DIFFERS",
-            f"partition {bad[0]['partition']} index {first['index']}: {against} does not say what {site} says; class "
+            f"partition {bad[0]['partition']} index {first['index']}: {against} differs from {site}; class "
             f"{first['class']}",
         )

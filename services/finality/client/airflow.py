@@ -111,7 +111,7 @@ class ContractTrigger(BaseTrigger):  # type: ignore[misc]
                         yield TriggerEvent({"state": msgspec.json.decode(msgspec.json.encode(state))})
                         return
                 except Unavailable as error:
-                    self.log.warning("%s; asking again in %g s", error, pause)
+                    self.log.warning("%s; retrying in %g s", error, pause)
                     pause = max(pause, error.retry_after)
                 await asyncio.sleep(pause)
         except (Refused, UsageError) as error:

@@ -60,7 +60,7 @@ class Changes(Iterator[Job]):
             if event.kind == "job":
                 return msgspec.json.decode(event.data, type=Job)
             if event.kind == "here" and before:  # the server could not go on at the place that it was told
-                raise LostPlace("the server reads another log than before: list the jobs anew, then read on")
+                raise LostPlace("the server now reads a different log; list the jobs again, then resume the stream")
 
     def __enter__(self) -> Changes:
         return self
@@ -105,5 +105,5 @@ def _events(lines: Iterable[bytes]) -> Iterator[_Event]:
                 yield _Event(kind if data else "", place if data else "", b"\n".join(data))
                 kind, place, data = "", "", []
     except (OSError, http.client.HTTPException, ValueError) as error:  # ValueError: it was closed meanwhile
-        raise Unavailable(f"the stream broke off: {error}") from None
+        raise Unavailable(f"the stream was interrupted: {error}") from None
     raise Unavailable("the stream ended")

@@ -52,7 +52,7 @@ class Finality:
         patience: float = 60.0,
     ) -> None:
         if not urls:
-            raise UsageError("name the address of the API, such as https://finality.example.com:8443")
+            raise UsageError("specify the URL of the API, such as https://finality.example.com:8443")
         self._leader = Leader([Server(url, token, tls) for url in urls])
         self._timeout = timeout
         self._patience = patience
@@ -136,11 +136,14 @@ class Finality:
             except Refused as error:
                 if error.status != 404:
                     raise
-                answered, said = time.monotonic(), "is not known: no event told of it, or the token may not see it"
+                answered, said = (
+                    time.monotonic(),
+                    "is unknown: no event has reported it, or the token does not have permission to see it",
+                )
             except Unavailable as error:
                 if time.monotonic() - answered > self._patience:
                     raise
-                pause, said = max(every, error.retry_after), f"cannot be asked about: {error}"
+                pause, said = max(every, error.retry_after), f"cannot be queried: {error}"
             left = began + timeout - time.monotonic()
             if left <= 0:
                 raise NotEnded(f"after {timeout:g} s {key} {said}")
@@ -166,7 +169,7 @@ def _read(server: Server, answer: bytes, kind: type[T]) -> T:
     try:
         return msgspec.json.decode(answer, type=kind)
     except msgspec.DecodeError as error:
-        raise Refused(200, f"{server.url} does not answer as Finality does: {error}") from None
+        raise Refused(200, f"{server.url} did not return a valid Finality response: {error}") from None
 
 
 def _path(key: str) -> str:

@@ -54,7 +54,7 @@ class Leader:
                 troubles.append(error)
         if len(troubles) == 1:
             raise troubles[0]
-        raise Unavailable("no site answers: " + "; ".join(map(str, troubles)), retry_after=troubles[0].retry_after)
+        raise Unavailable("no site is reachable: " + "; ".join(map(str, troubles)), retry_after=troubles[0].retry_after)
 
     def avoid(self, server: Server) -> None:
         """It gave no answer: ask the others first, until one of them says who leads."""

@@ -41,7 +41,9 @@ class Server:
         self._headers = {"Accept": "application/json", "User-Agent": "finality-client"}
         if token := token.strip():
             if not (token.isascii() and token.isprintable() and " " not in token):
-                raise UsageError("the token has characters that no token has: give it as 'finality api token add' said")
+                raise UsageError(
+                    "the token contains invalid characters; use it exactly as 'finality api token add' printed it"
+                )
             self._headers["Authorization"] = f"Bearer {token}"
         self._opener = build_opener(_NoRedirects(), HTTPSHandler(context=tls or ssl.create_default_context()))
 
@@ -75,16 +77,16 @@ class Server:
         except URLError as error:
             raise Unavailable(f"{self.url} cannot be reached: {_reason(error.reason)}") from None
         except (OSError, http.client.HTTPException) as error:
-            raise Unavailable(f"{self.url} broke off: {_reason(error)}") from None
+            raise Unavailable(f"the connection to {self.url} was interrupted: {_reason(error)}") from None
 
     def _refused(self, error: HTTPError) -> Refused | Unavailable:
         try:
             said = msgspec.json.decode(error.read(_MOST_ERROR), type=Problem)
             detail = said.detail or said.title
         except (msgspec.DecodeError, OSError, http.client.HTTPException):  # something between here and the API
-            detail = f"{self.url}: {http.client.responses.get(error.code, 'no answer of Finality')}"
+            detail = f"{self.url}: {http.client.responses.get(error.code, 'not a Finality response')}"
         if 300 <= error.code < 400:
-            detail = f"{self.url} sends elsewhere: name the address {error.headers.get('Location', '')[:200]!r} itself"
+            detail = f"{self.url} redirects to {error.headers.get('Location', '')[:200]!r}; use that URL directly"
         if error.code not in _PASSING:
             return Refused(error.code, detail)
         wait = error.headers.get("Retry-After", "")
@@ -99,9 +101,12 @@ def _checked(url: str) -> str:
     except ValueError:
         is_good = False
     if not is_good or not url.isascii() or not url.isprintable() or " " in url:
-        raise UsageError("the address of the API is none: write it as https://finality.example.com:8443")
+        raise UsageError("the API URL is not valid; use a URL such as https://finality.example.com:8443")
     if parts.username or parts.password or parts.query or parts.fragment:
-        raise UsageError(f"the address of the API at {parts.hostname} holds more than a server: give a token by itself")
+        raise UsageError(
+            f"the API URL for {parts.hostname} must not contain credentials, a query or a fragment; pass the token "
+            "separately"
+        )
     return url.rstrip("/")
 
 

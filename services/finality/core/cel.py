@@ -145,7 +145,7 @@ class _Scan:
         for at, token in enumerate(self.tokens):
             before, after = self._text(at - 1), self._text(at + 1)
             if token.text == "." and not (self._kind(at - 1) in ("word", "text") or before in (")", "]")):
-                raise ValueError(f"begins a name with a dot at character {token.at + 1}; leave the dot out")
+                raise ValueError(f"has a name that starts with a dot at character {token.at + 1}; remove the dot")
             if token.text in ("/", "%") and not (self._kind(at + 1) == "number" and float(after) != 0):
                 raise ValueError("divides by what may be zero; multiply the other side, or divide by a number")
             if token.kind != "word" or token.text in _WORDS:
@@ -200,7 +200,7 @@ class _Scan:
         for name in sorted(self.top):
             close = get_close_matches(name[:64], sorted(_FIXED), 1, 0.8)
             if close:
-                found.append((f"takes {name[:64]!r} for a metric", f"did you mean {close[0]!r}?"))
+                found.append((f"treats {name[:64]!r} as a metric", f"did you mean {close[0]!r}?"))
         return tuple(found)
 
     def doubled(self) -> tuple[str, list[int]]:
@@ -228,7 +228,7 @@ def _tokens(source: str) -> list[_Token]:
         if match.lastgroup != "space":
             found.append(_Token(match.lastgroup, match[0], at))
             if len(found) > MAX_TOKENS:
-                raise ValueError(f"has more than {MAX_TOKENS} words and signs; split it into several predicates")
+                raise ValueError(f"has more than {MAX_TOKENS} tokens; split it into several predicates")
             if match.lastgroup == "number" and len(match[0]) > 15:
                 raise ValueError(f"has a number of more than 15 digits at character {at + 1}; use targetState.metrics")
         at = match.end()
@@ -277,7 +277,7 @@ def compile_predicate(source: str) -> Predicate:
             raise ValueError(_one_line(error, origin)) from None
     if expression.return_type() != cel.Type.BOOL:
         kind = expression.return_type().name().lower()
-        raise ValueError(f"gives {kind}, not true or false; compare it with something")
+        raise ValueError(f"returns {kind}, not true or false; compare it with something")
     return Predicate(source, expression, scan)
 
 
@@ -288,7 +288,7 @@ def _check_pattern(environment: Any, pattern: str) -> None:
     except Exception:
         sound = False
     if not sound:
-        raise ValueError(f"has a pattern that is no regular expression (RE2): {pattern[:40]}; correct it")
+        raise ValueError(f"has a pattern that is not a valid regular expression (RE2): {pattern[:40]}; correct it")
 
 
 def _one_line(error: Exception, origin: list[int] | None = None) -> str:
@@ -298,11 +298,11 @@ def _one_line(error: Exception, origin: list[int] | None = None) -> str:
     reason = first.split("\n")[0].strip().replace("; ", ", ")
     line, _, rest = reason.partition(":")
     column, _, complaint = rest.partition(": ")
-    head = "is no condition that can be computed"
+    head = "is not a valid condition"
     if not (line == "1" and column.isdecimal() and origin):
         return f"{head}: {reason[:200]}; write a simpler one"
     place = origin[min(int(column), len(origin)) - 1] + 1
     hint = "write a condition such as 'rows_out > 0'"
     if "overload" in complaint:
-        hint = "compare numbers with numbers and texts with texts"
+        hint = "compare numbers with numbers and strings with strings"
     return f"{head}: {complaint[:200]} (character {place}); {hint}"

@@ -58,9 +58,9 @@ def by_label(name: str, counts: Mapping[str, int]) -> list[Figure]:
 _PARTITION = ("partition",)
 FIGURES: Mapping[str, Meaning] = {
     # every service
-    "finality_ready": Meaning("gauge", "1 while the service does its work, 0 while it starts or waits"),
-    "finality_last_step_timestamp_seconds": Meaning("gauge", "When its loop last ended a step"),
-    "finality_hindered": Meaning("gauge", "1 for each state that keeps the service from working", ("state",)),
+    "finality_ready": Meaning("gauge", "1 while the service is ready, 0 while it is starting or waiting"),
+    "finality_last_step_timestamp_seconds": Meaning("gauge", "Time at which the service's loop last completed a step"),
+    "finality_hindered": Meaning("gauge", "1 for each condition that is blocking the service", ("state",)),
     "finality_client_errors_total": Meaning("counter", "Errors that the Kafka client reported", ("error",)),
     # finality serve
     "finality_site_role": Meaning("gauge", "1 for the current role of the site, 0 for the other roles", ("role",)),
@@ -69,62 +69,84 @@ FIGURES: Mapping[str, Meaning] = {
     "finality_input_lag_records": Meaning("gauge", "Input records not yet read", _PARTITION),
     "finality_log_lag_records": Meaning("gauge", "Records of the certified log not yet read", _PARTITION),
     "finality_folded_entries": Meaning("gauge", "Entries that this replica computed", _PARTITION),
-    "finality_certified_entries": Meaning("gauge", "Entries that a quorum certified and the log holds", _PARTITION),
-    "finality_waiting_seconds": Meaning("gauge", "For how long entries wait and none is certified", _PARTITION),
-    "finality_fold_seconds": Meaning("histogram", "From the append of an input record to its fold"),
-    "finality_quorum_seconds": Meaning("histogram", "From the first proposal of a block to its quorum, at the leader"),
-    "finality_leads": Meaning("gauge", "1 where this replica leads", _PARTITION),
-    "finality_quarantined": Meaning("gauge", "1 where this replica computed other than the quorum", _PARTITION),
-    "finality_voters_alive": Meaning("gauge", "Voters whose clock moves", _PARTITION),
-    "finality_voters_needed": Meaning("gauge", "Voters that make a quorum", _PARTITION),
+    "finality_certified_entries": Meaning(
+        "gauge", "Entries certified by a quorum and written to the certified log", _PARTITION
+    ),
+    "finality_waiting_seconds": Meaning(
+        "gauge", "How long entries have been waiting without any being certified", _PARTITION
+    ),
+    "finality_fold_seconds": Meaning("histogram", "Time from appending an input record to processing it"),
+    "finality_quorum_seconds": Meaning(
+        "histogram", "Time from first proposing a block to reaching a quorum, measured at the leader"
+    ),
+    "finality_leads": Meaning("gauge", "1 if this replica is the partition's leader", _PARTITION),
+    "finality_quarantined": Meaning(
+        "gauge", "1 if this replica disagreed with the quorum and is quarantined", _PARTITION
+    ),
+    "finality_voters_alive": Meaning("gauge", "Voters that are sending heartbeats", _PARTITION),
+    "finality_voters_needed": Meaning("gauge", "Voters required for a quorum", _PARTITION),
     "finality_jobs_open": Meaning("gauge", "Jobs without an outcome", _PARTITION),
     "finality_jobs_remembered": Meaning("gauge", "Jobs with an outcome that may still be amended", _PARTITION),
-    "finality_alerts": Meaning("gauge", "Open alerts that this replica tells", ("alert",)),
+    "finality_alerts": Meaning("gauge", "Open system alerts raised by this replica", ("alert",)),
     "finality_blocks_written_total": Meaning("counter", "Blocks and elections that this replica wrote", _PARTITION),
     # ingest
     "finality_source_records_total": Meaning("counter", "Records read from the sources"),
-    "finality_source_events_total": Meaning("counter", "Events made of them"),
+    "finality_source_events_total": Meaning("counter", "Events produced from source records"),
     "finality_source_rejected_total": Meaning("counter", "Records that became dead letters"),
-    "finality_source_unknown_words_total": Meaning("counter", "Words of a source that are in no table"),
-    "finality_ingest_seconds": Meaning("histogram", "From the append of a source record to that of its events"),
+    "finality_source_unknown_words_total": Meaning("counter", "Source statuses that the adapter does not recognise"),
+    "finality_ingest_seconds": Meaning("histogram", "Time from appending a source record to appending its events"),
     "finality_source_lag_records": Meaning("gauge", "Records of a source topic not yet read", ("topic", "partition")),
     "finality_unacknowledged_records": Meaning("gauge", "Records sent to the input and not yet acknowledged"),
     # projector
-    "finality_outcomes_total": Meaning("counter", "Outcomes published to plain topics", ("outcome",)),
-    "finality_amendments_total": Meaning("counter", "Amendments published to plain topics"),
+    "finality_outcomes_total": Meaning("counter", "Outcomes published to output topics", ("outcome",)),
+    "finality_amendments_total": Meaning("counter", "Amendments published to output topics"),
     "finality_dead_letters_total": Meaning("counter", "Dead letters published"),
-    "finality_dead_letter_codes_total": Meaning("counter", "The same by their code", ("code",)),
-    "finality_publish_seconds": Meaning("histogram", "From the append of a block to its entries in a plain topic"),
-    "finality_published_entries": Meaning("gauge", "Greatest index in a plain topic", ("topic", "partition")),
+    "finality_dead_letter_codes_total": Meaning("counter", "Dead letters published, by error code", ("code",)),
+    "finality_publish_seconds": Meaning(
+        "histogram", "Time from appending a block to publishing its entries in an output topic"
+    ),
+    "finality_published_entries": Meaning(
+        "gauge", "Highest index published to an output topic", ("topic", "partition")
+    ),
     "finality_publish_lag_records": Meaning("gauge", "Log records that the projector has not read", _PARTITION),
-    "finality_table_rows_total": Meaning("counter", "Rows written to the table of jobs"),
-    "finality_table_lag_records": Meaning("gauge", "Log records that the table of jobs lacks; -1: not known"),
+    "finality_table_rows_total": Meaning("counter", "Rows written to the job table"),
+    "finality_table_lag_records": Meaning("gauge", "Log records not yet applied to the job table; -1 if unknown"),
     # api
-    "finality_index_rows_total": Meaning("counter", "Jobs written to the index"),
-    "finality_index_lag_records": Meaning("gauge", "Log records that the index of jobs lacks; -1: not known"),
-    "finality_streams": Meaning("gauge", "Open streams of changed jobs"),
+    "finality_index_rows_total": Meaning("counter", "Jobs written to the job index"),
+    "finality_index_lag_records": Meaning("gauge", "Log records not yet applied to the job index; -1 if unknown"),
+    "finality_streams": Meaning("gauge", "Open streams of job changes"),
     "finality_met_ratio": Meaning(
         "gauge",
-        "Share of jobs that met their contract, of those that ended in two minutes of log time or should have",
+        "Share of jobs that met their contract, among those that ended or were due in the last two minutes of log time",
         ("tenant", "source", "contract"),
     ),
     # validator
-    "finality_job_alerts": Meaning("gauge", "Open alerts on jobs: one for each contract and cause", ("cause",)),
-    "finality_alert_requests_total": Meaning("counter", "What receivers of alerts answered", ("receiver", "result")),
-    "finality_waiting_orders": Meaning("gauge", "Orders that the executor has not ended"),
-    "finality_orders_total": Meaning("counter", "Orders that ended", ("state",)),
-    "finality_drifting_jobs": Meaning("gauge", "Open jobs that owe something due, and that nobody mends"),
+    "finality_job_alerts": Meaning("gauge", "Open job alerts, one for each contract and cause", ("cause",)),
+    "finality_alert_requests_total": Meaning(
+        "counter", "Responses from receivers of job alerts", ("receiver", "result")
+    ),
+    "finality_waiting_orders": Meaning("gauge", "Action requests that the executor has not finished"),
+    "finality_orders_total": Meaning("counter", "Action requests that finished", ("state",)),
+    "finality_drifting_jobs": Meaning("gauge", "Open jobs with overdue requirements and no action in progress"),
     "finality_failing_probes": Meaning("gauge", "Contracts whose liveness probe fails"),
     # scaler
-    "finality_fleet_workers": Meaning("gauge", "Workers that a fleet should have", ("fleet",)),
+    "finality_fleet_workers": Meaning("gauge", "Desired number of workers in a fleet", ("fleet",)),
     "finality_fleet_met_ratio": Meaning(
-        "gauge", "Share of its jobs that met their contract; absent: too few ended", ("fleet",)
+        "gauge", "Share of the fleet's jobs that met their contract; absent if too few jobs ended", ("fleet",)
     ),
-    "finality_fleet_blind": Meaning("gauge", "1: nobody knows how its jobs stand, so its size stays", ("fleet",)),
+    "finality_fleet_blind": Meaning(
+        "gauge", "1 if the state of the fleet's jobs is unknown, so its size is frozen", ("fleet",)
+    ),
     # copier
-    "finality_copied_records": Meaning("gauge", "Records read back at the other site", ("topic", "partition")),
-    "finality_copy_lag_records": Meaning("gauge", "Records that the other site lacks", ("topic", "partition")),
-    "finality_copy_age_seconds": Meaning("gauge", "How old the copy is: what would be lost now, in time", _PARTITION),
+    "finality_copied_records": Meaning(
+        "gauge", "Replicated records confirmed at the standby site", ("topic", "partition")
+    ),
+    "finality_copy_lag_records": Meaning(
+        "gauge", "Records not yet replicated to the standby site", ("topic", "partition")
+    ),
+    "finality_copy_age_seconds": Meaning(
+        "gauge", "Replication lag in seconds: the span of data that a failover now would leave behind", _PARTITION
+    ),
     # learner
-    "finality_compared_entries_total": Meaning("counter", "Entries held against the quorum's", ("result",)),
+    "finality_compared_entries_total": Meaning("counter", "Entries compared with those of the quorum", ("result",)),
 }

@@ -59,8 +59,8 @@ class Transfer:
             if report.place < self.tail:
                 raise IntegrityFault(
                     "LOG_SHRUNK",
-                    f"{self._name} held everything up to {self.tail}, and now ends at {report.place}: it lost records; "
-                    "compare with the other site",
+                    f"{self._name} contained records up to {self.tail} but now ends at {report.place}, so it has lost "
+                    "records; compare with the other site",
                 )
             if report.afresh:
                 self.opened += 1

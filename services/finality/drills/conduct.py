@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from finality.core.errors import FinalityError, UsageError
+from finality.core.plurals import counted
 from finality.drills.around import Around, new_namespace, remove_dead, remove_drill, remove_votes
 from finality.drills.ground import Ground, clusters, local_stack
 from finality.drills.journal import Journal
@@ -67,7 +68,7 @@ def _drill(
     for site, one in around.items():
         journal.note("around", when="after", site=site, seen=_looked(one))
     journal.end(trouble)
-    tell("computing the figures from the raw records")
+    tell("computing the results from the raw records")
     stated = {
         "servers": ground.servers,
         "namespace": ground.place.context.namespace,
@@ -86,7 +87,7 @@ def _looked(around: Around) -> dict[str, Any]:
 
 
 def _told(seen: Seen) -> str:
-    return f"{seen.sent:,} events sent" + (f", {seen.left:,} jobs to go" if seen.left else "")
+    return f"{seen.sent:,} events sent" + (f", {counted(seen.left, 'job', grouped=True)} to go" if seen.left else "")
 
 
 def _ground(
@@ -94,10 +95,10 @@ def _ground(
 ) -> AbstractContextManager[Ground]:
     if real is None:
         if first:
-            raise UsageError("--first names a site of a configuration; with --stack it is always 'primary'")
+            raise UsageError("--first cannot be used with --stack, where the first site is always 'primary'")
         return local_stack(runs, f"drill-{datetime.now(UTC):%H%M%S%f}", told.scenario, tell)
     for namespace in remove_dead(real, runs):
-        tell(f"{namespace} was left by a drill that was killed: removed")
+        tell(f"removed the namespace {namespace}, left over from a drill that was killed")
     if first:
         real.site(first)  # refuses a name that is not there
     return clusters(runs, new_namespace(real), told.scenario, real, first or next(iter(real.sites)))

@@ -16,6 +16,7 @@ from typing import Any, Literal, NamedTuple, Protocol
 import msgspec
 
 from finality.core.errors import UsageError
+from finality.core.plurals import counted
 from finality.drills.load import SOURCE, TENANT
 from finality.drills.scenario import Scenario
 from finality.lab.proxy import FaultProxy, Mode
@@ -160,13 +161,15 @@ def clusters(folder: Path, name: str, scenario: Scenario, real: Context, first: 
     Raises `UsageError` for what cannot be done there.
     """
     if len(real.sites) != 2:
-        raise UsageError(f"{real.path} names {len(real.sites)} sites, a drill needs two; or add --stack")
+        raise UsageError(
+            f"{real.path} defines {counted(len(real.sites), 'site')}, but a drill needs two; add a site, or use --stack"
+        )
     if any(step.do == "cut" for step in scenario.steps):
         raise UsageError(
-            "this scenario cuts the line between the sites, which works on servers of its own only: add --stack"
+            "this scenario cuts the network link between the sites, which requires local servers; add --stack"
         )
     if any(step.do == "flush-redis" for step in scenario.steps):
-        raise UsageError("this scenario empties a Redis, which works on servers of its own only: add --stack")
+        raise UsageError("this scenario empties Redis, which requires local servers; add --stack")
     voters = tuple(f"r{number}" for number in range(1, scenario.voters + 1))
     home = Path(real.path).absolute().parent
     sites = {site: _drilled(row, voters, home) for site, row in real.sites.items()}

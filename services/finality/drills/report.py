@@ -42,7 +42,8 @@ def new_folder(out: Path, name: str) -> Iterator[Path]:
         shutil.rmtree(folder, ignore_errors=True)
         why = error.strerror or str(error)
         raise DependencyError(
-            f"there is no report, since {folder} could not be written ({why}): make room, or name another --out"
+            f"no report was created, because {folder} could not be written ({why}); free some disk space, or choose "
+            "another --out"
         ) from None
 
 

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from finality.core.errors import FinalityError
 from finality.core.names import Names
+from finality.core.plurals import counted
 from finality.drills.followed_log import Followed
 from finality.drills.ground import Ground
 from finality.drills.journal import Journal
@@ -74,7 +75,7 @@ class Drill:
             self._settle()
         except (FinalityError, OSError) as error:
             trouble = str(error)
-            self._journal.tell(f"the drill cannot go on: {trouble}")
+            self._journal.tell(f"the drill cannot continue: {trouble}")
         self._load.hold()
         self._services.stop()
         for site in self._ground.place.context.sites:
@@ -96,7 +97,9 @@ class Drill:
 
     def _begin(self) -> None:
         place, scenario = self._ground.place, self._told.scenario
-        self._journal.tell(f"two sites in namespace {place.context.namespace}, {scenario.partitions} partitions")
+        self._journal.tell(
+            f"two sites in namespace {place.context.namespace}, {counted(scenario.partitions, 'partition')}"
+        )
         apply_setup(place.context, scenario.partitions, "ticks", place.first)
         self._services.begin(place.first)
         self._services.run(place.first, "ingest")
@@ -110,7 +113,7 @@ class Drill:
         self._load = Load(scenario.rate)
         self._operator = Operator(self._ground, self._services, self._load, self._journal, self._meanwhile)
         self._load.send_to(open_site(place.context, place.first))
-        self._journal.tell(f"{scenario.rate:,} events a second go to {place.first}")
+        self._journal.tell(f"sending {scenario.rate:,} events per second to {place.first}")
 
     def _meanwhile(self) -> None:
         self._load.step()

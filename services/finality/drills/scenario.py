@@ -98,8 +98,10 @@ def read_scenario(name: str) -> ScenarioFile:
     path = known.get(name, Path(name))
     if name not in known and path.suffix not in (".yaml", ".yml"):
         near = get_close_matches(name, known, 1)
-        hint = f"did you mean {near[0]!r}?" if near else "'finality drills list' names them; or give a .yaml file"
-        raise UsageError(f"there is no scenario {name!r}: {hint}")
+        hint = (
+            f"did you mean {near[0]!r}?" if near else "run 'finality drills list' to list them, or specify a .yaml file"
+        )
+        raise UsageError(f"scenario {name!r} does not exist; {hint}")
     try:
         text = path.read_text("utf-8-sig")
     except (OSError, UnicodeDecodeError) as error:
@@ -130,9 +132,9 @@ def _relations(scenario: Scenario | None, text: str) -> list[Fault]:
             found.append(Fault(("steps", place), *fault, line=line))
     total = sum(seconds(step.wait) + seconds(step.every) * step.times for step in scenario.steps)
     if total > _LONGEST_S:
-        found.append(Fault(("steps",), f"take {total:,.0f} s", f"a drill may take {_LONGEST_S:,.0f} s", line=1))
+        found.append(Fault(("steps",), f"take {total:,.0f} s", f"a drill may take at most {_LONGEST_S:,.0f} s", line=1))
     if not any(step.do in ("takeover", "failback") for step in scenario.steps):
-        found.append(Fault(("steps",), "hold no takeover", "add {do: takeover}", line=1))
+        found.append(Fault(("steps",), "contain no takeover", "add {do: takeover}", line=1))
     return found
 
 
@@ -140,14 +142,14 @@ def _fault_of(step: Step) -> tuple[str, str] | None:
     service = step.what.partition(".")[2]
     names = [*SITES, *(f"{one}.{name}" for one in SITES for name in SERVICES)]
     if step.do in ("cut", "heal"):
-        return ("needs no 'what'", "it is the line between both sites") if step.what else None
+        return ("needs no 'what'", "it always applies to the network link between the sites") if step.what else None
     if step.do == "flush-redis":
         return None if step.what in SITES else (f"flush-redis of {step.what!r}", "write what: first, or what: second")
     if step.do in _ON_SERVICES and step.what not in names:
         near = get_close_matches(step.what, names, 1)
         return f"{step.do} of {step.what!r}", f"did you mean {near[0]!r}?" if near else f"use one of {', '.join(names)}"
     if step.do in ("pause", "resume") and not service:
-        return f"{step.do} of a whole site", "name a service, such as first.reconciler"
+        return f"{step.do} of a whole site", "specify a service, such as first.reconciler"
     if step.do in ("takeover", "failback") and step.what not in ("", *SITES):
         return f"{step.do} to {step.what!r}", "write what: first, or what: second, or leave it out"
     return None

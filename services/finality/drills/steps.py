@@ -48,7 +48,7 @@ class Operator:
     def run(self, scenario: Scenario) -> None:
         """All steps, once the other site could take over. Raises `Failed` where a command does not come to its end."""
         self._await_ready(self._other(self.leads))
-        self._journal.tell(f"{self._other(self.leads)} follows and could take over")
+        self._journal.tell(f"{self._other(self.leads)} is a standby and ready to take over")
         for step in scenario.steps:
             for number in range(step.times):
                 self.wait(seconds(step.every if number else step.wait))
@@ -116,7 +116,7 @@ class Operator:
         else:
             self._await_ready(to)
         self._journal.note("takeover", to=to, kind=step.kind)
-        self._journal.tell(f"{to} is told to take over from {old}")
+        self._journal.tell(f"asking {to} to take over from {old}")
         if step.kill_tool_at:
             tool = self._begin(to, words)
             self.wait(_COMMAND_S, lambda: self._has_said(tool, step.kill_tool_at or "") or tool.pid is None)
@@ -146,7 +146,7 @@ class Operator:
             self._services.stop(to)
             self._forked.discard(to)
         self._journal.note("failback", to=to, kind="planned")
-        self._journal.tell(f"{to} is told to take its place back")
+        self._journal.tell(f"starting the failback to {to}")
         self._finish(self._begin(to, ["site", "failback", "--to", to, "--wait", "240"]))
         self._services.run(self._other(to), "copier", "--from", to)
         self._led_by(to)

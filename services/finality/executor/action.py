@@ -217,7 +217,7 @@ def read_actions(folder: Path) -> dict[tuple[str, str], Action]:
             raise UsageError(faults[0].render())
         name = (action.metadata.tenant, action.metadata.name)
         if name in found:
-            raise UsageError(f"{file}: a second action is called {name[1]!r}; give each its own name")
+            raise UsageError(f"{file}: another action is already named {name[1]!r}; give each action a unique name")
         found[name] = action
     return found
 
@@ -234,7 +234,9 @@ def _relations(action: Action) -> Iterator[Fault]:
     if len(given) != 1:
         named = ", ".join(given) or "no target"
         yield Fault(
-            ("spec",), f"names {named}", "name one: airflow, kubernetes, argo, github, dbt, slurm, http, command"
+            ("spec",),
+            f"specifies {named}",
+            "specify exactly one of airflow, kubernetes, argo, github, dbt, slurm, http, command",
         )
         return
     target = action.target
@@ -242,14 +244,16 @@ def _relations(action: Action) -> Iterator[Fault]:
         chosen = [name for name in names if getattr(target, name)]
         if len(chosen) != 1:
             yield Fault(
-                ("spec", given[0]), f"names {' and '.join(chosen) or 'nothing to do'}", f"name one: {', '.join(names)}"
+                ("spec", given[0]),
+                f"specifies {' and '.join(chosen) or 'nothing to do'}",
+                f"specify exactly one of {', '.join(names)}",
             )
     for name in sorted(set(unknown_names(_texts(msgspec.to_builtins(target))))):
         known = ", ".join(f"${{{one}}}" for one in NAMES)
-        yield Fault(("spec", given[0]), f"asks for ${{{name}}}, which no order has", f"there are {known}, ${{id.1}}, …")
+        yield Fault(("spec", given[0]), f"uses the unknown variable ${{{name}}}", f"use one of {known}, ${{id.1}}, …")
     for secret in _secrets(target):
         if (secret.env is None) == (secret.file is None):
-            yield Fault(("spec", given[0]), "has a secret without a place", "write {env: NAME} or {file: PATH}")
+            yield Fault(("spec", given[0]), "has a secret without a source", "write {env: NAME} or {file: PATH}")
 
 
 _ONE_OF: dict[str, Sequence[Sequence[str]]] = {

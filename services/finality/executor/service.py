@@ -8,6 +8,7 @@ from pathlib import Path
 from finality.clock import SystemClock
 from finality.core.errors import UsageError
 from finality.core.interfaces import NoStepHook, StepHook
+from finality.core.plurals import counted
 from finality.executor.action import Action, read_actions
 from finality.executor.limits import Limits
 from finality.executor.loop import Executor
@@ -38,7 +39,7 @@ def actions_of(context: Context) -> dict[tuple[str, str], Action]:
     """The actions that the configuration names. Raises `UsageError`."""
     folder = Path(context.path).parent / context.actions.folder
     if not folder.is_dir():
-        raise UsageError(f"there is no folder {folder}: write actions there, or name another one as actions.folder")
+        raise UsageError(f"the action folder {folder} does not exist; create it, or set actions.folder")
     Route(ca_file=context.actions.ca_file).checked("actions")
     return read_actions(folder)
 
@@ -58,7 +59,7 @@ def executor_of(site: OpenSite, hook: StepHook | None = None, shared: Shared | N
     def work(action: Action, order: Order, is_again: bool) -> Result:
         return carry_out(action, Means(context.actions, action.spec, order, is_again=is_again))
 
-    SERVICE_LOG.event("actions", f"{len(actions)} actions are known", count=len(actions))
+    SERVICE_LOG.event("actions", f"loaded {counted(len(actions), 'action')}", count=len(actions))
     return Executor(
         KafkaGroupReader(site.kafka, site.names.group("executor"), f"{context.namespace}.", (topic,), over_gap),
         Memory(notes, clock),

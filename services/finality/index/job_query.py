@@ -68,7 +68,7 @@ def encode_cursor(cursor: Cursor) -> str:
 def decode_cursor(text: str) -> Cursor:
     """Raises `UsageError` for what no page gave."""
     if _CURSOR.fullmatch(text) is None:
-        raise UsageError("the cursor is none of ours: take the 'next' of the page before")
+        raise UsageError("the cursor is not valid; use the value of 'next' from the previous page")
     place, row = text.split("-")
     return Cursor(int(place, 16), int(row, 16))
 

@@ -81,14 +81,16 @@ class IndexReader:
         try:
             base = self._free.get(timeout=limit)
         except Empty:
-            raise Retry("too many ask for jobs at once; ask again in a moment") from None
+            raise Retry("too many concurrent job queries; retry in a moment") from None
         try:
             base = base or connect(self._path, is_reader=True)
             base.set_progress_handler(lambda: time.monotonic() > over, _STEPS)
             base.execute("begin")
             yield base
         except sqlite3.OperationalError as error:
-            raise Retry(f"the index did not answer within {limit:g} s ({error}); ask for less, or again") from None
+            raise Retry(
+                f"the job index did not respond within {limit:g} s ({error}); narrow the query, or retry"
+            ) from None
         finally:
             if base is not None:
                 base.set_progress_handler(None, 0)

@@ -75,8 +75,10 @@ def connect(path: Path, is_reader: bool = False) -> sqlite3.Connection:
             connection.execute("pragma query_only = on")
     except sqlite3.Error as error:
         if is_reader:
-            raise Retry("the index of jobs is being begun; ask again in a moment") from None
-        raise DependencyError(f"the index {path} cannot be opened: {error}; name another file with --index") from None
+            raise Retry("the job index is being initialised; retry in a moment") from None
+        raise DependencyError(
+            f"the job index {path} cannot be opened: {error}; choose another file with --index"
+        ) from None
     return connection
 
 
@@ -88,7 +90,7 @@ def open_tables(path: Path, history: str) -> sqlite3.Connection:
     try:
         path.touch(0o600)  # it holds the jobs of all tenants
     except OSError as error:
-        raise DependencyError(f"--index {path} cannot be written: {error.strerror}; name another file") from None
+        raise DependencyError(f"--index {path} cannot be written: {error.strerror}; choose another file") from None
     connection = connect(path)
     try:
         connection.execute("pragma journal_mode = wal")
@@ -96,15 +98,19 @@ def open_tables(path: Path, history: str) -> sqlite3.Connection:
         names = {name for (name,) in connection.execute("select name from sqlite_master where type = 'table'")}
         if names and "facts" not in names:
             connection.close()
-            raise UsageError(f"--index {path}: this database is none of ours; name another file")
+            raise UsageError(f"--index {path}: this database is not a Finality job index; choose another file")
         known = dict(connection.execute("select name, text from facts")) if names else {}
         if known != {"form": FORM, "history": history}:
             _begin(connection, history)
     except sqlite3.DatabaseError as error:
         connection.close()
         if isinstance(error, sqlite3.OperationalError):
-            raise DependencyError(f"the index {path} cannot be written: {error}; see its folder and disk") from None
-        raise UsageError(f"--index {path} is no index ({error}); delete it, or name another file") from None
+            raise DependencyError(
+                f"the job index {path} cannot be written: {error}; check its folder and the free disk space"
+            ) from None
+        raise UsageError(
+            f"--index {path} is not a valid job index ({error}); delete it, or choose another file"
+        ) from None
     return connection
 
 

@@ -62,7 +62,9 @@ class KafkaAlerts:
         for key, alert in list(self._said.items()):
             if key not in now and alert.partition in sure:
                 self._tell(alert, False)
-                line = f"{alert.name} is over: {alert.site} partition {alert.partition}, {alert.replica}"
+                line = (
+                    f"system alert {alert.name} is resolved: {alert.site} partition {alert.partition}, {alert.replica}"
+                )
                 self._log.ends("alert", line, key, alert=alert.name, partition=alert.partition)
                 del self._said[key]
 
@@ -96,4 +98,4 @@ class KafkaAlerts:
         try:
             self._on_way[self._appender.append(0, alert.key.encode(), value, ())] = (alert, is_open)
         except FinalityError as error:
-            self._log.begins("alerts_not_taken", f"the topic of alerts takes none: {error}", calm_s=_CALM_S)
+            self._log.begins("alerts_not_taken", f"cannot write to the topic of system alerts: {error}", calm_s=_CALM_S)

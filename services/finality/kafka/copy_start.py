@@ -53,9 +53,9 @@ def resume_copy(
     if there is not None and _content(there) != _content(copied):
         raise IntegrityFault(
             "SOURCE_DIFFERS",
-            f"topic {names[0]} at {source.servers}, partition {partition}, offset {mark.offset} holds another record "
-            f"than the one that was copied from there to {target.servers}: it was made anew, or written by somebody "
-            "else; the copy is the one to keep",
+            f"topic {names[0]} at {source.servers}, partition {partition}, offset {mark.offset} differs from the "
+            f"record that was replicated to {target.servers}: the topic was recreated or written by another client; "
+            "keep the copy",
         )
     return Resume(mark.offset + 1, end)
 
@@ -70,8 +70,8 @@ def _behind_copy_of(source: KafkaSettings, topic: str, partition: int, place: in
         if mark is not None and mark.position == place:
             return record.offset + 1
     raise DependencyError(
-        f"topic {topic} at {source.servers}, partition {partition} does not hold record {place} yet, which the site "
-        "that is to follow has; it comes with the copy the other way"
+        f"topic {topic} at {source.servers}, partition {partition} does not yet contain record {place}, which the new "
+        "standby has; waiting for replication in the other direction"
     )
 
 

@@ -247,9 +247,9 @@ class _Site:
                 return found
         raise IntegrityFault(
             "LOG_SHRUNK",
-            f"topic {topic} at {self._settings.servers}, partition {partition} no longer holds the block with index "
-            f"{marker.index}, which lay at offset {marker.block_offset} when the state was flushed: what was certified "
-            "is gone; compare with the other site",
+            f"topic {topic} at {self._settings.servers}, partition {partition} no longer contains the block with "
+            f"index {marker.index}, which was at offset {marker.block_offset} when the state was saved: certified "
+            "entries were lost; compare with the other site",
         )
 
     def _record(self, kind: str, partition: int, offset: int) -> Record | None:
@@ -265,16 +265,16 @@ class _Site:
         """Raise RETENTION_OVERTOOK unless input and log are there from their first record on."""
         if reason == "NO_FLUSH" and begins_with_seed(self._settings, self._names, partition):
             raise DependencyError(
-                f"partition {partition} at {self._settings.servers} is being begun with a verified state; its copier "
-                "ends that"
+                f"partition {partition} at {self._settings.servers} is being initialised from a verified state; wait "
+                "for its copier to finish"
             )
         for kind, offsets in self._firsts.items():
             if offsets[partition]:
                 raise IntegrityFault(
                     "RETENTION_OVERTOOK",
-                    f"topic {self._names.topic(kind)} at {self._settings.servers}, partition {partition} begins at "
-                    f"offset {offsets[partition]}, and {self._names.topic('state')} does not stand for what was "
-                    f"removed ({reason}): take topics from the other site, and raise retention",
+                    f"topic {self._names.topic(kind)} at {self._settings.servers}, partition {partition} starts at "
+                    f"offset {offsets[partition]}, and {self._names.topic('state')} does not cover the deleted "
+                    f"records ({reason}); restore the topics from the other site, and raise retention",
                 )
 
     def require_what_is_plain(self) -> None:
@@ -284,9 +284,9 @@ class _Site:
             if index and self._last_index(partition, index) < index:
                 raise IntegrityFault(
                     "LOG_SHRUNK",
-                    f"topic {self._names.topic(kind)} at {self._settings.servers}, partition {partition} holds the "
-                    f"entry with index {index}, {self._names.topic('log')} has no block that reaches it: what was "
-                    "certified is gone; compare with the other site",
+                    f"topic {self._names.topic(kind)} at {self._settings.servers}, partition {partition} contains the "
+                    f"entry with index {index}, but {self._names.topic('log')} ends before it: certified entries were "
+                    "lost; compare with the other site",
                 )
 
     def _last_index(self, partition: int, wanted: int) -> int:

@@ -36,12 +36,12 @@ def last_state(
     if not needed:
         return None
     if found == "NO_FLUSH" and begins_with_seed(settings, names, partition):
-        raise DependencyError(f"partition {partition} at {settings.servers} is being begun with a verified state")
+        raise DependencyError(f"partition {partition} at {settings.servers} is being initialised from a verified state")
     raise IntegrityFault(
         "RETENTION_OVERTOOK",
-        f"topic {names.topic('log')} at {settings.servers}, partition {partition} no longer begins with its first "
-        f"record, and {names.topic('state')} does not stand for what was removed ({found}): let a reconciler flush its "
-        "state, or read the other site",
+        f"topic {names.topic('log')} at {settings.servers}, partition {partition} has lost its first records, and "
+        f"{names.topic('state')} does not cover them ({found}); let a reconciler save its state, or read from the "
+        "other site",
     )
 
 
@@ -72,7 +72,7 @@ def resume_log(
     if reached > wanted and not is_whole:
         raise IntegrityFault(
             "RETENTION_OVERTOOK",
-            f"topic {topic} at {settings.servers}, partition {partition} reaches back to index {reached + 1}, what is "
-            f"derived from it ends at {wanted}: retention took the entries between; read them at the other site",
+            f"topic {topic} at {settings.servers}, partition {partition} starts at index {reached + 1}, but the data "
+            f"derived from it ends at {wanted}: retention deleted the entries in between; read them at the other site",
         )
     return LogStart(tip, offset, frozenset(earlier)) if reached <= wanted else None

@@ -55,13 +55,13 @@ def write_notes(sites: Mapping[str, KafkaSettings], names: Names, notes: Notes) 
         try:
             while lacking := notes.lacking(site, time.time_ns()):
                 if monotonic() > deadline:
-                    raise DependencyError(f"{where}: it was not read back in time; run the command again")
+                    raise DependencyError(f"{where}: the write was not confirmed in time; run the command again")
                 for key, value in lacking.items():
                     appender.append(0, key, value, ())
                 appender.flush(_TIMEOUT_S)
                 errors = [report.error for report in appender.poll() if report.error]
                 if errors:
-                    raise DependencyError(f"{where} took no record ({errors[0]}); run the command again")
+                    raise DependencyError(f"{where} did not accept the record ({errors[0]}); run the command again")
                 _read_all(notes, site, settings, names)
         finally:
             appender.close()
@@ -132,7 +132,7 @@ class FollowedNotes:
         self._appender.flush(timeout_s)
         self._look_after_lost_ones()
         if self._on_way or self.trouble:
-            raise DependencyError(f"topic {self._topic} takes no record ({self.trouble or 'no answer'}); try again")
+            raise DependencyError(f"cannot write to topic {self._topic} ({self.trouble or 'no response'}); try again")
 
     def close(self) -> None:
         """Free the connections. Never raises."""

@@ -35,15 +35,15 @@ def plain_tail(settings: KafkaSettings, topic: str, partition: int) -> int:
             return 0
         raise IntegrityFault(
             "TAIL_GONE",
-            f"topic {topic} at {settings.servers}, partition {partition} is empty but was not always: retention took "
-            "its tail. Say which index its readers saw last: finality setup resume TOPIC --partition P --after INDEX",
+            f"topic {topic} at {settings.servers}, partition {partition} was emptied by retention. Specify the last "
+            "index that its consumers read: finality setup resume TOPIC --partition P --after INDEX",
         )
     index = index_of(found[-1].headers)
     if index is None:
         raise IntegrityFault(
             "FOREIGN_RECORD",
-            f"topic {topic} at {settings.servers}, partition {partition}, offset {found[-1].offset} was not written by "
-            "a projector; take write access away from whoever did, and project into a new generation",
+            f"topic {topic} at {settings.servers}, partition {partition}, offset {found[-1].offset} was not written "
+            "by a projector; revoke the other client's write permission, and project into a new generation",
         )
     return index
 
@@ -66,7 +66,10 @@ def resume_plain(
             raise
         if not held:
             return 0  # nothing was ever written: its readers come from another site
-        raise UsageError(f"topic {topic}, partition {partition} holds index {held}: the projector goes on by itself")
+        raise UsageError(
+            f"topic {topic}, partition {partition} is not empty (it contains index {held}); the projector resumes "
+            "automatically"
+        )
 
     deadline = monotonic() + timeout_s
     sink = KafkaTransactionSink(settings, topic, partition, transactional_id, emptied)
@@ -79,7 +82,10 @@ def resume_plain(
             sleep(0.02)
     finally:
         sink.close()
-    raise DependencyError(f"topic {topic} at {settings.servers} took no mark within {timeout_s:g} s; run it again")
+    raise DependencyError(
+        f"topic {topic} at {settings.servers} did not accept the resume marker within {timeout_s:g} s; run the "
+        "command again"
+    )
 
 
 class InputRecords:
@@ -136,9 +142,9 @@ class InputRecords:
                 break
         raise IntegrityFault(
             "INPUT_GONE",
-            f"topic {self._topic} at {self._settings.servers}, partition {partition} no longer holds the record at "
-            f"position {position} whose bytes a dead letter must carry; its retention is shorter than the projector "
-            "was away",
+            f"topic {self._topic} at {self._settings.servers}, partition {partition} no longer contains the record at "
+            f"position {position}, which a dead letter needs; the projector was down for longer than the topic's "
+            "retention",
         )
 
 

@@ -62,7 +62,9 @@ def reoffer(
     done: list[Sent] = []
     for letter in letters:
         if letter.origin is None or not (to or letter.origin.topic_id in topics):
-            done.append(Sent((letter.place,), "", -1, "its source topic is gone; name another one with --to"))
+            done.append(
+                Sent((letter.place,), "", -1, "its source topic no longer exists; specify another one with --to")
+            )
         else:
             groups[letter.origin].append(letter)
     targets: dict[str, list[tuple[SourceOffset, list[Letter]]]] = defaultdict(list)
@@ -92,16 +94,25 @@ def _send(
             places = tuple([letter.place for letter in group])
             record = records.find(origin) or _from_letters(group)
             if origin.header in known:
-                done.append(Sent(places, topic, target, "it was sent again before; --again does it once more"))
+                done.append(Sent(places, topic, target, "it was already replayed; use --again to replay it once more"))
             elif record is None:
-                done.append(Sent(places, topic, target, "its source record is gone, and only an event of it was kept"))
+                done.append(
+                    Sent(
+                        places,
+                        topic,
+                        target,
+                        "its source record no longer exists, and only an event derived from it was kept",
+                    )
+                )
             else:
                 own = [*more, (REPLAY, origin.header)]
                 headers = [pair for pair in record.headers if pair[0] not in dict(own)] + own
                 _append(appender, target, record, headers)
                 done.append(Sent(places, topic, target, ""))
         if appender.flush(_TIMEOUT_S) or any(report.error for report in appender.poll()):
-            raise DependencyError(f"topic {topic} at {settings.servers} did not take every record; run it again")
+            raise DependencyError(
+                f"topic {topic} at {settings.servers} did not accept every record; run the command again"
+            )
     finally:
         records.close()
         appender.close()

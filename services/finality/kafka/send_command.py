@@ -55,7 +55,9 @@ def append_command(
             appender.flush(max(0.1, deadline - monotonic()))
             problems = [report.error for report in appender.poll() if report.ticket == ticket and report.error]
             if problems:
-                raise DependencyError(f"topic {names.control} at {settings.servers} took no command ({problems[0]})")
+                raise DependencyError(
+                    f"topic {names.control} at {settings.servers} did not accept the command ({problems[0]})"
+                )
             log = read_control(settings, names)
             found = log.after(epoch, number)
             if found is not None and found.value == value:
@@ -63,6 +65,6 @@ def append_command(
     finally:
         appender.close()
     raise DependencyError(
-        f"topic {names.control} at {settings.servers}: the command was not read back within {timeout_s:.0f} s; "
-        "run it again, a repeat does no harm"
+        f"topic {names.control} at {settings.servers}: the command was not confirmed within {timeout_s:.0f} s; it is "
+        "safe to run it again"
     )

@@ -66,13 +66,13 @@ class Unread(NamedTuple):
     def __str__(self) -> str:
         if self.is_open:
             return (
-                f"{self.topic}, partition {self.partition}: a transaction is open since {self.age_ms // 1000} s, at "
-                f"offset {self.offset}, and what lies behind it cannot be read; its producer must commit or abort it"
+                f"{self.topic}, partition {self.partition}: a transaction has been open for {self.age_ms // 1000} s "
+                f"at offset {self.offset}, which blocks all later records; its producer must commit or abort it"
             )
-        where = f"{self.topic}, partition {self.partition}: ingest stands at offset {self.offset}"
+        where = f"{self.topic}, partition {self.partition}: ingest is at offset {self.offset}"
         if self.age_ms < 0:
-            return f"{where}, which retention took; see what ingest says of it"
-        return f"{where}, and that record is {self.age_ms // 1000} s old; check that ingest runs"
+            return f"{where}, which retention has deleted; see the log of ingest"
+        return f"{where}, and that record is {self.age_ms // 1000} s old; check that ingest is running"
 
 
 class KafkaLagWatch:
@@ -102,7 +102,7 @@ class KafkaLagWatch:
         self._told_at = 0  # when it was told last that log time is held, 0 = it goes on
         self._since = self._called_at = -(2**62)  # when somebody began to ask, and last asked
         self._answer: tuple[int, str] | None = None  # when it was asked for, and why time is held
-        self._trouble = "no broker has answered"
+        self._trouble = "no broker has responded"
         self._wanted = threading.Event()
         self._thread: threading.Thread | None = None
 
@@ -116,18 +116,18 @@ class KafkaLagWatch:
         if now - self._called_at > self._bound_ms * 1_000_000:  # a new leader: what was known before says nothing
             self._since, self._answer = now, None
         self._called_at = now
-        asked_at, reason = self._answer or (self._since, "it is not known yet where ingest stands")
+        asked_at, reason = self._answer or (self._since, "the position of ingest is not known yet")
         is_old = now - asked_at > self._bound_ms * 1_000_000
         if not self._silence_holds and (is_old or self._answer is None):
             return ""
         if is_old:
-            reason = f"it is not known where ingest stands: {self._trouble}"
+            reason = f"the position of ingest is unknown: {self._trouble}"
         if reason and (self._answer is not None or is_old) and now - self._told_at > _TELL_NS:
             self._told_at = now
             self._log.begins("log_time_held", f"log time is HELD: {reason}", calm_s=_CALM_S)
         elif not reason and self._told_at > 0:
             self._told_at = 0
-            self._log.ends("log_time_held", "log time goes on: ingest has caught up")
+            self._log.ends("log_time_held", "log time has resumed: ingest has caught up")
         return reason
 
     # -- on the thread --------------------------------------------------------------------------
@@ -236,7 +236,9 @@ class _Round:
                         if answer != (-1, -1):
                             found[place] = answer
                 if self._clock.monotonic_ns() > deadline:
-                    raise Retry(f"{self._where}: {min(left)} showed no record within {_CALL_S:g} s; check the brokers")
+                    raise Retry(
+                        f"{self._where}: {min(left)} returned no record within {_CALL_S:g} s; check the brokers"
+                    )
         finally:
             consumer.unassign()
         return found

@@ -22,6 +22,7 @@ from msgspec.structs import replace
 
 from finality.core.errors import Failed
 from finality.core.log.read_entries import LogView
+from finality.core.plurals import counted
 from finality.core.records import Record
 from finality.lab.stack.server_process import ServerProcess
 from finality.lab.tally import Proven, Tally
@@ -133,7 +134,7 @@ class Demo:
                 self._ports.apply_contract(packaged(name))
             while self._tally.kinds["control"] < len(CONTRACTS) * self._ports.partitions:
                 self._look(0.2)
-            self._say(f"every partition has folded {len(CONTRACTS)} contracts")
+            self._say(f"every partition has processed {counted(len(CONTRACTS), 'contract')}")
             sending = time.monotonic()
             self._stream()
             truth = _known_truth()
@@ -144,7 +145,7 @@ class Demo:
                 service.stop()
         spent = _cpu_of_children() - spent
         self._tally.read(self._ports.poll_log(0))
-        self._say("computing everything once more, with a second implementation that shares no code with the first")
+        self._say("recomputing all results with a second implementation that shares no code with the first")
         verdicts = self._ports.verify()
         tamper = self._tamper()
         return self._report(truth, took, spent, verdicts, tamper)
@@ -168,7 +169,7 @@ class Demo:
             return False
         self._services["reconciler"].kill()
         self._say(
-            f"reconciler killed with -9 after {self._tally.outcomes:,} outcomes; a new one goes on from Kafka alone"
+            f"reconciler killed with -9 after {self._tally.outcomes:,} outcomes; a new one recovers from Kafka alone"
         )
         self._services["reconciler"] = self._ports.start_service("reconciler")
         return True
@@ -186,7 +187,7 @@ class Demo:
         self._tally.read(self._ports.poll_log(wait_s))
         for name, service in self._services.items():
             if service.pid is None:
-                raise Failed(f"{name} ended by itself: {service.last_words()}")
+                raise Failed(f"{name} exited unexpectedly: {service.last_words()}")
         marks = self._marks()
         if marks != self._moved[1]:
             self._moved = (time.monotonic(), marks)
@@ -236,7 +237,7 @@ class Demo:
     ) -> Report:
         tally = self._tally
         if SHOWN_JOB not in tally.proofs:
-            raise Failed(f"the log says nothing of {SHOWN_JOB}; run 'finality demo --keep' and look at its logs")
+            raise Failed(f"{SHOWN_JOB} is not in the certified log; run 'finality demo --keep' and check its logs")
         differences = self._differences(truth)
         borg = [said for job, said in tally.jobs.items() if job.startswith(_BORG)]
         models = [said for job, said in tally.jobs.items() if not job.startswith(_BORG)]

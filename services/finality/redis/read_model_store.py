@@ -51,7 +51,7 @@ class RedisReadModel:
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         if not url:
-            raise UsageError("no Redis address: name at least one")
+            raise UsageError("no Redis address is configured; specify at least one")
         self._names = names
         self._site = site
         self._jobs = str(jobs)
@@ -122,7 +122,7 @@ class RedisReadModel:
             if answers is not None:
                 break
         if answers is None:
-            raise self._server.trouble or DependencyError(f"Redis at {self._server.place} was not asked")
+            raise self._server.trouble or DependencyError(f"Redis at {self._server.place} was not queried")
         return answers
 
 

@@ -159,7 +159,7 @@ class RedisService:
             if answers is None or answers[0] is None:
                 self._turn += 1
                 unknown = DependencyError(
-                    f"Sentinel at {sentinel.place} knows no {self._address.service!r}; check the name"
+                    f"Sentinel at {sentinel.place} does not know the service {self._address.service!r}; check the name"
                 )
                 self.trouble = unknown if answers is not None else sentinel.trouble
                 return None

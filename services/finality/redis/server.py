@@ -143,13 +143,16 @@ def translate(error: Exception, place: str) -> FinalityError:
     """The one table from the library's errors to ours; one line for people."""
     text = str(error).strip().splitlines()[0] if str(error).strip() else type(error).__name__
     if isinstance(error, AuthenticationError | NoPermissionError) or text.startswith(("WRONGPASS", "NOAUTH")):
-        return UsageError(f"Redis at {place} refuses this user: {text}; compare its access list with `acl_lines`")
+        return UsageError(
+            f"Redis at {place} rejected this user: {text}; compare its ACL with the output of 'finality setup "
+            "redis-users'"
+        )
     if isinstance(error, _NOT_IN_CHARGE):
-        return DependencyError(f"Redis at {place} is not in charge ({text}); it is asked who is")
+        return DependencyError(f"Redis at {place} is not the primary ({text}); looking up the current primary")
     if isinstance(error, MovedError):
-        return DependencyError(f"Redis at {place} is part of a cluster that is moving its keys; it is tried again")
+        return DependencyError(f"Redis at {place} is in a cluster that is migrating its keys; retrying")
     if isinstance(error, ResponseError):
-        return DependencyError(f"Redis at {place} refuses: {text}")
+        return DependencyError(f"Redis at {place} rejected the request: {text}")
     return DependencyError(f"Redis at {place} cannot be reached: {text}")
 
 

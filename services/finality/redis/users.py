@@ -44,7 +44,9 @@ def acl_lines(names: Names, site: str, passwords: Mapping[str, str], serves: boo
             if not NAME.fullmatch(name):
                 raise UsageError(f"{what} {name!r}: use up to 63 letters, digits, '_', '.', '-'")
         if not password:
-            raise UsageError(f"replica {replica!r}: an empty password would let anybody vote in its name")
+            raise UsageError(
+                f"replica {replica!r}: the password is empty, which would let anyone vote as this replica; set one"
+            )
         secret = hashlib.sha256(password.encode()).hexdigest()
         keys = " ".join(f"~{partition}{what}" for what in ("lease", "prop", f"vote:{replica}"))
         lines.append(
@@ -68,7 +70,7 @@ def read_model_lines(names: Names, site: str, projector: str, reader: str) -> li
         ("reader", reader, _READING, "%R~"),
     ):
         if not password:
-            raise UsageError(f"{user}: an empty password would let anybody in")
+            raise UsageError(f"{user}: the password is empty, which would let anyone connect; set one")
         secret = hashlib.sha256(password.encode()).hexdigest()
         name = redis_user(names, site, user)
         lines.append(f"user {name} reset on #{secret} resetchannels -@all {commands} {mode}{key}")

@@ -82,7 +82,7 @@ class RedisVoteStore:
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         if not urls:
-            raise UsageError("no Redis address: name at least one")
+            raise UsageError("no Redis address is configured; specify at least one")
         for what, name in (("site", site), ("replica", replica), ("boot id", boot)):
             if not NAME.fullmatch(name):
                 raise UsageError(f"{what} {name!r}: use up to 63 letters, digits, '_', '.', '-'")

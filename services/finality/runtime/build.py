@@ -14,6 +14,7 @@ from finality.core.errors import DependencyError, IntegrityFault, UsageError
 from finality.core.interfaces import NoStepHook, RecordReader, StepHook
 from finality.core.log.copying import InputTail, LogTail
 from finality.core.log.genesis import FOLD_VERSIONS
+from finality.core.plurals import counted
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.state_topic import Held, held_in
 from finality.kafka.alerts_topic import KafkaAlerts
@@ -74,7 +75,9 @@ def reconciler_of(
     boot = boot or f"{secrets.token_hex(8)}.f{max(FOLD_VERSIONS)}"
     partitions = slot_of(slot, site.genesis.partitions)
     if not partitions:
-        raise UsageError(f"slot {slot} holds none of the {site.genesis.partitions} partitions")
+        raise UsageError(
+            f"slot {slot} selects no partition; the site has {counted(site.genesis.partitions, 'partition')}"
+        )
     require_start(site, "reconciler" if site.name == site.genesis.site else "standby")
     began_at = SystemClock().monotonic_ns()
     found = _recovered(site, partitions)
@@ -134,7 +137,9 @@ def require_copy(site: OpenSite, partitions: list[int]) -> None:
         return
     for partition, end in end_offsets(site.kafka, site.names.topic("input"), partitions).items():
         if end == 0:
-            raise DependencyError(f"partition {partition} of site {site.name} holds nothing yet; its copier fills it")
+            raise DependencyError(
+                f"partition {partition} of site {site.name} is still empty; waiting for its copier to fill it"
+            )
 
 
 def state_sink_of(site: OpenSite, partition: int, tell: Callable[[Held], None]) -> KafkaTransactionSink:
@@ -175,10 +180,10 @@ def copier_of(source: OpenSite, target: OpenSite, slot: str, probe: StepHook | N
     """A copier on the real drivers. Raises a named fault when the two sites do not fit together."""
     clock = SystemClock()
     if target.context.site(target.name).fed_by != "copier":
-        raise UsageError(f"site {target.name} is fed by a mirror, says {target.context.path}: a copier would repeat it")
+        raise UsageError(f"{target.context.path}: site {target.name} is fed by a mirror; do not run a copier for it")
     if source.genesis_value != target.genesis_value:
         raise IntegrityFault(
-            "GENESIS_DIFFERS", f"{source.name} and {target.name} belong to different histories: nothing is copied"
+            "GENESIS_DIFFERS", f"{source.name} and {target.name} are different installations; nothing is replicated"
         )
     require_copier_start(source, target)
     partitions = slot_of(slot, source.genesis.partitions)

@@ -12,11 +12,13 @@ __all__ = ["check_certificate"]
 def check_certificate(cert: str, key: str) -> None:
     """Raises `UsageError` for PEM files that cannot be served with; "" for both is plain text."""
     if bool(cert) != bool(key):
-        raise UsageError("--tls-cert and --tls-key belong together: name both files, or none")
+        raise UsageError("--tls-cert and --tls-key must be used together; specify both or neither")
     if not cert:
         return
     try:
         ssl.create_default_context(ssl.Purpose.CLIENT_AUTH).load_cert_chain(cert, key)
     except (OSError, ssl.SSLError) as error:
         reason = getattr(error, "strerror", None) or error
-        raise UsageError(f"--tls-cert {cert}, --tls-key {key}: {reason}; name PEM files that belong together") from None
+        raise UsageError(
+            f"--tls-cert {cert}, --tls-key {key}: {reason}; specify a matching certificate and key in PEM format"
+        ) from None

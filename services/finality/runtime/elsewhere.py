@@ -106,7 +106,7 @@ def owed_by(origin: OpenSite, site: OpenSite) -> Callable[[], dict[tuple[str, in
             ):
                 opening = find_opening(log, stream_id(site.genesis_value, number), left.epoch)
                 if opening is None:
-                    raise Retry(f"partition {number} of {site.name} has not certified yet that it leads")
+                    raise Retry(f"partition {number} of {site.name} has not yet certified that the site is active")
                 copied = follow_new(inputs, opening, left.sides).copied
                 rest = left_there.read(max(copied + 1, left_there.start), left_there.end)
                 for place, offset in least_offsets(rest, opening.marks).items():

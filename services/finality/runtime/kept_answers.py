@@ -47,7 +47,7 @@ class KeptAnswer(Generic[T]):
         try:
             return asked.result(patience_s)
         except TimeoutError:
-            raise Retry(f"{self._what}: no answer yet; ask again in a moment") from None
+            raise Retry(f"{self._what}: not available yet; retry in a moment") from None
 
     def forget(self) -> None:
         """What is known is not true any more."""

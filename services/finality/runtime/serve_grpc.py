@@ -92,7 +92,7 @@ class GrpcServer:
                 port = server.add_secure_port(at, grpc.ssl_server_credentials([self._files]))
         except RuntimeError:
             self._bound.set_exception(
-                UsageError(f"--listen {self._listen}: it cannot be had; name a free address of this machine")
+                UsageError(f"--listen {self._listen}: cannot bind to this address; use a free address on this machine")
             )
             return
         await server.start()

@@ -176,7 +176,7 @@ class ServiceLog:
         state = self._states.pop(key)
         self._ended[key] = (self._clock(), state.returns)
         seconds = round(at - state.began, 1)
-        text = text or f"over after {seconds:g} s: {state.first}"
+        text = text or f"resolved after {seconds:g} s: {state.first}"
         self._say(state.level, key[0], text, {**state.values, "state": "over", "seconds": seconds})
 
     def _say(self, level: Level, event: str, text: str, values: Mapping[str, object]) -> None:

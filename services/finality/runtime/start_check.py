@@ -30,11 +30,14 @@ def require_start(site: OpenSite, service: str) -> None:
     to_lead = [right for right in missing if (right.name, right.operation) in later]
     refuse_missing(site.kafka, [right for right in missing if right not in to_lead])
     if to_lead:
-        text = f"{site.name} could not take over: this user lacks {', '.join(map(str, to_lead))}"
+        text = (
+            f"{site.name} would be unable to take over: this user is missing the permissions "
+            f"{', '.join(map(str, to_lead))}"
+        )
         SERVICE_LOG.event("cannot_lead", text, "warning")
     if service in _TELLS:
         for row in told_limits(site.context, site.name):
-            text = f"{row.topic} at {site.name}: {row.setting} is {row.found}, wanted: {row.wanted}"
+            text = f"{row.topic} at {site.name}: {row.setting} is {row.found}, should be {row.wanted}"
             SERVICE_LOG.event("server_limit", text, "warning", setting=row.setting)
     if service in _WRITES:
         require_sizes(KafkaSite(site.kafka, site.names), _WRITES[service])

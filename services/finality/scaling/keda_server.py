@@ -57,9 +57,11 @@ class KedaServer(GrpcServer):
         size = self._size(fleet)
         if size is None:
             what = (
-                f"there is no fleet {fleet!r} that may be scaled" if fleet else "the trigger's metadata has no 'fleet'"
+                f"fleet {fleet!r} does not exist or cannot be scaled"
+                if fleet
+                else "the trigger's metadata has no 'fleet'"
             )
-            await context.abort(grpc.StatusCode.NOT_FOUND, f"{what}; known are {self._known()}")
+            await context.abort(grpc.StatusCode.NOT_FOUND, f"{what}; known fleets: {self._known()}")
         assert size is not None
         return fleet, size
 

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from finality.core.errors import DependencyError, UsageError
+from finality.core.plurals import counted
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context
 
@@ -101,12 +102,14 @@ class Processes:
         try:
             folder.mkdir(parents=True, exist_ok=True)
         except OSError as error:
-            raise DependencyError(f"{folder} cannot be made: {error.strerror}; see --state") from None
+            raise DependencyError(f"{folder} cannot be created: {error.strerror}; see --state") from None
         if not where.is_dir():
-            raise UsageError(f"fleets.{name}.folder: there is no folder {where}")
+            raise UsageError(f"fleets.{name}.folder: the folder {where} does not exist")
         self._running = workers_in(folder)
         if self._running:
-            SERVICE_LOG.event("workers_found", f"{name}: {len(self._running)} workers go on", fleet=name)
+            SERVICE_LOG.event(
+                "workers_found", f"{name}: {counted(len(self._running), 'worker')} still running", fleet=name
+            )
 
     def there(self) -> int:
         """See `Workers`."""
@@ -130,7 +133,8 @@ class Processes:
         if self._running:
             SERVICE_LOG.event(
                 "workers_go_on",
-                f"{self._name}: {len(self._running)} workers go on; 'finality fleets stop {self._name}' ends them",
+                f"{self._name}: {counted(len(self._running), 'worker')} still running; run 'finality fleets stop "
+                f"{self._name}' to stop them",
                 fleet=self._name,
             )
 
@@ -169,7 +173,7 @@ class Processes:
         for worker in list(self._gone()):
             self._running.remove(worker)
             if time.time() - worker.since < _YOUNG_S:
-                self._failed("a worker ended at once")
+                self._failed("a worker exited immediately")
             else:
                 self._failures = 0
             worker.file.unlink(missing_ok=True)
@@ -181,7 +185,7 @@ class Processes:
         self._failures += 1
         pause = min(2.0 ** min(self._failures - 1, 10), _LONGEST_S)
         self._not_before = time.monotonic() + pause
-        SERVICE_LOG.begins("worker_fails", f"{self._name}: {why}; the next try in {pause:g} s", self._name, _CALM_S)
+        SERVICE_LOG.begins("worker_fails", f"{self._name}: {why}; retrying in {pause:g} s", self._name, _CALM_S)
 
 
 def stop_workers(folder: Path, grace_s: float) -> int:

@@ -19,6 +19,7 @@ from finality.core.errors import FinalityError
 from finality.core.figures import Figure
 from finality.core.interfaces import Clock
 from finality.core.names import Names
+from finality.core.plurals import counted
 from finality.host.shared import Shared
 from finality.index.job_index import Subscriber
 from finality.index.write_index import Change
@@ -133,7 +134,7 @@ class ScalingService:
         self._pool = ThreadPoolExecutor(1, "status")
         self._status = KeptAnswer("the site's status", lambda: statuses_of(context, [site]), self._pool, _STATUS_S)
         self._unread = {
-            name: KeptAnswer(f"what {name} has not read", self._backlog(context, site, name), self._pool, _LAG_S)
+            name: KeptAnswer(f"the unread records of {name}", self._backlog(context, site, name), self._pool, _LAG_S)
             for name in {row.service for row, _ in fleets.values()}
         }
         self._looked = 0.0
@@ -154,7 +155,7 @@ class ScalingService:
     def step(self) -> int:
         """Read a little, and decide. Raises `DependencyError` while brokers are away: sizes stay."""
         if self._server is not None and not self._server.lives:
-            raise FinalityError("the scaler's server has ended by itself; start the service again")
+            raise FinalityError("the scaler's server stopped unexpectedly; restart the service")
         self._memory.follow()
         try:
             count = self._index.step()
@@ -207,7 +208,7 @@ class ScalingService:
         if not 0 <= behind <= _NEAR:
             return None
         if (silent_s := self._clock.monotonic_ns() / 1e9 - self._index.heard_s()) > _SOON_S:
-            return f"Kafka has not answered for {silent_s:.0f} s"
+            return f"Kafka has not responded for {silent_s:.0f} s"
         with suppress(FinalityError):
             (site,) = self._status(0)
             stalled = [row["text"] for row in site["alerts"] if row["name"] == "STALLED"]
@@ -229,7 +230,7 @@ class ScalingService:
             state = FleetState(fleet.governor.size, fleet.governor.mode.value, at, fleet.options.advise)
             self._memory.stands(name, state)
         if trouble:
-            SERVICE_LOG.begins("sizes_stay", f"fleets keep their sizes: {trouble}", calm_s=_CALM_S)
+            SERVICE_LOG.begins("sizes_stay", f"fleet sizes are frozen: {trouble}", calm_s=_CALM_S)
 
     def _seen(self, fleet: _Fleet) -> Seen | None:
         try:
@@ -249,7 +250,13 @@ class ScalingService:
     def _say(self, name: str, decision: Decision) -> None:
         said: dict[str, Any] = {"fleet": name, "mode": decision.mode, "workers": decision.after}
         if decision.before != decision.after:
-            what = "should have" if decision.advised else "gets"
-            SERVICE_LOG.event("fleet_size", f"{name} {what} {decision.after} workers, not {decision.before}", **said)
+            what = "should be scaled" if decision.advised else "is scaled"
+            SERVICE_LOG.event(
+                "fleet_size", f"{name} {what} from {decision.before} to {counted(decision.after, 'worker')}", **said
+            )
         elif decision.mode == "SAFETY_LOCK":
-            SERVICE_LOG.event("fleet_blind", f"{name} keeps {decision.after} workers: nobody knows its jobs", **said)
+            SERVICE_LOG.event(
+                "fleet_blind",
+                f"{name} keeps {counted(decision.after, 'worker')}: the state of its jobs is unknown",
+                **said,
+            )

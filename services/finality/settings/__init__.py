@@ -66,7 +66,8 @@ from finality.options import (
 )
 from finality.settings.aliases import resolve_aliases
 from finality.settings.checks import check_context, is_private, is_protected
-from finality.settings.tables import Context, RedisTable, Site, nearest
+from finality.settings.file_errors import shape_error, syntax_error
+from finality.settings.tables import Context, RedisTable, Site
 
 __all__ = [
     "CONFIG_VARIABLE",
@@ -100,46 +101,49 @@ def load_context(config: str | None, environment: Mapping[str, str] | None = Non
     chosen = config or (os.environ if environment is None else environment).get(CONFIG_VARIABLE)
     if not chosen and not CURRENT.exists():
         raise DependencyError(
-            "no site is known here: start one with 'finality serve --local' or 'finality stack up', or name a file "
+            "no site is configured; start one with 'finality serve --local' or 'finality stack up', or specify a file "
             "with --config"
         )
     path = Path(chosen) if chosen else CURRENT
-    document = _read(path)
+    document, text = _read(path)
     if "sites" not in document and _LOCAL.exists():
-        document["sites"] = _read(_LOCAL)["sites"]
-    return _parse(document, str(path))
+        document["sites"] = _read(_LOCAL)[0]["sites"]
+    return _parse(document, str(path), text)
 
 
 def local_context(config: str | None, stack: str) -> Context:
     """The configuration of `finality serve --local`: the sites in the TOML text `stack`, with the settings of the
     user's file if one is given. Raises `UsageError`."""
     chosen = config or os.environ.get(CONFIG_VARIABLE)
-    document = _read(Path(chosen)) if chosen else {}
+    document, text = _read(Path(chosen)) if chosen else ({}, "")
     if "sites" in document:
         raise UsageError(f"{chosen} has its own [sites], but --local starts a site; remove them or omit --local")
-    return _parse({**document, "sites": tomllib.loads(stack)["sites"]}, str(chosen or CURRENT))
+    return _parse({**document, "sites": tomllib.loads(stack)["sites"]}, str(chosen or CURRENT), text)
 
 
-def _read(path: Path) -> dict[str, Any]:
+def _read(path: Path) -> tuple[dict[str, Any], str]:
+    """The parsed file and its text."""
     try:
         raw = path.read_bytes()
         marked = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as Windows saves it
-        return tomllib.loads(raw.decode("utf-16" if marked else "utf-8-sig"))
+        text = raw.decode("utf-16" if marked else "utf-8-sig")
+        return tomllib.loads(text), text
     except FileNotFoundError:
         raise UsageError(f"no configuration at {path}; check --config or {CONFIG_VARIABLE}") from None
     except OSError as error:
         raise UsageError(f"{path} cannot be read: {error.strerror}") from None
-    except (tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
-        raise UsageError(f"{path} is no TOML: {error}") from None
+    except UnicodeDecodeError as error:
+        line = error.object.count(b"\n", 0, error.start) + 1
+        raise UsageError(f"{path}:{line}: not valid TOML: the text is not UTF-8; save the file as UTF-8") from None
+    except tomllib.TOMLDecodeError as error:
+        raise syntax_error(str(path), text, error) from None
 
 
-def _parse(document: dict[str, Any], path: str) -> Context:
+def _parse(document: dict[str, Any], path: str, text: str) -> Context:
     document = resolve_aliases(document, path)
-    known = set(Context.__struct_fields__) - {"path"}
-    for key in document:
-        if key not in known:
-            raise UsageError(f"{path}: {key!r} is no setting{nearest(key, known)}")
     document.setdefault("sites", {})
+    if problem := shape_error(path, text, document):
+        raise problem
     try:
         context = msgspec.convert({**document, "path": path}, Context)
     except msgspec.ValidationError as error:

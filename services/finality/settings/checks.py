@@ -21,7 +21,7 @@ __all__ = ["check_context", "is_private", "is_protected"]
 
 _PROTECTED = re.compile(r"https://[^/]|http://(?:127\.0\.0\.1|localhost|\[::1\])(?::[0-9]+)?(?:/|$)", re.ASCII)
 _NAME = re.compile(r"[A-Za-z0-9_-]{1,60}")
-_KEYS = {"pagerduty": "the integration's routing key", "webhook": "the secret that signs, whsec_…"}
+_KEYS = {"pagerduty": "the integration's routing key", "webhook": "the signing secret, whsec_…"}
 _PRIVATE = (".svc", ".local", ".internal", ".lan", ".home.arpa")  # Kubernetes: NAME.SPACE.svc, and .svc.cluster.local
 _CALLBACK = "/api/v1/sign-in/callback"
 _LEAST_SECRET = 16  # characters; a shorter one can be guessed from a delivery that somebody saw
@@ -31,7 +31,7 @@ _LEAST_LAG_S = 2.0  # ingest commits a few times a second, and the watch asks as
 def check_context(context: Context) -> None:
     """Raise `UsageError` for the first setting that is invalid."""
     if not is_namespace(context.namespace):
-        raise UsageError(f"{context.path}: namespace {context.namespace!r} must be of a-z, 0-9, '.' and '-'")
+        raise UsageError(f"{context.path}: namespace {context.namespace!r} may contain only a-z, 0-9, '.' and '-'")
     if not context.max_source_lag_s >= _LEAST_LAG_S:
         raise UsageError(f"{context.path}: max_source_lag_s must be {_LEAST_LAG_S:g} seconds or more")
     if not context.sites:
@@ -39,7 +39,7 @@ def check_context(context: Context) -> None:
     for topic in (topic for row in context.sources.values() for topic in row.topics):
         if not is_namespace(topic):
             raise UsageError(
-                f"{context.path}: topic {topic!r} must be of a-z, 0-9, '.' and '-', without the 'raw.' before"
+                f"{context.path}: topic {topic!r} may contain only a-z, 0-9, '.' and '-'; omit the prefix 'raw.'"
             )
     _check_api(context)
     _check_alerts(context)
@@ -47,13 +47,13 @@ def check_context(context: Context) -> None:
     _check_fleets(context)
     for name, site in context.sites.items():
         if not is_namespace(name):
-            raise UsageError(f"{context.path}: site {name!r} must be of a-z, 0-9, '.' and '-'")
+            raise UsageError(f"{context.path}: site {name!r} may contain only a-z, 0-9, '.' and '-'")
         if not site.voters or len(set(site.voters)) != len(site.voters):
-            raise UsageError(f"{context.path}: sites.{name}.voters must name each voter once")
+            raise UsageError(f"{context.path}: sites.{name}.voters must list each voter once")
         if site.keys and not set(site.voters) <= site.keys.keys():
-            raise UsageError(f"{context.path}: sites.{name}.keys must hold a key of each voter, or none at all")
+            raise UsageError(f"{context.path}: sites.{name}.keys must contain a key for every voter, or for none")
         if "bootstrap.servers" not in site.kafka:
-            raise UsageError(f"{context.path}: sites.{name}.kafka lacks 'bootstrap.servers'")
+            raise UsageError(f"{context.path}: sites.{name}.kafka is missing 'bootstrap.servers'")
 
 
 def is_protected(address: str) -> bool:
@@ -64,14 +64,16 @@ def is_protected(address: str) -> bool:
 def _check_api(context: Context) -> None:
     for name, secrets in context.api.webhooks.items():
         if not secrets or min(map(len, secrets)) < _LEAST_SECRET:
-            raise UsageError(f"{context.path}: api.webhooks.{name}: give secrets of {_LEAST_SECRET} characters or more")
+            raise UsageError(
+                f"{context.path}: api.webhooks.{name}: each secret must have at least {_LEAST_SECRET} characters"
+            )
     oidc = context.api.oidc
     if oidc.issuer and not oidc.audience:
-        raise UsageError(f"{context.path}: api.oidc.audience is missing: the name by which the issuer knows this API")
+        raise UsageError(f"{context.path}: api.oidc.audience is missing; set it to this API's identifier at the issuer")
     if oidc.issuer and not is_protected(oidc.issuer):
-        raise UsageError(f"{context.path}: api.oidc.issuer must begin with https://")
+        raise UsageError(f"{context.path}: api.oidc.issuer must start with https://")
     if oidc.client_id and not (is_protected(oidc.callback) and oidc.callback.endswith(_CALLBACK)):
-        raise UsageError(f"{context.path}: api.oidc.callback must be this API's address, https://…{_CALLBACK}")
+        raise UsageError(f"{context.path}: api.oidc.callback must be this API's URL, https://…{_CALLBACK}")
 
 
 def _check_alerts(context: Context) -> None:
@@ -86,7 +88,9 @@ def _check_alerts(context: Context) -> None:
         for address in addresses:
             parts = _parts(address)
             if parts is None or parts.username is not None or parts.query or parts.fragment:
-                raise UsageError(f"{context.path}: {name}: {address!r} is no address such as https://example.com/path")
+                raise UsageError(
+                    f"{context.path}: {name}: {address!r} is not a valid URL, such as https://example.com/path"
+                )
     for name, row in alerts.receivers.items():
         if wrong := _wrong_receiver(name, row):
             raise UsageError(f"{place}.receivers.{name}: {wrong}")
@@ -120,11 +124,16 @@ def _check_fleets(context: Context) -> None:
     for name, row in context.fleets.items():
         place = f"{context.path}: fleets.{name}"
         if not _NAME.fullmatch(name):
-            raise UsageError(f"{place}: its name must be of letters, digits, '-' and '_'")
+            raise UsageError(f"{place}: the name may contain only letters, digits, '-' and '_'")
         if row.least > row.most:
-            raise UsageError(f"{place}: least is {row.least}, and most {row.most}")
+            raise UsageError(
+                f"{place}: min_workers (least = {row.least}) is greater than max_workers (most = {row.most})"
+            )
         if row.out_below > row.in_above:
-            raise UsageError(f"{place}: out_below must not be above in_above, or it would grow and shrink at once")
+            raise UsageError(
+                f"{place}: out_below must not be greater than in_above, or the fleet would grow and shrink at the "
+                "same time"
+            )
         for option in ("comes", "window", "in_for", "cooldown", "grace"):
             try:
                 parse_duration(getattr(row, option))
@@ -135,19 +144,21 @@ def _check_fleets(context: Context) -> None:
 def _wrong_receiver(name: str, row: ReceiverOptions) -> str:
     """What is wrong with it, ""; never a part of its address, which may be a secret."""
     if not _NAME.fullmatch(name):
-        return "its name must be of letters, digits, '-' and '_'"
+        return "the name may contain only letters, digits, '-' and '_'"
     if not row.url and row.kind != "pagerduty":
         return "url is missing"
     if (row.kind in ("pagerduty", "webhook")) != bool(row.key or row.key_file):
-        return f"key is missing, or key_file: {_KEYS[row.kind]}" if row.kind in _KEYS else f"{row.kind} takes no key"
+        return (
+            f"key or key_file is missing: {_KEYS[row.kind]}" if row.kind in _KEYS else f"{row.kind} does not use a key"
+        )
     parts = _parts(row.url) if row.url else None
     if row.url and parts is None:
-        return "url is no address such as https://example.com/path"
+        return "url is not a valid URL, such as https://example.com/path"
     if parts is None or is_protected(row.url):
         return ""
     if row.kind not in ("alertmanager", "webhook") or parts.username is not None:
-        return "url must begin with https://, since a secret is sent there"
-    return "" if is_private(parts.hostname or "") else "url must begin with https://, but for private addresses"
+        return "url must start with https://, because a secret is sent to it"
+    return "" if is_private(parts.hostname or "") else "url must start with https:// unless the address is private"
 
 
 def _parts(address: str) -> SplitResult | None:

@@ -94,7 +94,7 @@ class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 def nearest(name: str, known: Mapping[str, Any] | set[str]) -> str:
     """The end of an error message: the closest known name, or else all of them."""
     found = get_close_matches(name, list(known), 1)
-    return f"; did you mean {found[0]!r}?" if found else f"; known are {', '.join(sorted(known))}"
+    return f"; did you mean {found[0]!r}?" if found else f"; use one of {', '.join(sorted(known))}"
 
 
 def _without_secrets(value: Any) -> Any:

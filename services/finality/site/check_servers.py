@@ -54,5 +54,5 @@ def judge(facts: ServerFacts, now_s: float) -> list[Difference]:
         found.append(Difference("redis", "version", ".".join(map(str, facts.version)), "7.0 or newer"))
     if facts.clock_s is not None and abs(facts.clock_s - now_s) > _APART_S:
         apart = f"{facts.clock_s - now_s:+.0f} s from this machine's"
-        found.append(Difference("redis", "clock", apart, "the same: set the wrong one"))
+        found.append(Difference("redis", "clock", apart, "the same; correct the clock that is wrong"))
     return found

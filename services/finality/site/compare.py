@@ -22,7 +22,7 @@ def compare_sites(site: OpenSite, other: OpenSite, partitions: list[int]) -> lis
     Raises `IntegrityFault` (GENESIS_DIFFERS) for sites of different histories.
     """
     if site.genesis_value != other.genesis_value:
-        raise IntegrityFault("GENESIS_DIFFERS", f"{site.name} and {other.name} belong to different histories")
+        raise IntegrityFault("GENESIS_DIFFERS", f"{site.name} and {other.name} belong to different installations")
     return [{"partition": partition, **_compare(site, other, partition)} for partition in partitions]
 
 
@@ -50,8 +50,8 @@ def _log_of(site: OpenSite, partition: int) -> tuple[LogTail, Iterator[Record]]:
     if isinstance(found, str):
         raise IntegrityFault(
             "RETENTION_OVERTOOK",
-            f"topic {topic} at {site.kafka.servers}, partition {partition} does not begin with its first record, and "
-            f"no state stands for what is gone ({found}): there is nothing to compare from",
+            f"topic {topic} at {site.kafka.servers}, partition {partition} has lost its first records, and no saved "
+            f"state covers them ({found}), so there is no starting point for the comparison",
         )
     block = found.block
     return LogTail(site.home, block.before, block.log_records), read_to_end(site.kafka, topic, partition, block.offset)

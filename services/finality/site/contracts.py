@@ -80,9 +80,11 @@ def read_all(paths: Sequence[Path]) -> list[FileContract]:
                 faults = [*faults, *_misspelt(contract, text, path), *_placed(faults_alone(contract), text, path)]
                 name = (contract.tenant, contract.name)
                 if name in first:
-                    reason = f"is the name of two contracts, the other in {first[name]}"
+                    reason = f"is also the name of a contract in {first[name]}"
                     line = _line_with(text, "name:", contract.name)
-                    faults.append(Fault(("metadata", "name"), reason, "give each its own", line, str(path)))
+                    faults.append(
+                        Fault(("metadata", "name"), reason, "give each contract a unique name", line, str(path))
+                    )
                     contract = None
                 first.setdefault(name, str(path))
             is_sound = all(fault.warning for fault in faults)
@@ -105,7 +107,7 @@ def _files_of(paths: Sequence[Path]) -> Iterator[Path]:
             continue
         inside = sorted(file for file in path.rglob("*") if file.suffix in _ENDINGS and file.is_file())
         if not inside:
-            raise UsageError(f"{path}: no contracts in this folder; their files end in {', '.join(_ENDINGS)}")
+            raise UsageError(f"{path}: no contracts in this folder; contract files must end in {', '.join(_ENDINGS)}")
         yield from inside
 
 
@@ -115,9 +117,9 @@ def _text_of(path: Path) -> str | Fault:
         with path.open("rb") as file:
             content = file.read(MAX_FILE + 1)
     except OSError as error:
-        raise DependencyError(f"{path} cannot be read: {error.strerror}; name a contract file") from None
+        raise DependencyError(f"{path} cannot be read: {error.strerror}; specify a contract file") from None
     if len(content) > MAX_FILE:
-        return Fault((), f"is longer than {MAX_FILE} bytes", "no contract is so long", 1, str(path))
+        return Fault((), f"is longer than {MAX_FILE} bytes", "split it into several files", 1, str(path))
     try:
         is_wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
         return content.decode("utf-16" if is_wide else "utf-8")
@@ -133,7 +135,7 @@ def _misspelt(contract: Contract, text: str, path: Path) -> list[Fault]:
     near = get_close_matches(source.lower(), names, 1, 0.75) if source and source not in names else []
     if not near or any(char in source for char in "*?["):
         return []
-    reason = f"is {source!r}, which no reader of records gives; only events of your own can have it"
+    reason = f"is {source!r}, which is not a built-in source; only your own events can have it"
     fault = Fault(("spec", "selector", "source"), reason, f"did you mean {near[0]!r}?", warning=True)
     return [replace(fault, line=_line_with(text, "source:", source), where=str(path))]
 

@@ -16,6 +16,7 @@ from typing import NamedTuple
 from finality.core.errors import FinalityError
 from finality.core.log.accept_blocks import Block, decode_log_record
 from finality.core.log.read_entries import CertifiedEntry, LogStart, entries_of
+from finality.core.plurals import counted
 from finality.core.results.job_filter import FoundJob
 from finality.core.results.read_model import (
     Checkpoint,
@@ -33,7 +34,7 @@ from finality.site.open_site import OpenSite, read_model_of
 
 __all__ = ["Coverage", "JobFeed", "LatestEntries", "certified_entries", "entries_left", "history_of", "latest_entries"]
 
-_NONE = "there is none; 'finality run projector' keeps one"
+_NONE = "it does not exist; start 'finality run projector' to maintain one"
 
 
 class Coverage(NamedTuple):
@@ -60,29 +61,30 @@ class LatestEntries(NamedTuple):
         """Lines for people: when more than a moment's worth came out of the log itself, and when that is not all."""
         cut = [row for row in self.coverage if row.since]
         more = [
-            f"the log lost its first records: jobs that were finished long before index {row.since} of partition "
-            f"{row.partition} are not listed"
+            f"the certified log has lost its first records, so jobs that finished long before index {row.since} of "
+            f"partition {row.partition} are not listed"
             for row in cut[:1]
         ]
         timeless = sum(bool(word.outcome) and word.ended is None for _, word in self.jobs.values())
         if timeless:
             more.append(
-                f"the time of {timeless} jobs was not kept by an older release; 'finality jobs rebuild' adds it"
+                f"an older release did not store the time of {counted(timeless, 'job')}; run 'finality jobs rebuild' "
+                "to add it"
             )
         return [line for line in (self._from_where, *more) if line]
 
     @property
     def _from_where(self) -> str:
         if self.trouble:
-            return f"read from the log itself; read model: {self.trouble}"
+            return f"read directly from the certified log; job table: {self.trouble}"
         late = [row for row in self.coverage if row.true_to < row.end]
         if not late:
             return ""
         behind = sum(row.end - row.true_to for row in late)
         first = late[0]
         return (
-            f"the read model is {behind} entries behind (partition {first.partition}: true to index {first.true_to} of "
-            f"{first.end}); these were read from the log itself"
+            f"the job table is {counted(behind, 'entry', 'entries')} behind (partition {first.partition}: at index "
+            f"{first.true_to} of {first.end}); the rest was read directly from the certified log"
         )
 
 
@@ -161,11 +163,11 @@ def _copy(
     for job, text in model.rows(partition):
         row = read_row(text)
         if row is None:
-            raise _Unfit(f"what it holds of {job.decode('utf-8', 'replace')} is none of ours")
+            raise _Unfit(f"its row for {job.decode('utf-8', 'replace')} was not written by Finality")
         into[job.decode()] = (partition, row[1])
     after = _fit(site, partition, model.heads((partition,))[partition], whole=True)
     if (after.build, after.offset >= mark.offset) != (mark.build, True):
-        raise _Unfit("it was begun anew while it was read")
+        raise _Unfit("it was reset while it was being read")
     return mark
 
 
@@ -177,11 +179,11 @@ def _fit(site: OpenSite, partition: int, head: Head, whole: bool) -> Checkpoint:
     if mark is None and is_being_begun(head.mark, ""):
         raise _Unfit("it is being built")
     if mark is None:
-        raise _Unfit("it is of another history; 'finality jobs rebuild' begins it anew")
+        raise _Unfit("it belongs to another installation; run 'finality jobs rebuild'")
     if whole and head.dropped:
-        raise _Unfit(f"{head.dropped} finished jobs of partition {partition} had to leave it")
+        raise _Unfit(f"it has evicted {counted(head.dropped, 'finished job')} of partition {partition}")
     if end_offsets(site.kafka, site.names.topic("log"), (partition,))[partition] < mark.offset:
-        raise _Unfit("it says more than the log, which lost its end; run 'finality verify'")
+        raise _Unfit("it is ahead of the certified log, which has lost its last records; run 'finality verify'")
     return mark
 
 
@@ -226,7 +228,7 @@ def _history_by_model(
                 return None
             rows |= _entries_at(site, partition, mark, row[0], name)
             if row[1].index not in rows:
-                raise _Unfit(f"it names index {row[1].index} of partition {partition}, silent about this job")
+                raise _Unfit(f"it points to index {row[1].index} of partition {partition}, which is not about this job")
         if rows:
             return partition, [rows[number] for number in sorted(rows)]
     return order[0], []
@@ -241,7 +243,7 @@ def _entries_at(
         for offset in offsets:
             block = decode_log_record(picker.read(offset).value)
             if not isinstance(block, Block):
-                raise _Unfit(f"it names offset {offset} of partition {partition}, where no block lies")
+                raise _Unfit(f"it points to offset {offset} of partition {partition}, where there is no block")
             found |= {row.number: row for row in entries_of(block, mark.tip.stream, offset) if speaks_of(row, name)}
     finally:
         picker.close()

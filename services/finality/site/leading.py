@@ -55,10 +55,10 @@ def give_command(site: OpenSite, build: Callable[[int, int], CommandRecord]) -> 
         if name != site.name:
             newest = max(filter(None, (newest, _said_at(site.context, name))), default=None)
     if newest is not None and newest.site != site.name:
-        raise UsageError(f"{newest.site} leads, not {site.name}: say --site {newest.site}")
+        raise UsageError(f"{newest.site} is active, not {site.name}; use --site {newest.site}")
     if newest is not None and newest != own:
         if any(tip.epoch < newest.epoch for tip in tips_of(site).values()):
-            raise Retry(f"{site.name} is taking over; give the command again in a moment")
+            raise Retry(f"{site.name} is taking over; run the command again in a moment")
         order(site, newest)
     return append_command(site.kafka, site.names, build)
 

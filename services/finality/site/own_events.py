@@ -42,8 +42,8 @@ class OwnEvents:
         unsent = self._appender.flush(_PATIENCE_S)
         errors = [report.error for report in self._appender.poll() if report.error]
         if unsent or errors:
-            why = (*errors, "no answer")[0]
-            raise DependencyError(f"topic {self._topic} takes no events ({why}); they are sent again")
+            why = (*errors, "no response")[0]
+            raise DependencyError(f"cannot write events to topic {self._topic} ({why}); retrying")
 
     def close(self) -> None:
         """Free the connection."""

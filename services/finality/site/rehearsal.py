@@ -16,6 +16,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.event import encode_event
 from finality.core.jobs.fold import Fold, Made
 from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
+from finality.core.plurals import counted
 from finality.core.records import COMMAND, EVENT
 from finality.sources.files import FileRecords
 
@@ -46,7 +47,7 @@ class Rehearsal:
             for event in mapped.events:
                 self._step(EVENT, encode_event(event))
             if records.total % _SHOW_EVERY == 0:
-                shown(records.total, f"{records.total:,} records, {len(self.said):,} jobs")
+                shown(records.total, f"{counted(records.total, 'record')}, {counted(len(self.said), 'job')}")
         self._take(self._fold.let_end())
 
     def _step(self, kind: bytes, value: bytes) -> None:

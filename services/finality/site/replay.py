@@ -8,6 +8,7 @@ from pathlib import Path
 
 from finality.core.errors import DependencyError, Rejected, Retry, UsageError
 from finality.core.job_key import partition_of
+from finality.core.plurals import counted
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.read_to_end import describe
 from finality.site.open_site import OpenSite
@@ -53,7 +54,7 @@ def send_files(site: OpenSite, source: str, files: Sequence[Path], rate: float =
     appender.close()
     yield sent
     if too_large:
-        raise UsageError(f"{too_large[0]}; {len(too_large)} such records were left out, all others were sent")
+        raise UsageError(f"{too_large[0]}; {counted(len(too_large), 'oversized record')} skipped, all others were sent")
 
 
 def _append(appender: KafkaAppender, target: int, reading: Reading) -> None:
@@ -78,4 +79,4 @@ def _key_of(source: Source, reading: Reading) -> bytes:
 def _check(appender: KafkaAppender) -> None:
     for report in appender.poll():
         if report.error:
-            raise DependencyError(f"a record was not taken ({report.error}); send the file again")
+            raise DependencyError(f"a record was not accepted ({report.error}); send the file again")

@@ -48,11 +48,11 @@ def roles_of(name: str, names_itself: bool | None, said: Mapping[str, Said]) -> 
     leader = newest.leads
     debts = []
     if own.leads.epoch < leader.epoch:
-        order = "--forced --accept-fork" if newest.is_forced else "--planned"
+        order = "failover --accept-fork" if newest.is_forced else "switchover"
         debts.append(
             {
-                "what": f"the control topic of {name} does not know that {leader.site} leads",
-                "why": f"the takeover was not gone through with: finality site takeover {order} --to {leader.site}",
+                "what": f"the control topic of {name} does not record that {leader.site} is active",
+                "why": f"the takeover was not completed; run: finality site {order} --to {leader.site}",
             }
         )
     if (leader.site, leader.generation) == (name, own.generation):
@@ -61,8 +61,8 @@ def roles_of(name: str, names_itself: bool | None, said: Mapping[str, Said]) -> 
         role = "archive"
         debts.append(
             {
-                "what": f"the topics of {name} belong to a history that has ended",
-                "why": f"{leader.site} took over: finality site failback --prepare gives it new ones",
+                "what": f"the topics of {name} contain a history that ended with a failover",
+                "why": f"{leader.site} took over; run 'finality site failback --prepare' to create new topics",
             }
         )
     else:

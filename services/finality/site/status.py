@@ -130,7 +130,7 @@ def idle_line(document: dict[str, Any]) -> str:
         return ""
     names = [row["voter"] for row in voters]
     return (
-        f"{document['site']}: no voter runs, so nothing is decided (VOTERS); start {', '.join(names)}: "
+        f"{document['site']}: no voter is running, so no outcomes are decided (VOTERS); start {', '.join(names)}: "
         f"'finality run reconciler --replica {names[0]}'"
     )
 

@@ -51,7 +51,9 @@ def _load(path: Path) -> Any:
     try:
         key = serialization.load_pem_private_key(path.read_bytes(), None)
     except (OSError, ValueError, TypeError) as error:
-        raise UsageError(f"{path} is no private key: {error}; make one with 'finality setup key {path}'") from None
+        raise UsageError(
+            f"{path} is not a valid private key: {error}; create one with 'finality setup key {path}'"
+        ) from None
     if not isinstance(key, ed25519.Ed25519PrivateKey):
-        raise UsageError(f"{path} is no Ed25519 key; make one with 'finality setup key NEW-FILE'")
+        raise UsageError(f"{path} is not an Ed25519 key; create one with 'finality setup key NEW-FILE'")
     return key

@@ -73,8 +73,8 @@ class Keys:
             self._begin = {kind: job_key(*self._where, kind, "x")[:-1] for kind in kinds}
         except Rejected as error:
             raise UsageError(
-                f"source {source}: tenant {settings.tenant[:40]!r} and instance {settings.instance[:40]!r} "
-                f"make no job key ({error}); use short, non-empty names"
+                f"source {source}: tenant {settings.tenant[:40]!r} and instance {settings.instance[:40]!r} do not "
+                f"form a valid job key ({error}); use short, non-empty names"
             ) from None
 
     def of(self, kind: str, ident: str) -> str:

@@ -65,7 +65,7 @@ class FileRecords:
                     yield reading, mapped
             if not read and self.total > before:
                 self._unread.append(
-                    f"{shown_path(path)}: none of its {self.total - before} records could be read; {first}"[:300]
+                    f"{shown_path(path)}: no record could be read ({self.total - before} tried); {first}"[:300]
                 )
         if not self._shows:
             self.check_read()
@@ -98,10 +98,10 @@ class FileRecords:
         with file.content() as content:
             head = content.read(_HEAD)
         if not head.strip():
-            raise UsageError(f"{shown_path(file)}: the file is empty; name one with job events")
+            raise UsageError(f"{shown_path(file)}: the file is empty; specify a file with job events")
         forms = [form for kind in SOURCES for form in getattr(kind, "other_forms", ())]
-        hint = remedy(head, forms) or _fault(head) or "name one with --source (finality sources list)"
-        raise UsageError(f"{shown_path(file)}: no source knows these records; {hint}"[:300])
+        hint = remedy(head, forms) or _fault(head) or "specify one with --source (see 'finality sources list')"
+        raise UsageError(f"{shown_path(file)}: no source recognises these records; {hint}"[:300])
 
     def _known(self, readings: Iterable[Reading]) -> tuple[int, Counter[str]]:
         """How many of the first readings were looked at, and how many of them each source knows."""
@@ -132,7 +132,7 @@ def _fault(head: bytes) -> str:
     try:
         json.loads(text)
     except json.JSONDecodeError as error:
-        return "" if error.msg == "Extra data" else f"it is broken JSON: {error}"
+        return "" if error.msg == "Extra data" else f"it is not valid JSON: {error}"
     except RecursionError:
-        return "it has too many levels"
+        return "it is nested too deeply"
     return ""

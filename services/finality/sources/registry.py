@@ -71,7 +71,7 @@ def pin(sources: Mapping[str, Source], topics: Mapping[str, Iterable[str]]) -> d
     for name, more in topics.items():
         for topic in more:
             if topic in pinned:
-                raise UsageError(f"sources.{name}.topics: {topic!r} is of source {pinned[topic].name} already")
+                raise UsageError(f"sources.{name}.topics: {topic!r} already belongs to source {pinned[topic].name}")
             pinned[topic] = sources[name]
     return pinned
 
@@ -97,5 +97,5 @@ def pick(sources: Mapping[str, Source], pinned: str, value: bytes, headers: Head
 def _no_source(name: str) -> str:
     names = [kind.name for kind in SOURCES]
     near = get_close_matches(name, names, 1)
-    hint = f"did you mean {near[0]!r}?" if near else f"known are {', '.join(names)}"
+    hint = f"did you mean {near[0]!r}?" if near else f"use one of {', '.join(names)}"
     return f"source {name!r} does not exist; {hint}"

@@ -82,7 +82,7 @@ class RunningFinality:
         for name, process in self._running.items():
             if process.poll() is not None:
                 said = self._log(name).read_text("utf-8", "replace").strip()
-                raise Failed(f"{name} has ended with {process.returncode}: {said[-500:]}")
+                raise Failed(f"{name} exited with {process.returncode}: {said[-500:]}")
         jobs = json.loads(self._insist("jobs", "list", "--limit", "0", "--json"))["jobs"]
         return {row["key"]: row["outcome"] for row in jobs}
 

@@ -46,7 +46,7 @@ def servers_of(kafka: str = "", redis: str = "", where: Where = "") -> Iterator[
         redis or os.environ.get("FINALITY_TEST_REDIS", ""),
     )
     if bool(kafka) != bool(redis):
-        raise UsageError("give the addresses of both, Kafka and Redis, or of none")
+        raise UsageError("specify the addresses of both Kafka and Redis, or of neither")
     has_docker = importlib.util.find_spec("testcontainers") is not None and shutil.which("docker") is not None
     if kafka and not where:
         yield Servers(kafka, redis)
@@ -57,7 +57,7 @@ def servers_of(kafka: str = "", redis: str = "", where: Where = "") -> Iterator[
         with _local() as found:
             yield found
     else:
-        raise UsageError("no Kafka for this test: pip install 'finality[stack]', or give addresses")
+        raise UsageError("no Kafka for this test: pip install 'finality[stack]', or specify addresses")
 
 
 @contextmanager

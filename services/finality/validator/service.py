@@ -146,7 +146,9 @@ class Validator:
             self.tells = True
             self._problems.begin(self._index.opened().genesis.partitions)
             self._minder = Minder(self._index.opened(), self.notes, self._clock)
-            SERVICE_LOG.event("alerts_begin", f"{self._name} leads: people are told from here", site=self._name)
+            SERVICE_LOG.event(
+                "alerts_begin", f"{self._name} is active: job alerts are sent from this site", site=self._name
+            )
         return self.tells
 
     def _read_contracts(self) -> list[Contract]:

@@ -16,6 +16,7 @@ from finality.core.jobs.fold import Fold
 from finality.core.log.accept_input import Home, InputTip, accept_input
 from finality.core.log.genesis import decode_genesis
 from finality.core.log.read_entries import LogView
+from finality.core.plurals import counted
 from finality.core.portion import Portion
 from finality.core.quorum.compare_entries import Comparison
 
@@ -98,7 +99,10 @@ class Learner:
     def _tell(self) -> None:
         counts = self._counts()
         told = "; ".join(f"{name} {count:,}" for name, count in counts.most_common())
-        line = f"{self._name} compared {counts.total():,} entries with the quorum's: {told or 'none'}"
+        line = (
+            f"{self._name} compared {counted(counts.total(), 'entry', 'entries', grouped=True)} with the quorum's: "
+            f"{told or 'none'}"
+        )
         self._log.event("compared", line, "info", entries=counts.total(), equal=counts["EQUAL"])
 
     def _waiting(self) -> list[tuple[int, int]]:
@@ -126,8 +130,8 @@ class Learner:
             count = place.comparison.counts.total() - place.comparison.counts["EQUAL"]
             where = f"{self._home.site} partition {partition}, {self._name}"
             text = (
-                f"DIFFERS: {where}: this learner says otherwise than the quorum; first at index {first.number} (input "
-                f"position {first.position}), {first.name}; {count} so far. Give it no vote before you know why"
+                f"DIFFERS: {where}: this learner disagrees with the quorum; first at index {first.number} (input "
+                f"position {first.position}), {first.name}; {count} so far. Do not make it a voter until you know why"
             )
             cause, site = first.name, self._home.site
             found.append(Alert("DIFFERS", site, self._name, partition, cause, text, first.number, first.position))

@@ -250,8 +250,8 @@ class Projector:
         if self._views[partition].tip.index < target.link.tail:
             raise IntegrityFault(
                 "LOG_SHRUNK",
-                f"{topic} partition {partition} holds index {target.link.tail}, the attested log ends at "
-                f"{self._views[partition].tip.index}: the log lost what was certified; compare with the other site",
+                f"{topic} partition {partition} contains index {target.link.tail}, but the certified log ends at "
+                f"{self._views[partition].tip.index}: certified entries were lost; compare with the other site",
             )
         target.opened_at = -1
 
@@ -265,7 +265,7 @@ def _ways(targets: Mapping[str, _Target]) -> dict[str, tuple[_Target, ...]]:
 def _begun_by_another(topic: str, partition: int) -> DependencyError:
     """Two projectors began an empty topic at different places: what the other one left out must be read again."""
     error = DependencyError(
-        f"{topic} partition {partition} was begun by another projector just now; start this one again"
+        f"another projector has just started writing to {topic} partition {partition}; restart this one"
     )
     error.disposition = Disposition.HALT
     return error

@@ -45,7 +45,7 @@ def test_a_batch_that_the_broker_refuses_ends_ingest_before_its_offsets_are_stor
     )
     here.set_input("max.message.bytes", 100)
     ingest.ends(3, meanwhile=load.step)
-    assert "the broker refused a record" in ingest.said
+    assert "the broker rejected a record" in ingest.said
     here.set_input("max.message.bytes", 1_179_660)
     load.finish()
     here.launch("ingest")
@@ -80,7 +80,7 @@ def test_records_that_retention_took_unread_are_named_and_ingest_goes_on(case: C
     client = open_admin(here.kafka, "test")
     next(iter(client.delete_records([TopicPartition(topic, 0, stands + len(lost))]).values())).result(60)
     here.launch("ingest").ends(4)
-    for answer in (f"offsets {stands} to {stands + 19} are named as lost", "nothing is missing"):
+    for answer in (f"offsets {stands} to {stands + 19} are recorded as lost", "nothing is missing"):
         command = here.finality("sources", "close-gap", SOURCE, "0")
         command.ends(0)
         assert answer in command.said

@@ -57,7 +57,7 @@ def test_a_silence_holds_an_alert_until_it_is_taken_back(stack1: Stack, tmp_path
     assert (row["contract"], row["jobs"], row["silence"], row["told"]) == ("nightly", 1, ident, [])
     assert server.requests == 0
 
-    assert "there is no silence 'x'" in command("alerts", "unsilence", "x", code=2).err
+    assert "silence 'x' does not exist" in command("alerts", "unsilence", "x", code=2).err
     command("alerts", "unsilence", ident)
     assert command("alerts", "silences", "--json").document == {"silences": []}
     until(lambda: server.told, "the alert", alerting.step)

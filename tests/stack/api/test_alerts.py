@@ -45,7 +45,7 @@ def test_an_alert_is_told_once_and_ended_by_whoever_knows(kafka: KafkaCase) -> N
     until(lambda: records() == 3, "the end of it")
     told = read_alerts(kafka.settings, names)
     assert {key: row.open for key, row in told.items()} == {STALL.key: False, OTHER.key: True}
-    assert said[2:] == ["STALLED is over: primary partition 3, r1"]
+    assert said[2:] == ["system alert STALLED is resolved: primary partition 3, r1"]
 
 
 def test_whoever_ends_leaves_only_what_stays_true_of_it(kafka: KafkaCase) -> None:

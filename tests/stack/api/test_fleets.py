@@ -115,5 +115,5 @@ def test_jobs_that_wait_bring_workers_and_decisions_say_why(site: ServedSite, st
     fleet.stop()
     again: Running = site.run("fleet")
     site.services[-1] = again
-    until(lambda: "3 workers go on" in again.said, lambda: f"them to be found by {again}")
+    until(lambda: "3 workers still running" in again.said, lambda: f"them to be found by {again}")
     assert {worker.pid for worker in workers_of(site)} == known  # type: ignore[attr-defined]

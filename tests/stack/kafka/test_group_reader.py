@@ -164,6 +164,6 @@ def test_without_an_offset_only_records_that_were_never_read_are_a_fault(kafka: 
         assert one.take(1) == [b"b"]
         one.reader.close()
     one = _Reader(kafka, topic, "behind", lambda topic_id, partition: 0)
-    with pytest.raises(IntegrityFault, match="begins at 1, ingest stood at 0"):
+    with pytest.raises(IntegrityFault, match="starts at 1, but ingest was at 0"):
         one.take(1)
     one.reader.close()

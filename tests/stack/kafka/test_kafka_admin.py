@@ -124,11 +124,11 @@ def test_a_set_up_that_died_between_two_steps_is_finished_by_the_next_one(kafka:
 def test_options_that_contradict_the_genesis_are_refused(kafka: KafkaCase) -> None:
     sites = two_sites(kafka)
     set_up(sites, wish())
-    with pytest.raises(UsageError, match="partitions is 4, asked for was 6"):
+    with pytest.raises(UsageError, match="partitions is 4, but 6 was requested"):
         set_up(sites, wish(partitions=6))
-    with pytest.raises(UsageError, match="site is 'primary', asked for was 'dr'"):
+    with pytest.raises(UsageError, match="site is 'primary', but 'dr' was requested"):
         set_up(sites, wish(active="dr"))
-    with pytest.raises(UsageError, match="the genesis names the sites dr, primary; those to set up are dr"):
+    with pytest.raises(UsageError, match="the genesis lists the sites dr, primary, but the sites to set up are dr"):
         set_up({"dr": sites["dr"]}, wish())
 
 
@@ -207,7 +207,7 @@ def alter(kafka: KafkaCase, topic: str, name: str, value: str) -> None:
 def test_an_input_with_the_wrong_number_of_partitions_is_refused(kafka: KafkaCase) -> None:
     sites = two_sites(kafka)
     kafka.create(sites["primary"].names.topic("input"), 3, {})
-    with pytest.raises(UsageError, match="has 3 partitions, the genesis fixes 4"):
+    with pytest.raises(UsageError, match="has 3 partitions, but the genesis requires 4"):
         set_up(sites, wish())
 
 

@@ -190,7 +190,7 @@ def test_a_hole_is_a_fault_in_a_dense_topic_only(kafka: KafkaCase) -> None:
     assert [record.offset for record in drain(dense, 2)] == [0, 1]
     fault = fault_of(dense)
     assert fault.name == "LOG_SHRUNK"
-    assert "record 2 is missing, the next one is 3" in str(fault)
+    assert "record 2 is missing, and the next one is 3" in str(fault)
     loose.close()
     dense.close()
 
@@ -202,7 +202,7 @@ def test_a_log_cut_above_the_position_is_retention_overtook_for_good(kafka: Kafk
     kafka.cut(topic, 0, 20)
     fault = fault_of(reader)
     assert fault.name == "RETENTION_OVERTOOK"
-    assert "the next record to read is 5, the log now begins at 20" in str(fault)
+    assert "the next record to read is 5, but the log now starts at 20" in str(fault)
     assert reader.position(0) == 5
     with pytest.raises(IntegrityFault, match="RETENTION_OVERTOOK"):
         reader.poll(1, 0)
@@ -226,7 +226,7 @@ def test_a_position_above_the_end_is_a_shrunk_log(kafka: KafkaCase) -> None:
     reader = open_reader(kafka, topic, {0: 7})
     fault = fault_of(reader)
     assert fault.name == "LOG_SHRUNK"
-    assert "read up to 7, the log now ends at 1" in str(fault)
+    assert "read up to 7, but the log now ends at 1" in str(fault)
     reader.close()
 
 
@@ -251,7 +251,7 @@ def test_a_topic_that_was_deleted_is_a_shrunk_log(kafka: KafkaCase) -> None:
     kafka.delete(topic)
     fault = fault_of(reader)
     assert fault.name == "LOG_SHRUNK"
-    assert "no longer exists" in str(fault)
+    assert "it was deleted; restore it" in str(fault)
     reader.close()
 
 
@@ -259,7 +259,7 @@ def test_what_is_not_there_is_wrong_usage(kafka: KafkaCase) -> None:
     with pytest.raises(UsageError, match="setup apply"):
         open_reader(kafka, "no.such.topic")
     topic = kafka.topic(partitions=2)
-    with pytest.raises(UsageError, match="has 2 partitions, none numbered 2"):
+    with pytest.raises(UsageError, match="has 2 partitions, so partition 2 does not exist"):
         open_reader(kafka, topic, {1: 0, 2: 0})
 
 

@@ -44,7 +44,7 @@ def test_a_missing_right_is_named(tmp_path: Path) -> None:
         ]
         for future in admin.create_acls(rules).values():
             future.result(60)
-        with pytest.raises(UsageError, match=r"lacks rights at .*: DELETE on topic kept; see"):
+        with pytest.raises(UsageError, match=r"is missing permissions at .*: DELETE on topic kept; see"):
             until(lambda: require_rights(settings, wanted) is not None, "the rule to be known")
     finally:
         stack.delete()

@@ -50,12 +50,12 @@ def test_an_old_record_holds_log_time_until_its_offset_is_committed(kafka: Kafka
     watched = _Watched(kafka, 5.0)
     topic = watched.topic()
     kafka.fill(topic, [b"a", b"b"])
-    watched.becomes(f"{topic}, partition 0: ingest stands at offset 0")
+    watched.becomes(f"{topic}, partition 0: ingest is at offset 0")
     watched.stand_at(topic, 1)
-    watched.becomes(f"{topic}, partition 0: ingest stands at offset 1")
+    watched.becomes(f"{topic}, partition 0: ingest is at offset 1")
     watched.stand_at(topic, 2)
     watched.becomes("")
-    assert [line.partition(":")[0] for line in watched.said] == ["log time is HELD", "log time goes on"]
+    assert [line.partition(":")[0] for line in watched.said] == ["log time is HELD", "log time has resumed"]
 
 
 def test_what_transactions_leave_behind_is_not_unread(kafka: KafkaCase) -> None:
@@ -67,7 +67,7 @@ def test_what_transactions_leave_behind_is_not_unread(kafka: KafkaCase) -> None:
     producer.begin_transaction()
     producer.produce(topic, b"a", partition=0)
     producer.commit_transaction(60)
-    watched.becomes(f"{topic}, partition 0: ingest stands at offset 0")
+    watched.becomes(f"{topic}, partition 0: ingest is at offset 0")
     watched.stand_at(topic, 1)
     watched.becomes("")
 
@@ -78,14 +78,14 @@ def test_records_that_retention_took_unread_hold_log_time(kafka: KafkaCase) -> N
     kafka.fill(topic, [b"a", b"b", b"c"])
     watched.stand_at(topic, 1)
     kafka.cut(topic, 0, 2)
-    watched.becomes(f"{topic}, partition 0: ingest stands at offset 1, which retention took")
+    watched.becomes(f"{topic}, partition 0: ingest is at offset 1, which retention has deleted")
     kafka.cut(topic, 0, 3)
-    watched.becomes(f"{topic}, partition 0: ingest stands at offset 1, which retention took")
+    watched.becomes(f"{topic}, partition 0: ingest is at offset 1, which retention has deleted")
 
 
 def test_brokers_that_do_not_answer_hold_log_time(kafka: KafkaCase, broker_pid: int) -> None:
     watched = _Watched(kafka)
     watched.becomes("")
     with kafka.standing_still(broker_pid):
-        watched.becomes("it is not known where ingest stands")
+        watched.becomes("the position of ingest is unknown")
     watched.becomes("")

@@ -312,7 +312,7 @@ def test_a_voter_cannot_vote_in_anothers_name(guarded: RealWorld) -> None:
     honest, thief = _as(guarded, "r2", "r2"), _as(guarded, "r2", "r1")
     see(honest, VoteWrite(0, (vote("r2", 1),), 1))
     assert thief.exchange((VoteWrite(0, (vote("r2", 1, "x"),), 9),), {0: VOTERS}) is None
-    assert "refuses this user" in thief.troubles[0]
+    assert "rejected this user" in thief.troubles[0]
     assert see(honest).rows["r2"] == VoterState("r2", "b1", 1, (vote("r2", 1),))
 
 
@@ -349,10 +349,10 @@ def test_a_voter_cannot_reach_what_is_not_its_own(guarded: RealWorld) -> None:
 def test_a_wrong_password_is_said_at_the_start(guarded: RealWorld) -> None:
     options = RedisOptions(30.0, redis_user(guarded.names, "primary", "r1"), "wrong-word")
     ledger = guarded.ledger("r1", options=options)
-    with pytest.raises(UsageError, match="refuses this user") as refused:
+    with pytest.raises(UsageError, match="rejected this user") as refused:
         ledger.check()
     assert "wrong-word" not in str(refused.value)
     nobody = guarded.ledger("r1", options=PATIENT)
     assert nobody.exchange((), {0: VOTERS}) is None
-    with pytest.raises(UsageError, match="refuses this user"):
+    with pytest.raises(UsageError, match="rejected this user"):
         nobody.check()

@@ -324,7 +324,7 @@ def test_writer_and_reader_have_the_rights_that_they_need_and_no_others(server: 
                     client.execute_command(*command)
         stores["projector"].forget((0,))
         assert held(stores["reader"]) == {}
-        with pytest.raises(UsageError, match="refuses this user"):
+        with pytest.raises(UsageError, match="rejected this user"):
             stores["reader"].forget((0,))
         for store in stores.values():
             store.close()

@@ -199,7 +199,7 @@ class SlackServer(Receiver):
         outside = re.sub(r"`[^`\n]*`", "", seen)
         assert not re.search(r"[*_~`@]", outside), "foreign text that is read as a mark-up"
         self.texts.append(seen.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&"))
-        self.told.append(("resolved" if re.search(r"\bOver(:| after)", seen.splitlines()[0]) else "opened", ""))
+        self.told.append(("resolved" if re.search(r"\bResolved(:| after)", seen.splitlines()[0]) else "opened", ""))
 
 
 class WebhookServer(Receiver):

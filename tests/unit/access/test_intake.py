@@ -135,7 +135,7 @@ def test_who_sends_too_often_is_refused_and_nobody_else(sending: Sending, monkey
     refused = sending.post("canonical", OWN, text)
     assert (refused.headers["retry-after"], refused.json()["detail"]) == (
         "1",
-        "too many deliveries; send more events at once",
+        "rate limit exceeded; send more events in each request",
     )
     assert sending.post("canonical", OWN, other).status_code == 403, (
         "known, of another tenant, and not refused for this"
@@ -148,10 +148,10 @@ def test_what_is_wrong_is_said(sending: Sending) -> None:
         (OWN, "application/json; charset=utf-8", PASSED, ""),
         (b"[" + OWN + b", " + OWN + b"]", "application/json", PASSED, ""),
         (OWN, "text/xml", 415, "application/json"),
-        (b"payload=%7B%7D", "application/x-www-form-urlencoded", 415, "webhooks have a setting"),
+        (b"payload=%7B%7D", "application/x-www-form-urlencoded", 415, "for a webhook, change the content type"),
         (b"", "application/json", 400, "no event"),
         (b"[]", "application/json", 400, "no event"),
-        (b"[1,", "application/json", 400, "no JSON"),
+        (b"[1,", "application/json", 400, "not valid JSON"),
         (OWN.replace(b"SUCCEEDED", b"SUCCESS"), "application/json", 400, "did you mean SUCCEEDED"),
         (OWN[:-1] + b', "word": "' + b"x" * 1_100_000 + b'"}', "application/json", 413, "event 1"),
         (b" " * (BODY + 1), "application/json", 413, ""),

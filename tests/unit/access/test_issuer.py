@@ -99,7 +99,7 @@ def test_known_keys_count_on_while_the_issuer_is_away(there: LoopbackIssuer, mon
     monkeypatch.setattr(module, "_RENEWED_S", 0.0)
     there.is_away = True
     issuer.renew()
-    assert "no keys from http://127.0.0.1" in issuer.trouble
+    assert "cannot fetch signing keys from http://127.0.0.1" in issuer.trouble
     assert issuer.guest(there.token(**CLAIMS)) is not None
     with pytest.raises(Retry):
         believed(there).guest(there.token(**CLAIMS))
@@ -108,4 +108,4 @@ def test_known_keys_count_on_while_the_issuer_is_away(there: LoopbackIssuer, mon
 def test_an_issuer_that_names_itself_otherwise_is_not_believed(there: LoopbackIssuer) -> None:
     issuer = Issuer(IssuerOptions(there.address + "/", "finality"))
     issuer.renew()
-    assert f"it calls itself '{there.address}': write api.oidc.issuer so" in issuer.trouble
+    assert f"identifies itself as '{there.address}'; set api.oidc.issuer to that value" in issuer.trouble

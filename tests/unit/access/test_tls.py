@@ -36,5 +36,5 @@ def test_a_certificate_needs_its_own_key(tmp_path: Path) -> None:
     authority = Authority(tmp_path)
     (cert, _), (_, other) = authority.issue("api"), authority.issue("other")
     for key in ("", str(other), str(tmp_path / "absent")):
-        with pytest.raises(UsageError, match="belong together"):
+        with pytest.raises(UsageError, match=r"must be used together|specify a matching certificate and key"):
             check_certificate(str(cert), key)

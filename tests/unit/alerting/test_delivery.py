@@ -135,7 +135,7 @@ def test_what_pagerduty_refuses_is_not_sent_again_and_is_said(
     case.run(HOUR, MINUTE)
     assert case.servers["pagerduty"].requests == 1
     (line,) = lines
-    assert line.startswith("error alert_refused pagerduty refused the alert VIOLATED of nightly: 400 ")
+    assert line.startswith("error alert_refused receiver pagerduty rejected the job alert VIOLATED for nightly: 400 ")
     assert "too-short-a-key" not in line, "though the answer held it"
     assert Figure("finality_alert_requests_total", 1, ("pagerduty", "refused")) in case.alerting.figures()
     case.alerting.met("acme", "nightly", (case.now + 1) * 10**6)

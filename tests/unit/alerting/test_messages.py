@@ -31,7 +31,7 @@ def test_a_message_says_which_job_owes_what_since_when_and_where_the_proof_is(ca
     case.alerting.broken(problem(7, case.now, job=JOB))
     case.run(MINUTE)
     lacks = "metrics.accuracy >= 0.92, got 0.907"
-    rest = "since 2025-06-15 15:06 UTC; try 3; partition 3, entry 7, chain 76f56ebe…"
+    rest = "since 2025-06-15 15:06 UTC; attempt 3; partition 3, entry 7, chain 76f56ebe…"
     line = f"{lacks}; {rest}"
     title = "1 job of nightly (acme) ended VIOLATED"
     jobs = "https://finality.example.com/jobs?tenant=acme&contract=nightly&outcome=VIOLATED"
@@ -84,7 +84,7 @@ def test_the_end_says_how_long_it_took_and_how_many_there_were(case: AlertCase) 
     case.run(90 * MINUTE, MINUTE)
     case.alerting.only("DRIFT", [])
     case.run(MINUTE)
-    title = "Over after 1h30m: 12 jobs of nightly (acme) lack what is due"
+    title = "Resolved after 1h30m: 12 jobs of nightly (acme) have overdue requirements"
     assert case.servers["webhook"].bodies[-1]["data"]["summary"] == title
     assert case.servers["slack"].texts[-1] == f"`{title}` jobs"  # type: ignore[attr-defined]
     assert case.servers["alertmanager"].bodies[-1][0]["annotations"]["summary"] == title

@@ -50,17 +50,26 @@ def test_what_users_have_is_taken(tmp_path: Path, text: str) -> None:
     ("text", "says"),
     [
         ('kind = "pager"', "pager"),
-        ('kind = "pagerduty"', "key is missing, or key_file: the integration's routing key"),
-        ('kind = "pagerduty"\nkey = "very-secret"\nurl = "http://10.0.0.1/x"', "must begin with https://, since"),
+        ('kind = "pagerduty"', "key or key_file is missing: the integration's routing key"),
+        (
+            'kind = "pagerduty"\nkey = "very-secret"\nurl = "http://10.0.0.1/x"',
+            "must start with https://, because a secret is sent",
+        ),
         ('kind = "slack"', "url is missing"),
-        ('kind = "slack"\nurl = "hooks.example.com/very-secret"', "url is no address such as"),
-        ('kind = "slack"\nurl = "http://chat/very-secret"', "must begin with https://, since a secret is sent"),
-        (f'kind = "slack"\nurl = "{SLACK}"\nkey = "k"', "slack takes no key"),
-        ('kind = "alertmanager"\nurl = "http://alerts.example.com"', "must begin with https://, but for private"),
-        ('kind = "alertmanager"\nurl = "http://8.8.8.8"', "must begin with https://, but for private"),
-        ('kind = "alertmanager"\nurl = "http://me:very-secret@10.0.0.1"', "must begin with https://, since a secret"),
-        ('kind = "alertmanager"\nurl = "http://alerts:port"', "url is no address such as"),
-        ('kind = "webhook"\nurl = "https://example.com"', "key is missing, or key_file: the secret that signs"),
+        ('kind = "slack"\nurl = "hooks.example.com/very-secret"', "url is not a valid URL, such as"),
+        ('kind = "slack"\nurl = "http://chat/very-secret"', "must start with https://, because a secret is sent"),
+        (f'kind = "slack"\nurl = "{SLACK}"\nkey = "k"', "slack does not use a key"),
+        (
+            'kind = "alertmanager"\nurl = "http://alerts.example.com"',
+            "must start with https:// unless the address is private",
+        ),
+        ('kind = "alertmanager"\nurl = "http://8.8.8.8"', "must start with https:// unless the address is private"),
+        (
+            'kind = "alertmanager"\nurl = "http://me:very-secret@10.0.0.1"',
+            "must start with https://, because a secret is sent",
+        ),
+        ('kind = "alertmanager"\nurl = "http://alerts:port"', "url is not a valid URL, such as"),
+        ('kind = "webhook"\nurl = "https://example.com"', "key or key_file is missing: the signing secret"),
         ('kind = "webhook"\nurl = "https://example.com"\nkey = "k"\ncauses = ["LATE"]', "LATE"),
     ],
 )
@@ -76,10 +85,10 @@ def test_what_is_wrong_is_said_with_its_place(tmp_path: Path, text: str, says: s
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ('quiet = "soon"', "alerts.quiet 'soon' is no duration"),
-        ('link = "finality.example.com"', "alerts.link: 'finality.example.com' is no address"),
-        ('probes = ["http://model/", "ftp://model/"]', "alerts.probes: 'ftp://model/' is no address"),
-        ('receivers."on call" = {kind = "slack", url = "https://x.example"}', "must be of letters, digits"),
+        ('quiet = "soon"', "alerts.quiet 'soon' is not a valid duration"),
+        ('link = "finality.example.com"', "alerts.link: 'finality.example.com' is not a valid URL"),
+        ('probes = ["http://model/", "ftp://model/"]', "alerts.probes: 'ftp://model/' is not a valid URL"),
+        ('receivers."on call" = {kind = "slack", url = "https://x.example"}', "may contain only letters, digits"),
     ],
 )
 def test_so_are_the_other_settings(tmp_path: Path, text: str, says: str) -> None:
@@ -90,7 +99,9 @@ def test_so_are_the_other_settings(tmp_path: Path, text: str, says: str) -> None
 @pytest.mark.parametrize("key", ["secret", "whsec_", "whsec_c2hvcnQ=", "whsec_?", SECRET.removeprefix("whsec_"), "ü"])
 def test_a_webhooks_key_is_as_its_standard_says(tmp_path: Path, key: str) -> None:
     context = loaded(tmp_path, receiver(f'kind = "webhook"\nurl = "https://example.com"\nkey = "{key}"'))
-    with pytest.raises(UsageError, match=r"^alerts\.receivers\.oncall: the key of a webhook is whsec_ and 24 to 64"):
+    with pytest.raises(
+        UsageError, match=r"^alerts\.receivers\.oncall: a webhook key must be whsec_ followed by 24 to 64"
+    ):
         kind_of("oncall", context.alerts.receivers["oncall"])
 
 

@@ -121,7 +121,7 @@ def test_times_that_come_back_are_local(text: str, now: str, latest: str) -> Non
 
 @pytest.mark.parametrize("text", ["", "Sat", "25:00", "Sat 22:60", "S 22:00", "T 1:00", "Mon-Tue-Wed 1:00", "x 22:00"])
 def test_other_words_are_refused_with_an_example(text: str) -> None:
-    with pytest.raises(UsageError, match="write it like 'Sat 22:00'"):
+    with pytest.raises(UsageError, match="use 'Sat 22:00'"):
         every_of(text)
 
 
@@ -148,10 +148,10 @@ def test_a_silence_that_comes_back_is_on_for_its_time_only() -> None:
 @pytest.mark.parametrize(
     ("more", "says"),
     [
-        ({"reason": ""}, "reason has 1 to 200"),
-        ({"owner": "a\nb"}, "owner has 1 to 200"),
-        ({"ends": 5}, "over before it begins"),
-        ({"every": "Sat 22:00", "lasts": 8 * 24 * HOUR}, "up to 7d each time"),
+        ({"reason": ""}, "reason of a silence must have 1 to 200"),
+        ({"owner": "a\nb"}, "owner of a silence must have 1 to 200"),
+        ({"ends": 5}, "end before it starts"),
+        ({"every": "Sat 22:00", "lasts": 8 * 24 * HOUR}, "at most 7d each time"),
         ({"every": "Sat 22:00", "lasts": HOUR, "zone": "Zurich"}, "use a name like Europe/Berlin"),
     ],
 )

@@ -50,7 +50,7 @@ def test_one_that_refuses_is_named(servers: dict[str, Receiver], tmp_path: Path)
     done = tried(tmp_path, servers, "my-pagerduty")
     assert (done.code, done.err) == (
         1,
-        "finality: my-pagerduty did not take the test: check url and key in the configuration\n",
+        "finality: my-pagerduty did not accept the test alert; check url and key in the configuration\n",
     )
     assert "403 not now" in done.out
     assert all(server.requests == 0 for kind, server in servers.items() if kind != "pagerduty")
@@ -58,7 +58,7 @@ def test_one_that_refuses_is_named(servers: dict[str, Receiver], tmp_path: Path)
 
 def test_an_unknown_one_and_none_at_all_are_wrong_usage(servers: dict[str, Receiver], tmp_path: Path) -> None:
     done = tried(tmp_path, servers, "oncall")
-    assert (done.code, "configured are my-pagerduty, my-alertmanager" in done.err) == (2, True), done
+    assert (done.code, "use one of my-pagerduty, my-alertmanager" in done.err) == (2, True), done
     done = tried(tmp_path, {})
     assert (done.code, "add a table [alerts.receivers.NAME]" in done.err) == (2, True), done
     assert all(server.requests == 0 for server in servers.values())

@@ -65,7 +65,7 @@ def test_a_rehearsal_for_people_counts_what_is_selected(tmp_path: Path) -> None:
     done = finality(*words, folder=tmp_path)
     assert done.code == 0
     assert done.out.splitlines()[0].split() == ["outcome", "jobs"]
-    assert "45 of 45 jobs are selected by borg; 0 records rejected" in done.err
+    assert "45 of 45 jobs selected by borg; 0 records rejected" in done.err
 
 
 def test_a_rehearsal_judges_run_times_of_local_times_once_their_zone_is_named(tmp_path: Path) -> None:
@@ -98,7 +98,7 @@ def test_outcomes_of_jobs_that_a_contract_does_not_select_are_not_its_own(tmp_pa
     done = finality("contracts", "dry-run", models, log, "--json", folder=tmp_path)
     assert done.document == {"by_outcome": {}, "jobs": 40, "selected": 0, "rejected": 0, "results": []}
     people = finality("contracts", "dry-run", models, log, folder=tmp_path)
-    assert "nightly-models is for tenant acme; these jobs are of default" in people.err
+    assert "nightly-models is for tenant acme, but these jobs belong to default" in people.err
 
 
 PLAIN = """apiVersion: finality.dev/v1alpha1
@@ -137,7 +137,7 @@ def test_a_rehearsal_takes_several_contracts_and_lists_what_falls_short(rehearse
         *(["OPEN", "1"], ["SATISFIED", "1"], ["VIOLATED", "1"]),
     ]
     assert people.out.splitlines()[4:] == ["VIOLATED   default/slurm/default/job/2: phase SUCCEEDED, got FAILED"]
-    assert "settle time was let pass" in people.err
+    assert "settle time was allowed to pass" in people.err
     document = finality(*words, "--json", folder=rehearsed).document
     assert {row["job"][-1]: (row["contract"], row["outcome"]) for row in document["results"]} == {
         "1": ("nightly", "SATISFIED"),
@@ -150,7 +150,7 @@ def test_a_rehearsal_takes_several_contracts_and_lists_what_falls_short(rehearse
 def test_a_rehearsal_is_a_gate(rehearsed: Path, outcomes: str, code: int) -> None:
     done = finality("contracts", "dry-run", "all", "jobs.txt", "--fail-on", outcomes, folder=rehearsed)
     assert done.code == code
-    assert ("'FAILED' is no outcome; use SATISFIED" in done.err) == (code == 2)
+    assert ("'FAILED' is not a valid outcome; use SATISFIED" in done.err) == (code == 2)
 
 
 def test_a_misspelt_source_and_a_name_given_twice_are_told(tmp_path: Path) -> None:
@@ -162,7 +162,7 @@ def test_a_misspelt_source_and_a_name_given_twice_are_told(tmp_path: Path) -> No
     assert "did you mean 'openlineage'?" in warned.out.splitlines()[0]
     assert "my-own" not in warned.out
     twice = finality("contracts", "check", ".", folder=tmp_path)
-    assert (twice.code, "the name of two contracts, the other in a.yaml" in twice.out) == (2, True)
+    assert (twice.code, "also the name of a contract in a.yaml" in twice.out) == (2, True)
 
 
 def test_a_contract_that_grows_by_aliases_is_refused_in_a_few_short_lines(tmp_path: Path) -> None:

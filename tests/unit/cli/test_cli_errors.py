@@ -78,7 +78,7 @@ def test_brokers_that_cannot_be_reached_are_3(words: tuple[str, ...], tmp_path: 
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("nonsense", "is no TOML"),
+        ("nonsense", "not valid TOML"),
         ("[sites.primary]\nredis = {}\n", "kafka"),
         (CONTEXT.replace("kafka", "kafak"), "kafak"),
         ("namespce = 'x'\n" + CONTEXT, "did you mean 'namespace'"),
@@ -103,9 +103,9 @@ def test_the_trace_is_shown_with_debug_only(tmp_path: Path) -> None:
     [
         (None, 3, "No such file"),
         (b"", 2, "empty"),
-        (bytes(range(256)) * 40, 2, "no source knows"),
-        (b"just words\nand more\n", 2, "no source knows"),
-        (b"{}\n[]\n", 2, "no source knows"),
+        (bytes(range(256)) * 40, 2, "no source recognises"),
+        (b"just words\nand more\n", 2, "no source recognises"),
+        (b"{}\n[]\n", 2, "no source recognises"),
         (HALF, 2, "damaged gzip"),
     ],
     ids=["absent", "empty", "junk", "prose", "bare-json", "torn-gzip"],

@@ -32,13 +32,13 @@ def test_people_read_what_is_owed_and_how_to_pay_it(
     found = report(sites)
     monkeypatch.setattr(site_fork, "fork_of", lambda context, epoch, keep: (found, ""))
     with pytest.raises(
-        Failed, match=r"dr lacks 1 records that primary had taken, and 0 .* ingest --from primary --site dr"
+        Failed, match=r"dr is missing 1 record that primary had ingested, and 0 .* ingest --from primary --site dr"
     ):
         command_line("site")(["--config", "site.toml", "site", "fork"], standalone_mode=False)
     lines = [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()]
     assert lines[0] == "epoch 2: dr took over from primary at 2023-11-14T22:13:20.000Z, forced (primary: power off)"
     assert lines[3] == f"0 13 12 {found['partitions'][0]['index']} 2 2 1"
-    assert lines[4] == "not copied: 2 source records of the last 20 ms; 1 OFFERED, 1 OPEN"
+    assert lines[4] == "not replicated: 2 source records from the last 20 ms; 1 OFFERED, 1 OPEN"
     assert f"0@13 event t/s/i/run/12 {SOURCE_TOPIC} 0@12 OFFERED at 15" in lines
     assert "t/s/i/run/13 SATISFIED open" in lines
 
@@ -51,7 +51,9 @@ def test_what_only_the_old_site_has_is_kept_with_its_bytes(monkeypatch: pytest.M
         return report(sites, keep=keep), "no broker answers"
 
     monkeypatch.setattr(site_fork, "fork_of", told)
-    with pytest.raises(DependencyError, match="what only primary has is not known: no broker answers"):
+    with pytest.raises(
+        DependencyError, match="cannot determine which records exist only at primary: no broker answers"
+    ):
         command_line("site")(["--config", "site.toml", "site", "fork", "--save", "x.ndjson"], standalone_mode=False)
     rows = [json.loads(line) for line in Path("x.ndjson").read_text("utf-8").splitlines()]
     assert [(row["partition"], row["offset"], base64.b64decode(row["value"])) for row in rows] == [

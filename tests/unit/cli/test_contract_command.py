@@ -39,7 +39,7 @@ def test_faults_are_a_line_each_and_the_exit_code_is_two(good: Path, bad: Path) 
     assert result.exit_code == 2
     assert result.stdout.splitlines()[:2] == [
         f"{bad}:5: spec.limts: is not a known key; did you mean 'limits'?",
-        f"{bad}:6: spec.settle: 30 is not a text; add a unit, as in 30s",
+        f"{bad}:6: spec.settle: 30 is not a string; add a unit, as in 30s",
     ]
 
 

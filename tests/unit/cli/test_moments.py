@@ -28,7 +28,7 @@ def test_it_is_read(text: str, shown: str) -> None:
 
 @pytest.mark.parametrize("text", ["yesterday", "2", "-2h", "2026-13-01", "1773150000"])
 def test_anything_else_is_one_line_that_shows_how_to_write_it(text: str) -> None:
-    with pytest.raises(UsageError, match=r"write 2h or 1d12h, 2026-03-10"):
+    with pytest.raises(UsageError, match=r"such as 2h, 1d12h, 2026-03-10"):
         moment_of(text, NOW)
 
 

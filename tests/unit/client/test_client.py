@@ -99,7 +99,7 @@ def test_what_the_api_refuses_is_said_in_its_words(api: ServedApi, client: Final
     with pytest.raises(Refused, match="no job has this key") as missing:
         client.contract_state("acme/canonical/here/x/none")
     assert missing.value.status == 404
-    with pytest.raises(Refused, match="since: 'yesterday' is no time"):
+    with pytest.raises(Refused, match="since: 'yesterday' is not a valid time"):
         next(client.jobs(since="yesterday"))
     with pytest.raises(Refused, match="sign in") as stranger:
         Finality(api.url).summary()
@@ -109,7 +109,7 @@ def test_what_the_api_refuses_is_said_in_its_words(api: ServedApi, client: Final
 def test_a_token_goes_nowhere_but_to_the_server_that_was_named() -> None:
     with Elsewhere(200, b"{}") as other, Elsewhere(307, headers={"location": f"{other.url}/api/v1/summary"}) as first:
         for call in (Finality(first.url, token=TOKEN).summary, lambda: Finality(first.url, token=TOKEN).send({})):
-            with pytest.raises(Refused, match="name the address"):
+            with pytest.raises(Refused, match="use that URL directly"):
                 call()
         assert [headers["authorization"] for _, headers, _ in first.requests] == [f"Bearer {TOKEN}"] * 2
         assert other.requests == []
@@ -138,7 +138,10 @@ def test_wrong_settings_get_one_line_without_secrets(url: str, token: str) -> No
 
 
 def test_an_answer_of_something_else_is_no_answer() -> None:
-    with Elsewhere(200, b"<html>Welcome</html>") as proxy, pytest.raises(Refused, match="does not answer as Finality"):
+    with (
+        Elsewhere(200, b"<html>Welcome</html>") as proxy,
+        pytest.raises(Refused, match="did not return a valid Finality response"),
+    ):
         Finality(proxy.url).summary()
     with Elsewhere(502, b"<html>Bad Gateway</html>") as proxy, pytest.raises(Unavailable, match="Bad Gateway"):
         Finality(proxy.url).summary()
@@ -164,7 +167,7 @@ def test_many_events_are_sent_in_several_requests(monkeypatch: pytest.MonkeyPatc
 def test_a_wait_goes_on_while_the_api_is_away_and_ends_with_the_outcome(tmp_path: Path) -> None:
     api = ServedApi(tmp_path, model_events())
     client = Finality(api.url, token=TOKEN, patience=PATIENCE_S)
-    with pytest.raises(NotEnded, match=f"{RANKING} is not known"):
+    with pytest.raises(NotEnded, match=f"{RANKING} is unknown"):
         client.wait(RANKING, timeout=0.01)
     waiting = beside(lambda: client.wait(RANKING, every=0.01))
     asked = len(api.asked)
@@ -200,7 +203,7 @@ def test_a_stream_goes_on_where_it_broke_off(tmp_path: Path) -> None:
     assert len({job.index for job in told}) == len(told)
 
     another = Finality(api.url, token=TOKEN).changes(f"cd{place.removeprefix('ab')}")
-    with pytest.raises(LostPlace, match="list the jobs anew"):
+    with pytest.raises(LostPlace, match="list the jobs again"):
         next(another)
     another.close()
     api.close()
@@ -236,7 +239,7 @@ def test_the_site_that_leads_is_asked_and_the_other_one_while_it_is_away(
     assert answers() == "one"
     one.stop()
     two.stop()
-    with pytest.raises(Unavailable, match="no site answers") as away:
+    with pytest.raises(Unavailable, match="no site is reachable") as away:
         answers()
     assert one.url in str(away.value)
     assert two.url in str(away.value)

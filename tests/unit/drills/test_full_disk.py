@@ -25,7 +25,7 @@ def begin_and_fail(out: Path) -> None:
 
 
 def test_where_no_report_can_be_written_nothing_is_left(tmp_path: Path) -> None:
-    with pytest.raises(DependencyError, match=r"No space left on device\): make room"):
+    with pytest.raises(DependencyError, match=r"No space left on device\); free some disk space"):
         begin_and_fail(tmp_path)
     assert list(tmp_path.iterdir()) == []
 

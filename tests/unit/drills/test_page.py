@@ -118,11 +118,11 @@ def test_what_is_unknown_is_said_as_unknown() -> None:
     unknown = dict.fromkeys(("fault_ms", "certified_ms", "led_ms", "missed", "missed_ms", "unread"))
     figures = dict.fromkeys(("lost", "doubled", "wrong", "equal"))
     said = Read(page_of(report(takeovers=[takeover(**unknown)], **figures))).text()
-    assert "People: from the fault to the command unknown: the journal has no fault" in _spaced(said)
+    assert "Operator: from the fault to the command unknown: the journal has no fault" in _spaced(said)
     assert "from the command to the first certified entry unknown: not every partition got a leader" in _spaced(said)
-    assert "Whether all of it was offered again is unknown" in said
-    assert "ended as known is unknown" in said
-    assert "Whether a job has two outcomes is unknown" in said
+    assert "It is unknown whether all of these records were recovered" in said
+    assert "It is unknown whether the 23,648 jobs had the expected outcome" in said
+    assert "It is unknown whether any job has two outcomes" in said
     assert "Whether both sites' logs agree is unknown" in said
     assert "Nothing was lost" not in said
 
@@ -137,16 +137,18 @@ def _spaced(text: str) -> str:
         ({"verdict": "met", "goals": [goal("lost", 0, 0), goal("wrong", 0, 0)]}, "The drill met all of its 2 goals."),
         (
             {"verdict": "missed", "goals": [goal("certified_ms", 1500, 1540), goal("clean", 0, 1), goal("lost", 0, 0)]},
-            "The drill missed 2 of its 3 goals: time from the command to the first certified entry: 1.54 s (wanted at "
-            "most 1.5 s); something of the drill is left behind.",
+            (
+                "The drill missed 2 of its 3 goals: time from the command to the first certified entry: 1.54 s (goal: "
+                "at most 1.5 s); some of the drill's resources were not removed."
+            ),
         ),
         (
             {"verdict": "missed", "goals": [goal("fault_ms", 60_000, None)]},
-            "The drill missed 1 of its 1 goal: time from the fault to the command: unknown (wanted at most 1 min).",
+            "The drill missed 1 of its 1 goal: time from the fault to the command: unknown (goal: at most 1 min).",
         ),
         (
             {"verdict": "broken", "trouble": "no broker of west answers"},
-            "The drill could not go to its end, so it proves no goal: no broker of west answers",
+            "The drill did not finish, so it proves none of its goals: no broker of west answers",
         ),
     ],
     ids=["met", "missed", "unknown", "broken"],
@@ -154,18 +156,18 @@ def _spaced(text: str) -> str:
 def test_the_verdict_comes_first_and_in_one_sentence(other: dict[str, object], sentence: str) -> None:
     said = Read(page_of(report(**other))).text("header")
     title = "Failover drill: Site killed under load"
-    assert re.match(re.escape(title) + r"(✓ Goals met|✗ Goals missed|! Drill broken off)" + re.escape(sentence), said)
+    assert re.match(re.escape(title) + r"(✓ Goals met|✗ Goals missed|! Drill aborted)" + re.escape(sentence), said)
 
 
 def test_a_real_drill_claims_nothing_that_nobody_knows() -> None:
     whole, part = (PAGES[name].text() for name in ("real", "real, since a saved state"))
     for said in (whole, part):
-        assert "How the jobs had to end is not known: they were real ones." in said
-        assert "the real namespace finality, with the services that were there" in said
-        assert "it shows a planned switch, not the loss of a site" in said
+        assert "The drill used real jobs, so their expected outcomes are not known." in said
+        assert "the production namespace finality, with the services that were already running" in said
+        assert "it shows a planned switchover, not the loss of a site" in said
         assert "killing a site" not in said
-    assert "agree as far as both go, and with a second, independent computation." in whole
-    assert "agree as far as both go, and with the input that they name." in part
+    assert "over their common range, and with a second, independent computation." in whole
+    assert "over their common range, and with the input that they refer to." in part
 
 
 def test_a_broken_drill_proves_no_goal() -> None:
@@ -178,12 +180,12 @@ def test_failures_are_said_as_plainly_as_successes() -> None:
     bad = Read(page_of(report(lost=1, doubled=2, wrong=1, equal=False, untouched=False, clean=False))).text()
     good = PAGES["met"].text()
     for well, ill in [
-        ("Nothing was lost", "Lost: 1 record of the sources never reached"),
+        ("Nothing was lost", "Lost: 1 record from the sources never reached"),
         ("No job got an outcome twice", "2 jobs got an outcome twice"),
-        ("Each of the 23,648 jobs ended as known", "1 job of 23,648 ended otherwise than known"),
-        ("The real namespace was left alone", "Something outside of that namespace changed"),
-        ("Nothing of the drill is left behind.", "Something of the drill could not be removed"),
-        ("Both sites' logs agree as far", "The logs do not agree"),
+        ("Each of the 23,648 jobs had the expected outcome", "1 job of 23,648 had an unexpected outcome"),
+        ("The production namespace was not affected", "Something outside of that namespace changed"),
+        ("All of the drill's resources were removed.", "Some of the drill's resources could not be removed"),
+        ("Both sites' logs agree with each other", "The logs disagree"),
     ]:
         assert (well in good, ill in good) == (True, False), well
         assert (well in bad, ill in bad) == (False, True), ill

@@ -39,10 +39,10 @@ def test_of_the_shipped_scenarios_those_are_harmless_that_only_switch() -> None:
 @pytest.mark.parametrize(
     ("step", "line"),
     [
-        ("do: kill, what: first", "own: steps[1] is 'kill', and a real drill only lets sites take over"),
+        ("do: kill, what: first", "own: steps[1] is 'kill', but a production drill allows only switchovers"),
         ("do: pause, what: first.ingest", "own: steps[1] is 'pause'"),
-        ("do: takeover, kind: forced", "own: steps[1] is a forced takeover, which gives up what was not copied"),
-        ("do: takeover, kill_tool_at: led", "own: steps[1] kills the command half way"),
+        ("do: takeover, kind: forced", "own: steps[1] is a forced failover, which leaves unreplicated data behind"),
+        ("do: takeover, kill_tool_at: led", "own: steps[1] kills the command halfway"),
     ],
 )
 def test_a_step_that_does_harm_is_named(tmp_path: Path, step: str, line: str) -> None:
@@ -59,16 +59,16 @@ def test_each_step_says_who_leads_after_it(tmp_path: Path) -> None:
         Move(0.0, False, "us"),
         Move(0.0, True, "eu"),
     ]
-    with pytest.raises(UsageError, match=r"steps\[1\]: us leads already by then"):
+    with pytest.raises(UsageError, match=r"steps\[1\]: us is already active at that step"):
         moves_of(own(tmp_path, "do: takeover", "do: takeover, what: second"), "eu", "us")
 
 
 @pytest.mark.parametrize(
     ("words", "line"),
     [
-        (["planned", "--for-real"], "this is no terminal: add --confirm SITE"),
-        (["planned", "--for-real", "--stack"], "say one of them"),
-        (["planned", "--confirm", "eu"], "--confirm belongs to --for-real"),
+        (["planned", "--for-real"], "this is not a terminal; add --confirm SITE"),
+        (["planned", "--for-real", "--stack"], "specify only one of them"),
+        (["planned", "--confirm", "eu"], "--confirm requires --for-real"),
         (["primary-killed", "--for-real", "--confirm", "eu"], "primary-killed: steps[0] is 'kill'"),
     ],
 )

@@ -45,7 +45,7 @@ def test_no_site_is_switched_for_a_report_that_does_not_fit(tmp_path: Path, monk
         run_for_real("planned", Context(sites={}), "primary", "dr", out, None)
 
     drill(0)
-    with pytest.raises(DependencyError, match="make room, or name another folder with --out"):
+    with pytest.raises(DependencyError, match="free some disk space, or choose another folder with --out"):
         drill(10**15)
     assert conducted == [0]
     assert not (tmp_path / "not").exists()

@@ -22,10 +22,10 @@ def test_every_shipped_scenario_is_right(name: str) -> None:
     [
         ("- {do: kil, what: first}", ":4: steps[0].do: 'kil' is not allowed here; did you mean 'kill'?"),
         ("- {do: takeover}\n- {do: kill, what: frist}", ":5: steps[1]: kill of 'frist'; did you mean 'first'?"),
-        ("- {do: takeover}\n- {do: pause, what: first}", ":5: steps[1]: pause of a whole site; name a service"),
-        ("- {do: kill, what: first}", ":1: steps: hold no takeover; add {do: takeover}"),
-        ("- {do: takeover, wait: 2h}", ":1: steps: take 7,200 s; a drill may take 3,600 s"),
-        ("- {do: takeover, wait: 5}", ":4: steps[0].wait: 5 is not a text; add a unit, as in 5s"),
+        ("- {do: takeover}\n- {do: pause, what: first}", ":5: steps[1]: pause of a whole site; specify a service"),
+        ("- {do: kill, what: first}", ":1: steps: contain no takeover; add {do: takeover}"),
+        ("- {do: takeover, wait: 2h}", ":1: steps: take 7,200 s; a drill may take at most 3,600 s"),
+        ("- {do: takeover, wait: 5}", ":4: steps[0].wait: 5 is not a string; add a unit, as in 5s"),
         ("- {do: takeover, what: dr}", ":4: steps[0]: takeover to 'dr'; write what: first, or what: second"),
         ("- {do: cut, what: first}\n- {do: takeover}", ":4: steps[0]: needs no 'what'"),
     ],
@@ -41,5 +41,5 @@ def test_a_wrong_step_is_named_with_its_line(tmp_path: Path, steps: str, line: s
 def test_a_name_that_nobody_knows_gets_the_nearest_one() -> None:
     with pytest.raises(UsageError, match="did you mean 'planned'"):
         read_scenario("planed")
-    with pytest.raises(UsageError, match="'finality drills list' names them"):
+    with pytest.raises(UsageError, match="run 'finality drills list' to list them"):
         read_scenario("xyz")

@@ -116,7 +116,8 @@ def test_waiting_components_stall_no_other_and_sigterm_drains_all(hosted):
     assert host.services("worked") == {"working"}
     assert host.services("waiting") == {"waiting", "starting"}
     assert host.page("/livez") == (200, "ok\n")
-    until(lambda: host.page("/readyz") == (503, "waiting: no broker answers; blocked: it starts\n"), "both reasons")
+    reasons = "waiting: no broker answers; blocked: the service is starting\n"
+    until(lambda: host.page("/readyz") == (503, reasons), "both reasons")
     text = host.page("/metrics")[1]
     assert text.count("# TYPE finality_ready ") == 1
     (ready,) = [row for row in text_string_to_metric_families(text) if row.name == "finality_ready"]

@@ -44,8 +44,8 @@ def test_a_secret_is_never_shown(name: str) -> None:
         ({}, "'bootstrap.servers' is missing"),
         ({"bootstrap.servers": ""}, "'bootstrap.servers' is missing"),
         ({"bootstrap.server": "a:1"}, "did you mean 'bootstrap.servers'?"),
-        ({"bootstrap.servers": "a:1", "acks": "1"}, "'acks' is unknown or not yours to set"),
-        ({"bootstrap.servers": "a:1", "isolation.level": "x"}, "not yours to set"),
+        ({"bootstrap.servers": "a:1", "acks": "1"}, "'acks' is unknown or reserved by Finality"),
+        ({"bootstrap.servers": "a:1", "isolation.level": "x"}, "reserved by Finality"),
         ({"bootstrap.servers": "a:1", "security.protocl": "SSL"}, "did you mean 'security.protocol'?"),
     ],
 )

@@ -129,9 +129,9 @@ def test_too_large_and_a_shrunk_log_have_the_names_that_others_rely_on() -> None
 @pytest.mark.parametrize(
     ("code", "words"),
     [
-        (KafkaError.POLICY_VIOLATION, "the cluster's own policy refuses it"),
-        (KafkaError.THROTTLING_QUOTA_EXCEEDED, "this user's quota is used up"),
-        (KafkaError.TOPIC_AUTHORIZATION_FAILED, "access rules refuse this user"),
+        (KafkaError.POLICY_VIOLATION, "the cluster's policy rejected it"),
+        (KafkaError.THROTTLING_QUOTA_EXCEEDED, "this user's quota is exceeded"),
+        (KafkaError.TOPIC_AUTHORIZATION_FAILED, "this user does not have permission"),
     ],
 )
 def test_who_refuses_is_named(code: int, words: str) -> None:

@@ -169,8 +169,8 @@ def test_only_what_was_asked_for_can_differ() -> None:
     assert genesis_differences(one, new_genesis(voters, "primary", start_ns=2)) == []
     other = new_genesis(voters, "dr", partitions=4, start_ns=2)
     assert genesis_differences(one, other) == [
-        "partitions is 8, asked for was 4",
-        "site is 'primary', asked for was 'dr'",
+        "partitions is 8, but 4 was requested",
+        "site is 'primary', but 'dr' was requested",
     ]
 
 

@@ -74,7 +74,7 @@ def test_names_that_would_mean_something_else_are_refused(bad: str) -> None:
 def test_an_address_and_a_password_are_needed() -> None:
     with pytest.raises(UsageError, match="at least one"):
         RedisVoteStore([], Names("n"), "s", "r1", "b")
-    with pytest.raises(UsageError, match="empty password"):
+    with pytest.raises(UsageError, match="the password is empty"):
         acl_lines(Names("n"), "s", {"r1": ""})
 
 

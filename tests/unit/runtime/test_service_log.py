@@ -56,7 +56,7 @@ def test_it_is_repeated_every_five_minutes_and_ended_once(said: Said) -> None:
     said.log.ends("waiting")
     said.pass_time(400)
     assert said.states()[4:] == ["over"]
-    assert said.rows[-1][2] == "over after 901 s: waiting: no broker"
+    assert said.rows[-1][2] == "resolved after 901 s: waiting: no broker"
     assert said.log.states == {}
 
 
@@ -72,7 +72,7 @@ def test_what_is_not_noted_any_more_is_over(said: Said) -> None:
         said.pass_time(14)
     assert said.states() == ["began"]
     said.pass_time(2)
-    assert said.rows[1:] == [("waiting", "over", "over after 28 s: waiting: silence")]
+    assert said.rows[1:] == [("waiting", "over", "resolved after 28 s: waiting: silence")]
 
 
 def test_a_question_begins_a_state_when_the_trouble_lasts(said: Said) -> None:

@@ -52,7 +52,7 @@ def served():
 def test_a_service_lives_while_it_waits_and_is_ready_while_it_works(served):
     now, pulse, _, ask, _ = served
     now[0] += 10 * HANGS_S  # it loads what there is
-    assert (ask("/livez")[0], ask("/readyz")) == (200, (503, "it starts\n"))
+    assert (ask("/livez")[0], ask("/readyz")) == (200, (503, "the service is starting\n"))
     pulse.beat()
     assert ask("/readyz") == (200, "ok\n")
     pulse.wait("no broker answers")
@@ -61,7 +61,7 @@ def test_a_service_lives_while_it_waits_and_is_ready_while_it_works(served):
     pulse.judge = lambda: "3 partitions catch up"
     assert ask("/readyz") == (503, "3 partitions catch up\n")
     now[0] += HANGS_S + 1
-    assert ask("/livez") == (503, "the loop has not moved for 61 s\n")
+    assert ask("/livez") == (503, "the main loop has made no progress for 61 s\n")
 
 
 def test_numbers_are_read_as_prometheus_reads_them(served):
@@ -123,5 +123,5 @@ def test_what_is_no_address_is_refused_in_one_line(text):
 
 def test_an_address_that_is_taken_is_refused(served):
     address = served[4]
-    with pytest.raises(UsageError, match="name a free address"):
+    with pytest.raises(UsageError, match="use a free address"):
         serve_pages(address, Pulse(), registry_of(ServiceMetrics({}, Pulse())))

@@ -81,10 +81,10 @@ def test_a_stream_tells_when_work_comes(client: Client) -> None:
 
 
 @pytest.mark.parametrize(
-    ("fleet", "said"), [("elt", "there is no fleet 'elt' that may be scaled"), ("", "has no 'fleet'")]
+    ("fleet", "said"), [("elt", "fleet 'elt' does not exist or cannot be scaled"), ("", "has no 'fleet'")]
 )
 def test_an_unknown_fleet_is_named(client: Client, fleet: str, said: str) -> None:
-    with pytest.raises(grpc.RpcError, match="known are etl, idle") as caught:
+    with pytest.raises(grpc.RpcError, match="known fleets: etl, idle") as caught:
         client.ask("GetMetrics", fleet)
     assert caught.value.code() is grpc.StatusCode.NOT_FOUND
     assert said in caught.value.details()
@@ -93,7 +93,7 @@ def test_an_unknown_fleet_is_named(client: Client, fleet: str, said: str) -> Non
 def test_an_address_that_is_taken_is_refused(client: Client) -> None:
     first = KedaServer(SIZES.get, str, Address("127.0.0.1", 0), "", "")
     try:
-        with pytest.raises(UsageError, match="cannot be had"):
+        with pytest.raises(UsageError, match="cannot bind to this address"):
             KedaServer(SIZES.get, str, first.address, "", "")
     finally:
         first.close()

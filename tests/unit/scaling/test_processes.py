@@ -108,5 +108,5 @@ def test_what_cannot_be_run_is_said_and_tried_again(folder: Path) -> None:
     fleet = Processes("etl", ["/no/such/program"], folder, folder.parent, 1)
     fleet.keep(2)
     assert fleet.there() == 0
-    with pytest.raises(UsageError, match="no folder"), suppress(OSError):
+    with pytest.raises(UsageError, match="does not exist"), suppress(OSError):
         Processes("etl", ["true"], folder, folder / "nowhere", 1)

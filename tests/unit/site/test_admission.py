@@ -61,7 +61,7 @@ def test_two_that_select_the_same_are_told_who_rules() -> None:
     older = made("b", {"job": "nightly"})
     (fault,) = faults_beside(made("a", {"job": "nightly"}), [older, made("a", {"job": "nightly"}, "umbra")])
     assert fault.warning
-    assert "'a' would rule all jobs, and 'b' none" in fault.reason
+    assert "'a' would apply to all jobs and 'b' to none" in fault.reason
     assert faults_beside(made("b", {"job": "nightly"}), [older]) == [], "its own next version"
 
 

@@ -138,7 +138,7 @@ def test_a_dry_run_changes_nothing() -> None:
 
 def test_services_on_the_old_topics_must_end_before_there_are_new_ones() -> None:
     world = World(forced=True, running=("r1", "r3"))
-    with pytest.raises(Failed, match="r1, r3 still run on the old topics of primary"):
+    with pytest.raises(Failed, match="the old topics of primary are still used by r1, r3"):
         fail_back(world, world.hear)
     assert NAMES.newest(world.there, 4).generation == 1
 
@@ -146,7 +146,9 @@ def test_services_on_the_old_topics_must_end_before_there_are_new_ones() -> None
 def test_when_time_is_over_it_says_what_is_missing() -> None:
     world = World(forced=False)
     world.wait = lambda: False  # type: ignore[method-assign]
-    with pytest.raises(Failed, match="primary has no copy yet; 3 of its 3 voters are silent; run it again"):
+    with pytest.raises(
+        Failed, match="primary has no replicated data yet; voters not running: 3 of 3; when that is resolved, run"
+    ):
         fail_back(world, lambda line: None)
 
 
@@ -183,7 +185,7 @@ def test_the_takeover_that_took_a_site_s_place_is_found() -> None:
     assert (found.epoch, found.sides.old, found.sides.new) == (4, Home("primary", 2), Home("dr", 2))
     assert left_by(two_sites(), commands, "dr").sides.old == DR
     assert left_by(two_sites(), commands[:1], "primary").sides.old == PRIMARY
-    with pytest.raises(UsageError, match="nobody has taken over from dr"):
+    with pytest.raises(UsageError, match="no site has taken over from dr"):
         left_by(two_sites(), commands[:1], "dr")
 
 
@@ -206,4 +208,6 @@ def test_the_command_says_what_to_start_and_how_far_it_came(
         list(VOTERS),
     )
     assert document["start"] == ["finality run copier --from dr --site primary"]
-    assert [line.removeprefix("  start: ") for line in said.err.splitlines()[1:]] == document["start"]
+    _, *hints, last = said.err.splitlines()
+    assert [line.removeprefix("  start: ") for line in hints] == document["start"]
+    assert "'finality serve', it starts these services automatically" in last

@@ -132,7 +132,7 @@ def test_after_there_and_back_each_takeover_has_its_own_report() -> None:
     found = report(back)
     assert (found["epoch"], found["kind"], found["to"]["site"]) == (3, "forced", "primary")
     assert [row["job"] for row in found["orphans"]] == ["t/s/i/run/6"]
-    with pytest.raises(UsageError, match="epoch 4 did not begin with a takeover: primary leads, in epoch 3"):
+    with pytest.raises(UsageError, match="epoch 4 did not start with a takeover: primary is active in epoch 3"):
         report(back, 4)
 
 
@@ -193,7 +193,7 @@ def test_when_retention_took_the_place_it_says_so(home: Home, start: int) -> Non
 
 def test_before_the_new_site_leads_there_is_nothing_to_say() -> None:
     sites = TwoSites.begin(GENESIS_VALUE)
-    with pytest.raises(UsageError, match="no site has taken over yet: primary leads"):
+    with pytest.raises(UsageError, match="no site has taken over yet: primary is active"):
         report(sites)
     sites.copy()
     sites.new.write(COMMAND, sites.command())

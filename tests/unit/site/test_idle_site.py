@@ -40,6 +40,6 @@ def test_it_is_said_and_no_failure(capsys):
     judge([well])
     assert capsys.readouterr().err == ""
     judge([well, idle])
-    assert "no voter runs" in capsys.readouterr().err
+    assert "no voter is running" in capsys.readouterr().err
     with pytest.raises(DependencyError):
         judge([idle, {**well, "unreachable": ["Redis is away"]}])

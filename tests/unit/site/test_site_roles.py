@@ -20,14 +20,15 @@ def test_after_a_planned_takeover_the_old_site_follows() -> None:
     assert [roles_of("a", False, said)["role"], roles_of("b", True, said)["role"]] == ["standby", "active"]
     half_way = {"a": Said(TOOK, False, 1), "b": Said(BEGAN, False, 1)}
     (debt,) = roles_of("b", True, half_way)["debts"]
-    assert "finality site takeover --planned --to b" in debt["why"]
+    assert "finality site switchover --to b" in debt["why"]
 
 
 def test_after_a_forced_one_its_topics_are_an_archive_until_it_gets_new_ones() -> None:
     said = {"a": Said(BEGAN, False, 1), "b": Said(TOOK, True, 1)}
     found = roles_of("a", True, said)
     assert found["role"] == "archive"
-    assert ["does not know that b leads" in found["debts"][0]["what"], "failback" in found["debts"][1]["why"]] == [
-        True
-    ] * 2
+    assert [
+        "does not record that b is active" in found["debts"][0]["what"],
+        "failback" in found["debts"][1]["why"],
+    ] == [True] * 2
     assert roles_of("a", False, {**said, "a": Said(TOOK, True, 2)}) == {"role": "standby", "generation": 2, "debts": []}

@@ -45,22 +45,27 @@ def test_a_generation_that_was_made_for_the_return_is_named() -> None:
         (Wanted(False, False), seen(), 2, "either --planned or --forced"),
         (Wanted(True, True), seen(), 2, "either --planned or --forced"),
         (PLANNED._replace(to="c"), seen(), 2, "unknown site 'c'"),
-        (PLANNED._replace(to="a"), seen(), 2, "a leads already, in epoch 1"),
+        (PLANNED._replace(to="a"), seen(), 2, "a is already active, in epoch 1"),
         (PLANNED, {"a": A}, 2, "--to SITE"),
         (PLANNED, seen(c=B), 2, "--to b or --to c"),
         (FORCED._replace(fenced=""), seen(a=AWAY), 2, "--fenced"),
-        (PLANNED, seen(a=AWAY), 3, "if it is lost, say --forced"),
+        (PLANNED, seen(a=AWAY), 3, "if it is lost, use 'finality site failover'"),
         (PLANNED, seen(b=AWAY), 3, "b cannot take over: no broker answers"),
         (FORCED, seen(a=AWAY, b=AWAY), 3, "no broker answers"),
-        (PLANNED, seen(b=B._replace(voters={"s1": 2})), 1, "1 voters of b live, 2 must agree"),
-        (PLANNED, seen(b=B._replace(voters={"s1": 2, "s2": 1})), 1, "s2 at b run a build that knows no takeovers"),
+        (PLANNED, seen(b=B._replace(voters={"s1": 2})), 1, "b has 1 running voter, but its quorum is 2"),
+        (
+            PLANNED,
+            seen(b=B._replace(voters={"s1": 2, "s2": 1})),
+            1,
+            "at b run a release that does not support takeovers: s2",
+        ),
         (PLANNED, seen(b=B._replace(fold=1)), 1, "finality site fold 2"),
-        (PLANNED, seen(b=B._replace(is_mirrored=True)), 1, "fed by a foreign mirror"),
-        (PLANNED, seen(b=B._replace(quarantined="s1 at index 7")), 4, "QUARANTINED: b computed something else: s1"),
-        (PLANNED, seen(b=B._replace(lag=None)), 1, "b has no copy yet"),
+        (PLANNED, seen(b=B._replace(is_mirrored=True)), 1, "fed by an external mirror"),
+        (PLANNED, seen(b=B._replace(quarantined="s1 at index 7")), 4, "QUARANTINED: b computed different results: s1"),
+        (PLANNED, seen(b=B._replace(lag=None)), 1, "b has no replicated data yet"),
         (PLANNED, seen(b=B._replace(lag=(20_000, 3.0))), 1, "--behind 20000"),
-        (PLANNED, seen(b=B._replace(lag=(20, 45.0))), 1, "lacks 20 records of 45 s"),
-        (FORCED, seen(), 1, "a answers, and r1 run there"),
+        (PLANNED, seen(b=B._replace(lag=(20, 45.0))), 1, "is 20 records (45 s) behind"),
+        (FORCED, seen(), 1, "a is reachable and has running voters (r1); use 'finality site switchover'"),
         (PLANNED, seen(b=B._replace(leads=MOVED), a=A._replace(leads=ActiveSite(2, "c", 1))), 4, "EPOCH_FORKED"),
     ],
     ids=str,
@@ -83,13 +88,15 @@ def test_the_same_words_go_on_with_a_takeover_and_never_undo_it() -> None:
     assert (again.target, again.planned, again.is_ordered) == (MOVED, True, True)
     assert not judge(PLANNED._replace(to="b"), after(5.0, is_forced=True)).planned
     assert not judge(FORCED._replace(to="b"), after(5.0)).planned
-    with pytest.raises(FinalityError, match="b took over 5 s ago: say --to b to go on with that, or --to a"):
+    with pytest.raises(FinalityError, match="b took over 5 s ago; use --to b to finish that takeover, or --to a"):
         judge(PLANNED, after(5.0, epoch=2))
     assert judge(PLANNED, after(9_999.0, epoch=2)).target == ActiveSite(3, "a", 1)
-    with pytest.raises(FinalityError, match="b leads already, in epoch 2"):
+    with pytest.raises(FinalityError, match="b is already active, in epoch 2"):
         judge(PLANNED._replace(to="b"), after(9_999.0, epoch=2))
 
 
 def test_a_takeover_that_did_not_end_goes_first() -> None:
-    with pytest.raises(FinalityError, match="b is taking over: go on with that"):
+    with pytest.raises(
+        FinalityError, match="b is still taking over; to finish that first, run the command again with --to b"
+    ):
         judge(PLANNED._replace(to="a"), after(60.0, epoch=1))

@@ -96,7 +96,7 @@ def test_a_source_is_found_by_its_name_with_its_settings() -> None:
 def test_a_name_of_no_source_is_told_with_the_nearest_one() -> None:
     with pytest.raises(UsageError, match="did you mean 'openlineage'"):
         source_by_name("open-lineage")
-    with pytest.raises(UsageError, match="known are"):
+    with pytest.raises(UsageError, match="use one of"):
         source_by_name("zzz")
     with pytest.raises(UsageError, match="does not exist"):
         build({"nobody": SourceSettings()})

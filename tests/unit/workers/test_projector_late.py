@@ -118,6 +118,6 @@ def test_a_topic_that_somebody_else_began_meanwhile_is_not_gone_on_with() -> Non
     targets = {topic: Target() for topic in PLAIN_TOPICS}
     targets["deltas"] = Target(before[-1].number // 2)
     one = projector(start, targets, PLAIN_TOPICS)
-    with pytest.raises(DependencyError, match="begun by another projector") as fault:
+    with pytest.raises(DependencyError, match="another projector has just started writing") as fault:
         drain(one)
     assert fault.value.disposition is Disposition.HALT

@@ -36,7 +36,7 @@ def _key(options: ReceiverOptions) -> str:
     try:
         key = Path(options.key_file).read_text("utf-8").strip()
     except (OSError, UnicodeDecodeError) as error:
-        reason = error.strerror if isinstance(error, OSError) else "it is no text"
+        reason = error.strerror if isinstance(error, OSError) else "it is not a text file"
         raise UsageError(f"key_file {options.key_file} cannot be read: {reason}") from None
     if not key:
         raise UsageError(f"key_file {options.key_file} is empty")

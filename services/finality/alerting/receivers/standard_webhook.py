@@ -39,7 +39,7 @@ class StandardWebhook:
         except (Error, ValueError):
             self._secret = b""
         if not secret.startswith(_PREFIX) or len(self._secret) not in _SECRET:
-            raise UsageError(f"the key of a webhook is {_PREFIX} and 24 to 64 random bytes in base64")
+            raise UsageError(f"a webhook key must be {_PREFIX} followed by 24 to 64 random bytes in base64")
 
     def post(self, news: News, now: int) -> Post:
         """See `Kind`."""

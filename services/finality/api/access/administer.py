@@ -42,11 +42,11 @@ class Tokens:
         Raises `UsageError` for a name that another one has, `DependencyError`.
         """
         if not name or not name.isprintable() or len(name) > 100:
-            raise UsageError("a token's name has 1 to 100 printable characters")
+            raise UsageError("a token name must have 1 to 100 printable characters")
         if not tenants or "" in tenants:
-            raise UsageError(f"name the tenants that it is for, or '{ALL}' for all of them")
+            raise UsageError(f"specify the token's tenants, or '{ALL}' for all tenants")
         if any(token.name == name for token in self.register.tokens.values()):
-            raise UsageError(f"there is a token {name!r} already; remove it first, or choose another name")
+            raise UsageError(f"token {name!r} already exists; remove it first, or choose another name")
         made, now = make(), time.time_ns()
         seen = None if ALL in tenants else tuple(sorted(set(tenants)))
         ends = now + lasts_ns if lasts_ns else 0
@@ -61,7 +61,7 @@ class Tokens:
         register = self.register
         found = [ident for ident, token in register.tokens.items() if name in (ident, token.name)]
         if not found:
-            raise UsageError(f"there is no token {name!r}; 'finality api token list' names them")
+            raise UsageError(f"token {name!r} does not exist; run 'finality api token list' to list them")
         for ident in found:
             self._notes.say(note_key(TOKEN, ident), None, time.time_ns())
         for ident, session in register.sessions.items():

@@ -85,7 +85,7 @@ def is_own_place(to: str) -> bool:
 def way_there(options: IssuerOptions, there: Endpoints, attempt: Attempt) -> str:
     """Where the browser is sent. Raises `Retry` until the issuer has said where that is."""
     if not is_protected(there.authorization):
-        raise Retry("the issuer has not said where people sign in; try again in a moment")
+        raise Retry("the issuer's authorization endpoint is not known yet; retry in a moment")
     digest = urlsafe_b64encode(sha256(attempt.verifier.encode()).digest()).rstrip(b"=").decode()
     asked = {
         "response_type": "code",
@@ -108,7 +108,7 @@ def issuer_route(options: IssuerOptions) -> Route:
 def exchanged(options: IssuerOptions, there: Endpoints, attempt: Attempt, code: str) -> str:
     """The ID token for a code, "" where the issuer refuses it. Raises `DependencyError` where it does not answer."""
     if not is_protected(there.token):
-        raise Retry("the issuer has not said where codes are exchanged; try again in a moment")
+        raise Retry("the issuer's token endpoint is not known yet; retry in a moment")
     asked = {
         "grant_type": "authorization_code",
         "code": code,
@@ -126,14 +126,14 @@ def exchanged(options: IssuerOptions, there: Endpoints, attempt: Attempt, code: 
     try:
         response = send(Request("POST", there.token, headers, urlencode(asked).encode()), route, _TIMEOUT_S, _LARGEST)
     except RequestFailed as error:
-        raise DependencyError(f"the issuer does not answer: {error}") from None
+        raise DependencyError(f"the issuer is unreachable: {error}") from None
     if response.status in (400, 401):
         return ""
     if not response.is_success:
-        raise DependencyError(f"the issuer answered {response.status}; try again in a moment")
+        raise DependencyError(f"the issuer responded with {response.status}; retry in a moment")
     try:
         document = msgspec.json.decode(response.body, type=dict[str, object])
     except (ValueError, msgspec.MsgspecError) as error:
         reason = response.body_error or type(error).__name__
-        raise DependencyError(f"the issuer's answer cannot be read: {reason}") from None
+        raise DependencyError(f"the issuer's response cannot be read: {reason}") from None
     return str(document.get("id_token", ""))

@@ -58,7 +58,7 @@ class Issuer:
             self._keys = self._fetched()
             self.trouble = ""
         except (DependencyError, jwt.PyJWTError) as error:
-            self.trouble = f"no keys from {self._options.issuer}: {error}"
+            self.trouble = f"cannot fetch signing keys from {self._options.issuer}: {error}"
         self._is_wanted = False
 
     def guest(self, text: str) -> Guest | None:
@@ -107,7 +107,7 @@ class Issuer:
         """Have the keys fetched, unless they were just now: nobody may have the issuer asked at will."""
         if monotonic() - self._asked_at >= _PAUSE_S or not self._keys:
             self._is_wanted = True
-            raise Retry("the issuer's keys are being fetched; ask again in some seconds")
+            raise Retry("the issuer's keys are being fetched; retry in a few seconds")
 
     def _of(self, claims: Mapping[str, Any]) -> Guest | None:
         roles = [role for role in _ROLES if role in _words(claims.get(self._options.role_claim))]
@@ -121,7 +121,9 @@ class Issuer:
         issuer = self._options.issuer
         description = _document(f"{issuer.rstrip('/')}/.well-known/openid-configuration", self._route)
         if description.get("issuer") != issuer:
-            raise DependencyError(f"it calls itself {description.get('issuer')!r}: write api.oidc.issuer so")
+            raise DependencyError(
+                f"the issuer identifies itself as {description.get('issuer')!r}; set api.oidc.issuer to that value"
+            )
         self._there = Endpoints(*(str(description.get(f"{name}_endpoint", "")) for name in Endpoints._fields))
         keys = jwt.PyJWKSet.from_dict(_document(str(description.get("jwks_uri")), self._route))
         return {key.key_id or "": key for key in keys if key.algorithm_name in _PUBLIC and key.public_key_use != "enc"}
@@ -134,7 +136,7 @@ def _words(claim: Any) -> frozenset[str]:
 
 def _document(address: str, route: Route) -> dict[str, Any]:
     if not is_protected(address):
-        raise DependencyError(f"{address!r} must begin with https://")
+        raise DependencyError(f"{address!r} must start with https://")
     if not route.allows(address):
         raise DependencyError(f"{address} is not on the allow-list; add it to api.oidc.targets")
     try:

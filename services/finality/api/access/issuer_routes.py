@@ -36,9 +36,9 @@ class WaysIn(msgspec.Struct):
 def issuer_routes(gate: Gate, people: People | None) -> Router:
     """`/api/v1/sign-in`."""
 
-    @get("/ways", summary="Ways to sign in", sync_to_thread=False, responses=may_answer(), security=ANYBODY)
+    @get("/ways", summary="List sign-in methods", sync_to_thread=False, responses=may_answer(), security=ANYBODY)
     def ways() -> WaysIn:
-        """Which issuer lets people in; needs no token."""
+        """Returns the single sign-on issuer, if one is configured. Requires no authentication."""
         return WaysIn(people.place if people is not None else "")
 
     @get("/begin", include_in_schema=False, sync_to_thread=False)
@@ -60,10 +60,12 @@ def issuer_routes(gate: Gate, people: People | None) -> Router:
         """Begin a session for who comes back. The page that follows is ours, so the browser sends the new cookie."""
         attempt = Attempt.of(request.cookies.get(ATTEMPT, ""))
         if attempt is None or not hmac.compare_digest(attempt.state.encode(), returned.encode()):
-            raise PermissionDeniedException("this sign-in was not begun here, or too long ago; begin again")
+            raise PermissionDeniedException("this sign-in has expired or was not started here; sign in again")
         found = None if error or not code else gate.sign_in(_known(people).exchanged(attempt, code))
         if found is None:
-            raise PermissionDeniedException("the issuer knows you, but gives you no role here; ask an administrator")
+            raise PermissionDeniedException(
+                "you are authenticated but have no role in Finality; ask an administrator for one"
+            )
         cookies = [*cookies_of(request, found.text, found.lasts_s), _cookie(request, "", 0)]
         return Response(_PAGE.format(to=escape(attempt.to)), media_type=MediaType.HTML, cookies=cookies)
 
@@ -72,7 +74,7 @@ def issuer_routes(gate: Gate, people: People | None) -> Router:
 
 def _known(people: People | None) -> People:
     if people is None or not people.place:
-        raise PermissionDeniedException("nobody signs in by an issuer here: api.oidc.client_id is not set")
+        raise PermissionDeniedException("single sign-on is not configured: api.oidc.client_id is not set")
     return people
 
 

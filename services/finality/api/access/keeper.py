@@ -67,7 +67,7 @@ class Keeper:
             self._take()
             trouble = self._followed.trouble
         if trouble:
-            SERVICE_LOG.begins("notes_not_written", f"the topic of notes takes no record: {trouble}", calm_s=_CALM_S)
+            SERVICE_LOG.begins("notes_not_written", f"cannot write to the notes topic: {trouble}", calm_s=_CALM_S)
         SERVICE_LOG.look()
 
     def used(self, ident: str) -> None:

@@ -21,7 +21,7 @@ from finality.api.visitor import Role, Visitor
 __all__ = ["SIGNED_IN", "Me", "SignIn", "cookies_of", "is_local", "session_routes"]
 
 _BEARER = {"WWW-Authenticate": "Bearer"}
-_SIGNED_OUT = may_answer(403) | {204: ResponseSpec(None, description="There is no session any more.")}
+_SIGNED_OUT = may_answer(403) | {204: ResponseSpec(None, description="The session has ended.")}
 SIGNED_IN = "finality_signed_in"  # a cookie that tells our pages, and nobody else, that there is a session
 
 
@@ -46,29 +46,30 @@ def session_routes(gate: Gate) -> Router:
         "/", summary="Sign in", sync_to_thread=True, status_code=201, responses=may_answer(403, 413), security=ANYBODY
     )
     def sign_in(request: Request[Any, Any, Any], data: JSONBody[SignIn]) -> Response[Me]:
-        """Exchange a token for the session's cookie."""
+        """Exchanges a token for a session cookie."""
         if is_foreign(request.headers):
-            raise PermissionDeniedException("sign in on the pages of this API")
+            raise PermissionDeniedException("cross-origin sign-in is not allowed; sign in on this server's dashboard")
         found = gate.sign_in(data.token)
         if found is None:
             raise NotAuthorizedException(
-                "nobody signs in with this token: it has ended, or is for producers", headers=_BEARER
+                "this token cannot be used to sign in: it is invalid, has expired, or is a producer token",
+                headers=_BEARER,
             )
         return Response(_me(found.visitor), status_code=201, cookies=cookies_of(request, found.text, found.lasts_s))
 
-    @get("/", summary="Who asks", sync_to_thread=False, responses=may_answer())
+    @get("/", summary="Get the current user", sync_to_thread=False, responses=may_answer())
     def who(request: Request[Any, Any, Any]) -> Me:
-        """The name, role and tenants of whoever asks."""
+        """Returns the caller's name, role and tenants."""
         visitor = gate.visitor(request.headers, request.cookies)
         if visitor is None:
-            raise NotAuthorizedException("sign in, or send a token", headers=_BEARER)
+            raise NotAuthorizedException("authentication is required; sign in, or send a token", headers=_BEARER)
         return _me(visitor)
 
     @delete("/", summary="Sign out", sync_to_thread=True, status_code=204, responses=_SIGNED_OUT, security=ANYBODY)
     def sign_out(request: Request[Any, Any, Any]) -> Response[None]:
-        """End the session, here and for whoever else has its cookie."""
+        """Ends the session, which invalidates every copy of its cookie."""
         if is_foreign(request.headers):
-            raise PermissionDeniedException("sign out on the pages of this API")
+            raise PermissionDeniedException("cross-origin sign-out is not allowed; sign out on this server's dashboard")
         gate.sign_out(request.cookies.get(COOKIE, ""))
         return Response(None, status_code=204, cookies=cookies_of(request, "", 0))
 

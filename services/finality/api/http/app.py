@@ -48,7 +48,7 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = ()) -> KeyPath
         openapi_config=OpenAPIConfig(
             title="Finality",
             version="1",
-            description="How jobs ended, what they owe, and the proof.",
+            description="Job outcomes, unmet requirements and their proofs.",
             path=ROOT,
             components=Components(security_schemes=SCHEMES),
             security=VISITORS,

@@ -28,7 +28,9 @@ def moment(name: str, text: str | None) -> int | None:
         at = datetime.fromisoformat(f"{date}T{minute}{'59' if leap else second}{zone.upper().replace('Z', '+00:00')}")
         span = at - _EPOCH
     except (ValueError, OverflowError):
-        raise UsageError(f"{name}: {text[:40]!r} is no time; write it as 2026-03-10T14:00:00Z") from None
+        raise UsageError(
+            f"{name}: {text[:40]!r} is not a valid time; use a format such as 2026-03-10T14:00:00Z"
+        ) from None
     nanoseconds = (span.days * 86_400 + span.seconds) * 10**9 + int((fraction or "0")[:9].ljust(9, "0"))
     return max(-(2**63), min(nanoseconds, 2**63 - 1))
 

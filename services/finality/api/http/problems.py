@@ -19,17 +19,17 @@ __all__ = ["HANDLERS", "PROBLEM", "VISITOR", "may_answer", "problem"]
 PROBLEM = "application/problem+json"
 VISITOR = "finality.visitor"  # where a request keeps who asks
 _CALM_S = 60.0
-_AWAY = "what this answer needs is away; ask again in a moment"
+_AWAY = "a service that this request depends on is unavailable; retry in a moment"
 _WORDS = {
-    400: "The request is wrong; detail says where.",
-    401: "Nobody is known by what this request carries.",
-    403: "This visitor may not do that.",
-    404: "There is nothing, or nothing that this visitor may see.",
-    405: "This address does not take the method.",
-    409: "It was changed meanwhile.",
-    413: "The body is too large.",
-    429: "Too much at once; Retry-After says when to ask again.",
-    503: "What is needed for the answer is away; ask again later.",
+    400: "The request is invalid. The detail field explains why.",
+    401: "Authentication is missing or invalid.",
+    403: "The caller does not have permission for this request.",
+    404: "The resource does not exist, or the caller may not see it.",
+    405: "This endpoint does not support the method.",
+    409: "The resource was changed by another request.",
+    413: "The request body is too large.",
+    429: "Too many requests. Retry after the time given in Retry-After.",
+    503: "A service that this request depends on is unavailable. Retry later.",
 }
 
 
@@ -69,7 +69,7 @@ def _of_any(request: Request[Any, Any, Any], error: Exception) -> Response[bytes
     """A fault of ours: told to whoever runs the service, not to who asks."""
     text = f"{request.method} {request.scope.get('path_template', '')}: {type(error).__name__}: {error}"
     SERVICE_LOG.begins("request_failed", text[:500], calm_s=_CALM_S, level="error")
-    return problem(500, "the service made a mistake; its log says more")
+    return problem(500, "internal error; see the log of the API service")
 
 
 HANDLERS: dict[int | type[Exception], Any] = {

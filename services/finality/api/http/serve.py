@@ -71,8 +71,6 @@ def _listen(address: Address) -> socket.socket:
     try:
         made = socket.create_server(address, family=family, backlog=_BACKLOG)
     except OSError as error:
-        raise UsageError(
-            f"--listen {address}: {error.strerror or error}; name a free address of this machine"
-        ) from None
+        raise UsageError(f"--listen {address}: {error.strerror or error}; use a free address on this machine") from None
     # asyncio sends without delay on sockets that name their protocol only; else each answer waits 40 ms for an ACK
     return socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP, fileno=made.detach())

@@ -30,10 +30,11 @@ def doorkeeper(access: Access) -> Callable[[Connection, BaseRouteHandler], None]
         visitor = access.visitor(dict(connection.headers), connection.cookies)
         address = connection.client.host if connection.client else ""
         if not rate.takes(f"visitor {visitor.name}" if visitor is not None else f"address {address}"):
-            raise TooManyRequestsException("too many requests; ask more slowly", headers={"Retry-After": "1"})
+            raise TooManyRequestsException("rate limit exceeded; send fewer requests", headers={"Retry-After": "1"})
         if visitor is None:
             raise NotAuthorizedException(
-                "sign in, or send a token as 'Authorization: Bearer TOKEN'", headers={"WWW-Authenticate": "Bearer"}
+                "authentication is required; sign in, or send a token as 'Authorization: Bearer TOKEN'",
+                headers={"WWW-Authenticate": "Bearer"},
             )
         connection.scope["state"][VISITOR] = visitor
         connection.scope["state"][_COUNTS] = partial(_counts, access, connection, visitor)
@@ -63,4 +64,6 @@ def visitor_of(request: Request[Any, Any, Any]) -> Visitor:
 def must_be(visitor: Visitor, role: Role) -> None:
     """Raises 403 for who has a lower role."""
     if not visitor.may(role):
-        raise PermissionDeniedException(f"this needs the role {role}; {visitor.name} is {visitor.role}")
+        raise PermissionDeniedException(
+            f"this request requires the role {role}; {visitor.name} has the role {visitor.role}"
+        )

@@ -9,9 +9,11 @@ from finality.api.access.gate import COOKIE
 __all__ = ["ANYBODY", "SCHEMES", "SENDERS", "VISITORS"]
 
 SCHEMES: dict[str, SecurityScheme | Reference] = {
-    "token": SecurityScheme("http", "From `finality api token add`, or of the OpenID Connect issuer.", scheme="bearer"),
+    "token": SecurityScheme(
+        "http", "A token from `finality api token add` or from the OpenID Connect issuer.", scheme="bearer"
+    ),
     "session": SecurityScheme("apiKey", "From `POST /api/v1/session`.", COOKIE, "cookie"),
-    "password": SecurityScheme("http", "Any name, and a token as the password.", scheme="basic"),
+    "password": SecurityScheme("http", "Any user name, with a token as the password.", scheme="basic"),
     "github": SecurityScheme("apiKey", "GitHub's signature of the body.", "X-Hub-Signature-256", "header"),
     "gitlab": SecurityScheme("apiKey", "The secret token of GitLab's webhook.", "X-Gitlab-Token", "header"),
 }

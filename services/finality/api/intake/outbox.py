@@ -78,7 +78,7 @@ class Outbox:
                 raise Rejected("TOO_LARGE", f"event {number} has {size} bytes, at most {DEFAULT_MAX_BYTES}")
         site = self._leader()
         if not site:
-            raise Retry("it is not known yet which site leads; send it again in a moment")
+            raise Retry("the active site is not known yet; retry in a moment")
         place, topic = (site, source), self._names.raw(source)
         deadline = monotonic() + self._limit_s
         partitions = await self._partitions(place, topic)
@@ -92,12 +92,14 @@ class Outbox:
                 line.open.add(ticket)
             while tickets & line.open:
                 if monotonic() > deadline:
-                    raise DependencyError(f"topic {topic} did not take it within {self._limit_s:g} s; send it again")
+                    raise DependencyError(
+                        f"topic {topic} did not acknowledge the events within {self._limit_s:g} s; send them again"
+                    )
                 await asyncio.sleep(_LOOK_S)
                 line.look()
             errors = sorted({line.errors[ticket] for ticket in tickets & line.errors.keys()})
             if errors:
-                raise DependencyError(f"topic {topic} did not take it ({', '.join(errors)}); send it again")
+                raise DependencyError(f"topic {topic} did not accept the events ({', '.join(errors)}); send them again")
         finally:
             line.open -= tickets
             for ticket in tickets:
@@ -111,7 +113,7 @@ class Outbox:
             _, count = await sync_to_thread(describe, self._sites[place[0]], topic, self._limit_s)
         except FinalityError as error:
             if known is None:
-                raise DependencyError(f"{error}; 'finality setup apply' makes topics of sources") from None
+                raise DependencyError(f"{error}; run 'finality setup apply' to create the source topics") from None
             count = known.partitions
         self._topics[place] = _Topic(count, monotonic())
         return count

@@ -52,10 +52,10 @@ def records_in(
                 raise UsageError(f"event {number}: {error}") from None
             events = ()
         if sender is not None and not all(_is_of(sender, one) for one in events):
-            raise Foreign(f"event {number}: {sender.name} may not send events of this tenant")
+            raise Foreign(f"event {number}: {sender.name} does not have permission to send events for this tenant")
         found.append(Sent(events[0].job.encode() if events else value[:64], value, carried))
     if not found:
-        raise UsageError("there is no event in the body")
+        raise UsageError("the request body contains no events")
     return found
 
 
@@ -67,7 +67,7 @@ def _values(source: Source, media: str, body: bytes) -> Iterator[bytes]:
         try:
             yield from map(bytes, msgspec.json.decode(body, type=list[msgspec.Raw]))
         except msgspec.DecodeError as error:
-            raise UsageError(f"the body is no JSON: {error}") from None
+            raise UsageError(f"the request body is not valid JSON: {error}") from None
     elif body.strip():
         yield body
 

@@ -42,7 +42,9 @@ from finality.sources.registry import build, pin
 __all__ = ["BODY", "Accepted", "intake_routes"]
 
 BODY = 8_000_000  # bytes of a request
-_UNREAD = ResponseSpec(Problem, generate_examples=False, description="Another format than JSON.", media_type=PROBLEM)
+_UNREAD = ResponseSpec(
+    Problem, generate_examples=False, description="The content type is not supported. Send JSON.", media_type=PROBLEM
+)
 _BEARER = {"WWW-Authenticate": "Bearer"}
 
 
@@ -66,10 +68,10 @@ class _WithEvents(Operation):
         one = Schema(type=OpenAPIType.OBJECT)
         some = Schema(one_of=[one, Schema(type=OpenAPIType.ARRAY, items=one, min_items=1)])
         example = {"job": "acme/canonical/prod/nightly/7", "phase": "SUCCEEDED"}
-        lines = Schema(type=OpenAPIType.STRING, description="One JSON object in each line.")
+        lines = Schema(type=OpenAPIType.STRING, description="One JSON object per line.")
         self.request_body = RequestBody(
             {JSON[0]: OpenAPIMediaType(some, example), LINES[0]: OpenAPIMediaType(lines)},
-            "Events as the source writes them. Only `canonical` takes an array.",
+            "Events in the source's own format. Only `canonical` accepts an array.",
             required=True,
         )
 
@@ -98,7 +100,7 @@ def intake_routes(context: Context, gate: Gate, outbox: Outbox | None = None) ->
         address = request.client.host if request.client else ""
         if not rate.takes(f"sender {sender.name}" if sender is not None else f"address {address}"):
             raise TooManyRequestsException(
-                "too many deliveries; send more events at once", headers={"Retry-After": "1"}
+                "rate limit exceeded; send more events in each request", headers={"Retry-After": "1"}
             )
         if sender is None and source not in secrets:
             raise _unknown(gate, request.headers)
@@ -108,7 +110,7 @@ def intake_routes(context: Context, gate: Gate, outbox: Outbox | None = None) ->
         if sender is None and not (found and is_signed(found.name, secrets.get(source, ()), request.headers, body)):
             raise _unknown(gate, request.headers)
         if found is None:
-            raise NotFoundException(f"there is no source {source!r}; 'finality sources list' names them")
+            raise NotFoundException(f"source {source!r} does not exist; run 'finality sources list' to list them")
         records = await sync_to_thread(_records, found, media, dict(request.headers), body, sender)
         try:
             await box.send(source, records)
@@ -134,17 +136,21 @@ def _to_the_leader(context: Context) -> Outbox:
 def _media_of(headers: Mapping[str, str]) -> str:
     media = headers.get("content-type", "").partition(";")[0].strip().lower()
     if media not in JSON + LINES:
-        raise UnsupportedMedia(f"send {JSON[0]} or {LINES[0]}; webhooks have a setting for that")
+        raise UnsupportedMedia(
+            f"set Content-Type to {JSON[0]} or {LINES[0]}; for a webhook, change the content type in its settings"
+        )
     if headers.get("content-encoding", "identity") != "identity":
-        raise UnsupportedMedia("send it without Content-Encoding")
+        raise UnsupportedMedia("compressed requests are not supported; send the body without Content-Encoding")
     return media
 
 
 def _unknown(gate: Gate, headers: Mapping[str, str]) -> HTTPException:
     """What is said to who may not send. A webhook is not told what is wrong with its proof."""
     if gate.visitor(headers, {}) is not None:
-        return PermissionDeniedException("this needs a token with the role producer or operator")
-    return NotAuthorizedException("send a token, or a webhook's secret that is configured here", headers=_BEARER)
+        return PermissionDeniedException("this request requires a token with the role producer or operator")
+    return NotAuthorizedException(
+        "authentication is required; send a token or a configured webhook secret", headers=_BEARER
+    )
 
 
 def _records(source: Source, media: str, headers: Mapping[str, str], body: bytes, sender: Visitor | None) -> list[Sent]:

@@ -23,16 +23,16 @@ Ask = Request[Any, Any, Any]
 def alert_routes(access: Access, listing: Listing) -> Router:
     """`/api/v1/job-alerts` and `/api/v1/silences`."""
 
-    @get("/job-alerts", responses=may_answer(), sync_to_thread=False)
+    @get("/job-alerts", summary="List job alerts", responses=may_answer(), sync_to_thread=False)
     def job_alerts(request: Ask) -> list[JobAlert]:
-        """Open alerts on jobs, the newest first."""
+        """Lists open job alerts, newest first."""
         visitor = visitor_of(request)
         rows = [row for row in listing.alerts(_now()) if visitor.sees(row.alert.tenant)]
         return msgspec.convert(list(map(alert_row, rows)), list[JobAlert])
 
-    @get("/silences", responses=may_answer(), sync_to_thread=False)
+    @get("/silences", summary="List silences", responses=may_answer(), sync_to_thread=False)
     def silences(request: Ask) -> list[SilenceRow]:
-        """Silences that are not over."""
+        """Lists current and future silences of job alerts."""
         found = []
         for ident, row in sorted(listing.silences.items(), key=lambda item: (item[1].begins, item[0])):
             if tenant := _tenant_for(visitor_of(request), row):

@@ -47,44 +47,53 @@ def contract_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     """The addresses under `/api/v1/contracts`."""
     folding = Lock()
 
-    @get("/contracts", responses=may_answer(), sync_to_thread=True)
+    @get("/contracts", summary="List contracts", responses=may_answer(), sync_to_thread=True)
     def contracts(request: Request[Any, Any, Any]) -> list[ContractRow]:
-        """The newest version of every contract that was applied."""
+        """Lists the latest version of every applied contract."""
         visitor = visitor_of(request)
         return [_row(applied) for applied in given.contracts() if visitor.sees(applied.contract.tenant)]
 
-    @post("/contracts/check", responses=may_answer(413), status_code=200, sync_to_thread=True)
+    @post(
+        "/contracts/check",
+        summary="Validate contracts",
+        responses=may_answer(413),
+        status_code=200,
+        sync_to_thread=True,
+    )
     def check(request: Request[Any, Any, Any], data: JSONBody[ContractText]) -> list[CheckedContract]:
-        """Every fault of a contract file, by document, alone and beside the contracts that rule. It applies nothing."""
+        """Validates each document of a contract file, alone and against the applied contracts. Applies nothing."""
         visitor = visitor_of(request)
         ruling = [applied.contract for applied in given.contracts() if visitor.sees(applied.contract.tenant)]
         return [_checked(*_beside(ruling, *found)) for found in load_contracts(data.text, _NAME)]
 
     @post(
         "/contracts/dry-run",
+        summary="Dry-run contracts",
         responses=may_answer(413),
         status_code=200,
         sync_to_thread=True,
         request_max_body_size=EVENTS_BODY,
     )
     def dry_run(data: JSONBody[RehearsalAsked]) -> Rehearsal:
-        """What would come of recorded events under these contracts. It applies nothing."""
+        """Evaluates recorded events against the given contracts. Applies nothing."""
         contracts = [_sound(*found) for found in load_contracts(data.contract, _NAME)]
         if not folding.acquire(blocking=False):
-            raise TooManyRequestsException("another dry run is under way; ask again in a moment", headers=_WAIT)
+            raise TooManyRequestsException("another dry run is in progress; retry in a moment", headers=_WAIT)
         try:
             return _rehearse(contracts, data)
         finally:
             folding.release()
 
-    @put("/contracts", responses=may_answer(403, 413), sync_to_thread=True)
+    @put("/contracts", summary="Apply a contract", responses=may_answer(403, 413), sync_to_thread=True)
     def apply(request: Request[Any, Any, Any], data: JSONBody[ContractText]) -> ContractRow:
-        """Make a contract the newest of its name: jobs that begin from now on are judged by it. For operators."""
+        """Applies a new version of a contract to jobs that start from now on. Requires the operator role."""
         visitor = visitor_of(request)
         must_be(visitor, "operator")
         contract = _sound(*load_contract(data.text, _NAME))
         if not visitor.sees(contract.tenant):
-            raise PermissionDeniedException(f"{visitor.name} may not apply contracts of tenant {contract.tenant}")
+            raise PermissionDeniedException(
+                f"{visitor.name} does not have permission to apply contracts for tenant {contract.tenant}"
+            )
         number, warnings = given.apply(contract)
         return _row(Applied(contract, number), warnings)
 

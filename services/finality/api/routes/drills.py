@@ -23,7 +23,7 @@ __all__ = ["drill_routes"]
 
 Ask = Request[Any, Any, Any]
 _HTML = "text/html"
-_PAGE = ResponseSpec(str, generate_examples=False, description="The page.", media_type=_HTML)
+_PAGE = ResponseSpec(str, generate_examples=False, description="The report as an HTML page.", media_type=_HTML)
 _HEADERS = {  # it needs its own style, and nothing else
     "Content-Security-Policy": "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; frame-ancestors 'none'",
     "X-Content-Type-Options": "nosniff",
@@ -34,26 +34,29 @@ _HEADERS = {  # it needs its own style, and nothing else
 def drill_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     """The addresses under `/api/v1/drills`."""
 
-    @get("/drills", responses=may_answer(), sync_to_thread=True)
+    @get("/drills", summary="List drills", responses=may_answer(), sync_to_thread=True)
     def drills(request: Ask) -> list[DrillRow]:
-        """Failover drills whose reports lie on this machine, the newest first."""
+        """Lists the failover drills whose reports are stored on this machine, newest first."""
         sees_all = visitor_of(request).tenants is None
         return [_drill(row, sees_all) for row in reversed(given.drills())]
 
     @get(
         "/drills/{drill:str}/report",
+        summary="Get a drill report",
         responses={**may_answer(403, 404), 200: _PAGE},
         media_type=_HTML,
         sync_to_thread=True,
     )
     def drill_report(request: Ask, drill: FromPath[str]) -> Response[bytes]:
-        """The report of one, as a page. For who sees all tenants."""
+        """Returns a drill's report as an HTML page. Requires access to all tenants."""
         if visitor_of(request).tenants is not None:
-            raise PermissionDeniedException("the report names jobs of all tenants; this needs a token for all of them")
+            raise PermissionDeniedException(
+                "the report contains jobs of all tenants, so it requires a token for all tenants"
+            )
         folders = [Path(row["report"]) for row in given.drills()]
         found = next((folder / "report.html" for folder in folders if folder.name == drill), None)
         if found is None or not found.is_file():
-            raise NotFoundException("no drill has left this report; /api/v1/drills names those that did")
+            raise NotFoundException("this drill report does not exist; /api/v1/drills lists the available reports")
         return Response(found.read_bytes(), media_type=_HTML, headers=_HEADERS)
 
     return [drills, drill_report]

@@ -21,9 +21,9 @@ __all__ = ["expected_routes"]
 def expected_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/expected`."""
 
-    @get("/expected", responses=may_answer(), sync_to_thread=True)
+    @get("/expected", summary="List expected runs", responses=may_answer(), sync_to_thread=True)
     def expected(request: Request[Any, Any, Any]) -> list[ExpectedRuns]:
-        """When the next runs are due, and which never came, of each contract that expects some; the next one first."""
+        """Lists upcoming and missed runs for each contract that expects runs, soonest first."""
         visitor = visitor_of(request)
         contracts = [row.contract for row in given.contracts() if visitor.sees(row.contract.tenant)]
         rows = sorted(

@@ -48,9 +48,7 @@ def export_routes(given: Given) -> Sequence[HTTPRouteHandler]:
 
     def export(query: JobQuery, shape: Callable[[Iterable[Job]], bytes], head: bytes, kind: str, name: str) -> Stream:
         if not free.acquire(blocking=False):
-            raise TooManyRequestsException(
-                "other exports are under way; ask again later", headers={"Retry-After": "10"}
-            )
+            raise TooManyRequestsException("too many exports are in progress; retry later", headers=_WAIT)
         body = parts(query, shape)
         next(body)  # from here on, whoever drops it releases the place
         return Stream(
@@ -59,7 +57,7 @@ def export_routes(given: Given) -> Sequence[HTTPRouteHandler]:
             headers={"Content-Disposition": f'attachment; filename="{name}"', "Cache-Control": "no-store"},
         )
 
-    @get("/jobs.csv", responses={**may_answer(), 200: _as(_CSV)}, media_type=_CSV, sync_to_thread=True)
+    @get("/jobs.csv", summary="Export as CSV", responses=_responses(_CSV), media_type=_CSV, sync_to_thread=True)
     def as_csv(
         request: Request[Any, Any, Any],
         tenant: Word = "",
@@ -71,11 +69,13 @@ def export_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         until: Until = None,
         text: Text = "",
     ) -> Stream:
-        """All jobs of a query, for spreadsheets. A cell that would be a formula begins with an apostrophe."""
+        """Exports all matching jobs as CSV. A cell that looks like a formula is prefixed with an apostrophe."""
         query = query_of(visitor_of(request), tenant, source, contract, outcome, owing, since, until, text)
         return export(query, _table, _rows([_COLUMNS]), _CSV, "jobs.csv")
 
-    @get("/jobs.ndjson", responses={**may_answer(), 200: _as(_LINES)}, media_type=_LINES, sync_to_thread=True)
+    @get(
+        "/jobs.ndjson", summary="Export as NDJSON", responses=_responses(_LINES), media_type=_LINES, sync_to_thread=True
+    )
     def as_lines(
         request: Request[Any, Any, Any],
         tenant: Word = "",
@@ -87,11 +87,15 @@ def export_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         until: Until = None,
         text: Text = "",
     ) -> Stream:
-        """All jobs of a query, one JSON document a line."""
+        """Exports all matching jobs, one JSON document per line."""
         query = query_of(visitor_of(request), tenant, source, contract, outcome, owing, since, until, text)
         return export(query, _documents, b"", _LINES, "jobs.ndjson")
 
     return [as_csv, as_lines]
+
+
+def _responses(kind: str) -> dict[int, Any]:
+    return {**may_answer(), 200: _as(kind)}
 
 
 def _as(kind: str) -> ResponseSpec:

@@ -28,7 +28,10 @@ _WAIT = {"Retry-After": "10"}
 Key = Annotated[
     str,
     Parameter(
-        description="Key of a job. Its % is written %25, its slashes stay; a part . or .. is %252E or %252E%252E."
+        description=(
+            "The job key. Encode % as %25 and leave slashes as they are. Write a segment . or .. as %252E or "
+            "%252E%252E."
+        )
     ),
 ]
 Ask = Request[Any, Any, Any]
@@ -54,9 +57,14 @@ def job_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     """The addresses under `/api/v1/jobs/KEY`."""
     folding = Lock()
 
-    @get("/jobs/{key:str}/contract-state", responses=may_answer(404), sync_to_thread=True)
+    @get(
+        "/jobs/{key:str}/contract-state",
+        summary="Get a job's contract state",
+        responses=may_answer(404),
+        sync_to_thread=True,
+    )
     def contract_state(request: Ask, key: Key) -> ContractState:
-        """What a job owes, what it shows, what it lacks, and the proof."""
+        """Returns a job's requirements, actual values, unmet requirements and proof."""
         job, row = visible_job(given, visitor_of(request), key)
         if row.chain is not None:
             return _with_probe(given, state_of(row.entry, proof_of_row(row, given.site)))
@@ -64,27 +72,35 @@ def job_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         partition, entries = given.history(job, row.partition)
         said = [one for one in entries if one.decoded()["kind"] in ("delta", "outcome", "amendment")]
         if not said:
-            raise NotFoundException("the log does not hold this job's entries any more")
+            raise NotFoundException("the certified log no longer contains this job's entries")
         return _with_probe(given, state_of(said[-1].entry, proof_of(said[-1], partition, given.site)))
 
-    @get("/jobs/{key:str}/history", responses=may_answer(404), sync_to_thread=True)
+    @get("/jobs/{key:str}/history", summary="Get a job's history", responses=may_answer(404), sync_to_thread=True)
     def history(request: Ask, key: Key) -> list[HistoryEntry]:
-        """Every certified entry on a job, the first one first."""
+        """Lists all certified entries of a job, oldest first."""
         job, row = visible_job(given, visitor_of(request), key)
         return [history_entry(one) for one in given.history(job, row.partition)[1]]
 
-    @get("/jobs/{key:str}/orders", responses=may_answer(404), sync_to_thread=True)
+    @get(
+        "/jobs/{key:str}/orders", summary="List a job's action requests", responses=may_answer(404), sync_to_thread=True
+    )
     def orders(request: Ask, key: Key) -> list[OrderRow]:
-        """What executors did for a job in the last 30 days, the newest first."""
+        """Lists a job's action requests from the last 30 days, newest first."""
         job, _ = visible_job(given, visitor_of(request), key)
         return [order_of(*found) for found in given.noted.orders(job)]
 
-    @post("/jobs/{key:str}/verify", responses=may_answer(404), status_code=200, sync_to_thread=True)
+    @post(
+        "/jobs/{key:str}/verify",
+        summary="Verify a job",
+        responses=may_answer(404),
+        status_code=200,
+        sync_to_thread=True,
+    )
     def verify(request: Ask, key: Key) -> Verdict:
-        """Compute the job's partition again from its input, by separate code, and compare."""
+        """Recomputes the job's partition from its input with independent code, and compares the results."""
         _, row = visible_job(given, visitor_of(request), key)
         if not folding.acquire(blocking=False):
-            raise TooManyRequestsException("another partition is being computed; ask again later", headers=_WAIT)
+            raise TooManyRequestsException("another partition is being verified; retry later", headers=_WAIT)
         try:
             found = given.verify(row.partition)
         finally:

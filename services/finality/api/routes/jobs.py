@@ -25,14 +25,20 @@ MOMENT = {"format": "date-time"}
 Word = Annotated[str, Parameter(max_length=512)]
 Outcome = Annotated[
     Literal["", "SATISFIED", "VIOLATED", "EXPIRED", "CANCELLED", "UNPROVEN", "OPEN"],
-    Parameter(description="OPEN: it has none yet."),
+    Parameter(description="Only jobs with this outcome. OPEN selects jobs that have no outcome yet."),
 ]
-Text = Annotated[str, Parameter(description="Any part of the key.", max_length=512)]
+Text = Annotated[str, Parameter(description="Only jobs whose key contains this text.", max_length=512)]
 Since = Annotated[
-    str | None, Parameter(description="Ended then or later, in ISO 8601 with a zone.", schema_extra=MOMENT)
+    str | None,
+    Parameter(
+        description="Only jobs that ended at or after this time, in ISO 8601 with a time zone.", schema_extra=MOMENT
+    ),
 ]
-Until = Annotated[str | None, Parameter(description="Ended before, likewise.", schema_extra=MOMENT)]
-Owing = Annotated[bool | None, Parameter(description="true: open, and what it lacks is due.")]
+Until = Annotated[
+    str | None,
+    Parameter(description="Only jobs that ended before this time, in ISO 8601 with a time zone.", schema_extra=MOMENT),
+]
+Owing = Annotated[bool | None, Parameter(description="If true, only open jobs with overdue requirements.")]
 Ask = Request[Any, Any, Any]
 
 
@@ -57,7 +63,7 @@ def query_of(
 def jobs_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/jobs`."""
 
-    @get("/jobs", responses=may_answer(), sync_to_thread=True)
+    @get("/jobs", summary="List jobs", responses=may_answer(), sync_to_thread=True)
     def list_jobs(
         request: Ask,
         tenant: Word = "",
@@ -69,9 +75,11 @@ def jobs_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         until: Until = None,
         text: Text = "",
         limit: Annotated[int, Parameter(ge=1, le=PAGE_MOST)] = PAGE,
-        cursor: Annotated[str | None, Parameter(description="'next' of the page before.", pattern=CURSOR)] = None,
+        cursor: Annotated[
+            str | None, Parameter(description="The value of 'next' from the previous page.", pattern=CURSOR)
+        ] = None,
     ) -> JobPage:
-        """Jobs that meet all conditions, newest change first."""
+        """Lists the jobs that match all filters, most recently changed first."""
         wanted = query_of(visitor_of(request), tenant, source, contract, outcome, owing, since, until, text)
         rows, after = given.jobs.page(wanted, limit, decode_cursor(cursor) if cursor else None)
         return JobPage(jobs=[job_of(row) for row in rows], next=encode_cursor(after) if after else None)

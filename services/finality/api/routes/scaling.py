@@ -26,11 +26,14 @@ __all__ = ["scaling_routes"]
 Ask = Request[Any, Any, Any]
 _MOST = 500
 _WINDOW = "^([1-9][0-9]{0,2}[sm]|[1-9][0-9]?h|1[0-5][0-9]h|[1-7]d)$"
-Window = Annotated[str, Parameter(description="Of log time, such as 2m; at most 7d.", pattern=_WINDOW)]
+Window = Annotated[
+    str, Parameter(description="Length of the window in log time, such as 2m. The maximum is 7d.", pattern=_WINDOW)
+]
 At = Annotated[
     str | None,
     Parameter(
-        description="End of the window, in ISO 8601 with a zone; default now.", schema_extra={"format": "date-time"}
+        description="End of the window, in ISO 8601 with a time zone. Default: now.",
+        schema_extra={"format": "date-time"},
     ),
 ]
 
@@ -38,11 +41,11 @@ At = Annotated[
 def scaling_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/achievement`, `/api/v1/fleets` and `/api/v1/decisions`."""
 
-    @get("/achievement", responses=may_answer(), sync_to_thread=True)
+    @get("/achievement", summary="Get contract achievement", responses=may_answer(), sync_to_thread=True)
     def achievement(
         request: Ask, window: Window = "2m", at: At = None, tenant: Word = "", source: Word = "", contract: Word = ""
     ) -> Achievement:
-        """How many jobs met their contract, of those that ended or should have. Every site says the same."""
+        """Counts the jobs that met their contract among those that ended or were due. All sites agree on it."""
         until = _until(given, moment("at", at))
         found = given.jobs.achieved(until - _seconds(window), until)
         visitor, wanted = visitor_of(request), JobKind(tenant, source, contract)
@@ -61,9 +64,9 @@ def scaling_routes(given: Given) -> Sequence[HTTPRouteHandler]:
             contracts=rows,
         )
 
-    @get("/fleets", responses=may_answer(), sync_to_thread=False)
+    @get("/fleets", summary="List fleets", responses=may_answer(), sync_to_thread=False)
     def fleets(request: Ask) -> list[FleetRow]:
-        """Fleets that are scaled, as they stand."""
+        """Lists the autoscaled fleets and their current state."""
         visitor = visitor_of(request)
         return [
             FleetRow(name=name, workers=row.size, mode=row.mode, since=time_of_ms(row.at), advised=row.advised)
@@ -71,9 +74,9 @@ def scaling_routes(given: Given) -> Sequence[HTTPRouteHandler]:
             if _sees(given, visitor, name)
         ]
 
-    @get("/decisions", responses=may_answer(), sync_to_thread=False)
+    @get("/decisions", summary="List scaling decisions", responses=may_answer(), sync_to_thread=False)
     def decisions(request: Ask, fleet: Word = "") -> list[DecisionRow]:
-        """Why fleets have their sizes: the newest 500 decisions of seven days."""
+        """Lists the latest 500 scaling decisions from the last seven days."""
         visitor = visitor_of(request)
         rows = [row for row in given.noted.decisions if fleet in ("", row[0]) and _sees(given, visitor, row[0])]
         return [

@@ -28,31 +28,31 @@ Ask = Request[Any, Any, Any]
 def site_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     """Addresses under `/api/v1` that say how the line stands."""
 
-    @get("/partitions", responses=may_answer(), sync_to_thread=True)
+    @get("/partitions", summary="List partitions", responses=may_answer(), sync_to_thread=True)
     def partitions() -> list[Partition]:
-        """How far each partition of this site is."""
+        """Returns the progress of each partition at this site."""
         none: list[dict[str, Any]] = []
         rows = next((row["partitions"] for row in given.sites(PATIENCE_S) if row["site"] == given.site), none)
         return list(map(partition_of_row, rows))
 
-    @get("/sites", responses=may_answer(), sync_to_thread=True)
+    @get("/sites", summary="List sites", responses=may_answer(), sync_to_thread=True)
     def sites(request: Ask) -> list[SiteRow]:
-        """All sites of the configuration, as they say themselves."""
+        """Returns the status of every configured site."""
         return sites_for(given.sites(PATIENCE_S), visitor_of(request), given.site)
 
-    @get("/alerts", responses=may_answer(), sync_to_thread=True)
+    @get("/alerts", summary="List system alerts", responses=may_answer(), sync_to_thread=True)
     def alerts(request: Ask) -> list[Alert]:
-        """Open alerts of all sites, the newest first."""
+        """Lists open system alerts at all sites, newest first."""
         return alerts_of(given.sites(PATIENCE_S), visitor_of(request))
 
-    @get("/takeovers", responses=may_answer(), sync_to_thread=True)
+    @get("/takeovers", summary="List takeovers", responses=may_answer(), sync_to_thread=True)
     def takeovers(request: Ask) -> list[TakeoverRow]:
-        """The last takeovers, the newest first, and what each left behind at the site that led before."""
+        """Lists recent takeovers, newest first, with the records that each left at the old site."""
         return takeovers_for(given.takeovers(), visitor_of(request))
 
-    @get("/dead-letters", responses=may_answer(403), sync_to_thread=True)
+    @get("/dead-letters", summary="List dead letters", responses=may_answer(403), sync_to_thread=True)
     def dead_letters(request: Ask) -> list[DeadLetterRow]:
-        """The newest records that could not be used, at most a thousand. For operators."""
+        """Lists the latest dead letters, up to 1,000. Requires the operator role."""
         visitor = visitor_of(request)
         must_be(visitor, "operator")
         found = [row for row in given.letters() if _sees(visitor, row[0])]

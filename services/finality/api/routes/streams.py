@@ -44,6 +44,7 @@ def stream_routes(given: Given) -> Sequence[HTTPRouteHandler]:
 
     @get(
         "/events/stream",
+        summary="Stream job changes",
         responses={**may_answer(), 200: _EVENTS},
         media_type="text/event-stream",
         sync_to_thread=False,
@@ -51,11 +52,9 @@ def stream_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     def stream(
         request: Request[Any, Any, Any], last_id: Annotated[str, HeaderParameter(name="Last-Event-ID")] = ""
     ) -> Stream:
-        """Each job that changes, as lists have it. With Last-Event-ID it goes on where that stream was."""
+        """Streams job changes in the format of the job list. Send Last-Event-ID to resume a stream."""
         if given.changes.streams >= STREAMS:
-            raise ServiceUnavailableException(
-                "too many streams are open; ask again later", headers={"Retry-After": "30"}
-            )
+            raise ServiceUnavailableException("too many streams are open; retry later", headers={"Retry-After": "30"})
         body = stream_of(given.changes, visitor_of(request), last_id, missed, still_counts(request))
         return Stream(body, media_type="text/event-stream", headers=_HEADERS)
 

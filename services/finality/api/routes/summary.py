@@ -32,9 +32,9 @@ _BROKEN = ("VIOLATED", "EXPIRED")
 def summary_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/summary`."""
 
-    @get("/summary", responses=may_answer(), sync_to_thread=True)
+    @get("/summary", summary="Get a summary", responses=may_answer(), sync_to_thread=True)
     def summary(request: Request[Any, Any, Any]) -> Summary:
-        """What is broken now, what ended in the last 24 hours, and how the line stands."""
+        """Returns current problems, the outcomes of the last 24 hours, and pipeline health."""
         visitor = visitor_of(request)
         own = JobQuery(visitor.tenants)
         now = time.time_ns()

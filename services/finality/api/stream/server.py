@@ -89,7 +89,7 @@ class StreamServer(GrpcServer):
         visitor, headers = await self._visitor(context)
         changes = self._given.changes
         if changes.streams >= STREAMS:
-            await context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, "too many streams are open; ask again later")
+            await context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, "too many streams are open; retry later")
 
         def counts() -> bool:
             try:
@@ -99,7 +99,8 @@ class StreamServer(GrpcServer):
 
         if request.outcomes and request.resume and not await changes.reaches(request.resume, _REACHED_S):
             await context.abort(
-                grpc.StatusCode.UNAVAILABLE, "the log is not as far as this stream was; ask again, or without 'resume'"
+                grpc.StatusCode.UNAVAILABLE,
+                "the certified log has not reached this stream's position; retry, or omit 'resume'",
             )
         is_filtered = not request.outcomes
         async with aclosing(news_of(changes, visitor, request.resume, MissedJobs(self._given.jobs), counts)) as parts:

@@ -84,7 +84,7 @@ class ContractError(UsageError):
 
     def __init__(self, faults: list[Fault]) -> None:
         more = f" (and {len(faults) - 1} more)" if len(faults) > 1 else ""
-        super().__init__(f"contract refused: {faults[0].render()}{more}")
+        super().__init__(f"contract rejected: {faults[0].render()}{more}")
         self.faults = faults
 
 
@@ -126,7 +126,7 @@ class Check:
         if len(self.faults) < MAX_FAULTS:
             self.faults.append(Fault(place, reason, suggestion, warning=warning))
         elif len(self.faults) == MAX_FAULTS:
-            self.faults.append(Fault((), f"has more than {MAX_FAULTS} faults", "correct these first"))
+            self.faults.append(Fault((), f"has more than {MAX_FAULTS} errors", "correct these first"))
         return ABSENT
 
     # -- shape --------------------------------------------------------------------------------
@@ -172,12 +172,14 @@ class Check:
                 clean[key] = result
         for name, field in fields.items():
             if field.required and name not in value:
-                self._fault(place, f"lacks the key {name!r}", _example(field.type, name))
+                self._fault(place, f"is missing the key {name!r}", _example(field.type, name))
         return clean
 
     def _dict(self, kind: inspect.DictType, value: Any, place: Place) -> Any:
         if not isinstance(value, dict):
-            return self._fault(place, f"{_shown(value)} is not a mapping of names to texts", "write NAME: VALUE lines")
+            return self._fault(
+                place, f"{_shown(value)} is not a mapping of names to strings", "write NAME: VALUE lines"
+            )
         self._size(kind.max_length, value, place)
         clean = {}
         for key, item in value.items():
@@ -219,7 +221,7 @@ class Check:
     def _text(self, kind: inspect.StrType, extra: dict[str, Any], value: Any, place: Place) -> Any:
         language = extra.get("is", "")
         if not isinstance(value, str):
-            return self._fault(place, f"{_shown(value)} is not a text", _quoted(language, value))
+            return self._fault(place, f"{_shown(value)} is not a string", _quoted(language, value))
         if kind.max_length is not None and len(value) > kind.max_length:
             return self._fault(place, f"is {len(value)} characters long", f"use at most {kind.max_length}")
         if language:
@@ -258,7 +260,8 @@ class Check:
         if _at(tree, "metadata", "name") == BUILT_IN:
             self._fault(
                 ("metadata", "name"),
-                f"{BUILT_IN!r} is the built-in contract of jobs that no other selects",
+                f"{BUILT_IN!r} is reserved for the built-in contract, which applies to jobs that no other contract "
+                "selects",
                 "rename it",
             )
         spec = tree.get("spec", {})
@@ -272,8 +275,8 @@ class Check:
         if size > MAX_PREDICATES:
             self._fault(
                 ("spec", "predicates"),
-                f"are {size} bytes together, at most {MAX_PREDICATES} fit into an entry",
-                "shorten their texts, or split the contract",
+                f"are {size} bytes in total, but the limit is {MAX_PREDICATES}",
+                "shorten them, or split the contract",
             )
         rules = enumerate(spec.get("compensations", []))
         pairs = [(_at(row, "on") or at, _at(row, "action") or at) for at, row in rules]
@@ -313,7 +316,7 @@ class Check:
         for at, item in enumerate(items):
             first = seen.setdefault(item, at)
             if first != at and item is not ABSENT:
-                self._fault((*place, at), f"repeats {_shown(item)} of [{first}]", "name each once")
+                self._fault((*place, at), f"repeats {_shown(item)} of [{first}]", "list each only once")
 
 
 def _at(tree: Any, *keys: str) -> Any:
@@ -345,7 +348,7 @@ def _nearest(word: Any, known: Any) -> str:
 
 
 def _known(kind: inspect.StructType) -> str:
-    return f"known here: {', '.join(field.encode_name for field in kind.fields)}"
+    return f"valid keys: {', '.join(field.encode_name for field in kind.fields)}"
 
 
 def _example(kind: inspect.Type, name: str) -> str:
@@ -359,7 +362,7 @@ def _example(kind: inspect.Type, name: str) -> str:
 
 def _quoted(language: str, value: Any) -> str:
     if isinstance(value, (dict, list)):
-        return "write one text"
+        return "write a single string"
     if language == "bound":
         return f"add a comparator and quotes, as in '>= {_shown(value)}'"
     if language in ("duration", "pause", "settle") and isinstance(value, int) and not isinstance(value, bool):

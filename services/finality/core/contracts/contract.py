@@ -219,7 +219,7 @@ def compile_contract(document: bytes, version: int = 2) -> Contract:
         raise ContractError([fault for fault in faults if not fault.warning])
     if contract.expect is not None and version == 1:
         raise ContractError(
-            [Fault(("spec", "expect"), "needs fold version 2", "switch the site: finality site fold 2")]
+            [Fault(("spec", "expect"), "needs fold version 2", "upgrade the site with 'finality site fold 2'")]
         )
     return contract
 

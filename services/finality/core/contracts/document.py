@@ -65,11 +65,16 @@ Identifier = Annotated[
     Meta(
         pattern=r"^[A-Za-z_][A-Za-z0-9_]*$",
         max_length=63,
-        extra={"hint": "letters, digits and underscores, no digit first"},
+        extra={"hint": "letters, digits and underscores, not starting with a digit"},
     ),
 ]
 Glob = Annotated[
-    str, Meta(min_length=1, max_length=256, description="Pattern over the job's name: * any text, ? one, [a-z] a set.")
+    str,
+    Meta(
+        min_length=1,
+        max_length=256,
+        description="Pattern for the job's name: * matches any text, ? one character, and [a-z] a set.",
+    ),
 ]
 LabelName = Annotated[str, Meta(pattern=r"^[!-~]+$", max_length=128, extra={"hint": "printable ASCII without spaces"})]
 Duration = Annotated[
@@ -78,7 +83,7 @@ Duration = Annotated[
         pattern=DURATION,
         min_length=2,
         max_length=64,
-        description="Whole numbers with d, h, m, s, ms (us, ns), the largest first: 1h30m, 800ms.",
+        description="Whole numbers with the units d, h, m, s, ms, us or ns, largest first, such as 1h30m or 800ms.",
         extra={"is": "duration"},
     ),
 ]
@@ -91,7 +96,10 @@ Settle = Annotated[
     Meta(
         pattern=f"^none$|{DURATION}",
         max_length=64,
-        description="How long an ending must stand before it is final; none only for sources that never reopen a job.",
+        description=(
+            "How long a job must stay in a terminal phase before its outcome is final. Use none only for sources that "
+            "never reopen a job."
+        ),
         extra={"is": "settle"},
     ),
 ]
@@ -100,7 +108,10 @@ BoundText = Annotated[
     Meta(
         pattern=r"^ *(<|<=|>|>=|==|!=|≤|≥|≠) *-?[0-9]+(\.[0-9]+)? *(%|req/s|B|KiB|MiB|GiB|ms|s|m|h|d)? *$",
         max_length=80,
-        description="Comparator, number, unit: '>= 1200 req/s'. A metric is taken in the unit's base (s, B, req/s, %).",
+        description=(
+            "A comparator, a number and an optional unit, such as '>= 1200 req/s'. Metrics are read in the base unit "
+            "(s, B, req/s, %)."
+        ),
         extra={"is": "bound"},
     ),
 ]
@@ -122,7 +133,7 @@ Cron = Annotated[
     Meta(
         pattern=r"^[0-9A-Za-z*,/#-]+( [0-9A-Za-z*,/#-]+){4}$",
         max_length=200,
-        description="Five fields of cron: minute, hour, day of month, month, day of week.",
+        description="A cron schedule with five fields: minute, hour, day of month, month, day of week.",
         extra={"hint": "minute, hour, day of month, month and day of week, one space between them: 0 5 * * *"},
     ),
 ]
@@ -131,7 +142,7 @@ Zone = Annotated[
     Meta(
         pattern=r"^[A-Za-z0-9_+-]+(/[A-Za-z0-9_+-]+)*$",
         max_length=64,
-        description="Time zone by its name, such as Europe/Zurich.",
+        description="Name of a time zone, such as Europe/Zurich.",
         extra={"hint": "a name such as Europe/Zurich"},
     ),
 ]

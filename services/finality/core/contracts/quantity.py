@@ -122,15 +122,17 @@ def parse_bound(text: str) -> Bound:
     stripped = text.strip(" ")
     match = _BOUND.fullmatch(stripped) if len(stripped) <= 2 * MAX_DIGITS else None
     if match is None:
-        raise ValueError("is no bound; write a comparator, a number and perhaps a unit, as in '>= 1200 req/s'")
+        raise ValueError(
+            "is not a valid bound; write a comparator, a number and an optional unit, as in '>= 1200 req/s'"
+        )
     written, digits, unit = match.groups()
     comparator = _ASCII.get(written, written)
     if comparator not in COMPARATORS:
-        raise ValueError(f"{written!r} is no comparator; use one of {' '.join([*COMPARATORS, *_ASCII])}")
+        raise ValueError(f"{written!r} is not a valid comparator; use one of {' '.join([*COMPARATORS, *_ASCII])}")
     if unit not in UNITS:
         near = {name.lower(): name for name in UNITS if name}.get(unit.lower())
         hint = f"did you mean {near!r}?" if near else f"use one of {' '.join(filter(None, UNITS))}"
-        raise ValueError(f"{unit!r} is no known unit; {hint}")
+        raise ValueError(f"{unit!r} is not a known unit; {hint}")
     number = parse_number(digits)
     base, factor, places = UNITS[unit]
     limit = Number(number.digits * factor, number.places + places)
@@ -148,10 +150,12 @@ def parse_duration(text: str) -> int:
     while at < len(text):
         step = _STEP.match(text, at)
         if step is None or step[2] not in _DURATION_UNITS:
-            raise ValueError("is no duration; write whole numbers with d, h, m, s or ms, as in '1h30m' or '800ms'")
+            raise ValueError(
+                "is not a valid duration; write whole numbers with d, h, m, s or ms, as in '1h30m' or '800ms'"
+            )
         place = order.index(step[2])
         if place <= rank:
-            raise ValueError("is no duration; name each unit once, the largest first, as in '1h30m'")
+            raise ValueError("is not a valid duration; use each unit once, the largest first, as in '1h30m'")
         total += int(step[1]) * _DURATION_UNITS[step[2]]
         at, rank = step.end(), place
     if not text:

@@ -22,6 +22,7 @@ from msgspec.structs import replace
 
 from finality.core.contracts.check import MAX_FAULTS, Check, Fault, Place
 from finality.core.contracts.contract import MAX_DOCUMENT, Contract, contract_of_tree
+from finality.core.contracts.yaml_causes import Cause, cause_of_error, odd_space_in
 
 __all__ = ["MAX_DEPTH", "MAX_FILE", "ReadContract", "fastest_parser", "load_contract", "load_contracts", "load_other"]
 
@@ -30,7 +31,7 @@ MAX_DEPTH = 16
 MAX_FILE = 16 * MAX_DOCUMENT  # bytes of a file with several contracts
 
 _SYNTAX_HINT = (
-    "look at indentation, brackets and quotes; a text that begins with > % @ * & ! or holds ': ' needs quotes"
+    "check indentation, brackets and quotes; a string that starts with > % @ * & ! or contains ': ' needs quotes"
 )
 
 # What YAML does not allow in a document, half a character (a lone surrogate) included.
@@ -81,12 +82,12 @@ def load_other(text: str, where: str, kind: type[T]) -> tuple[T | None, list[Fau
     try:
         reader.open(text, fastest_parser(), MAX_DOCUMENT)
         if not reader.begin():
-            raise reader.refusal(1, "is empty", "write something")
+            raise reader.refusal(1, "is empty", "add the document's content")
         found = check.shaped(reader.document(), kind)
     except _Refused:
         pass
     faults = reader.faults + [replace(fault, line=reader.line_of(fault.place)) for fault in check.faults]
-    return None if faults else found, _placed(faults, where)
+    return None if faults else found, _placed(faults, where, reader.odd_space)
 
 
 def _read(text: str, where: str, parser: Any, single: bool) -> list[ReadContract]:
@@ -102,7 +103,7 @@ def _read(text: str, where: str, parser: Any, single: bool) -> list[ReadContract
                 )
             if tree is not None or not found:  # behind the last '---' there may be nothing
                 found.append(_compiled(tree, reader, where))
-            reader = _Reader(events)
+            reader = _Reader(events, text)
         if not found:
             raise reader.refusal(1, "is empty", "write a contract: apiVersion, kind, metadata, spec")
     except _Refused:
@@ -113,17 +114,24 @@ def _read(text: str, where: str, parser: Any, single: bool) -> list[ReadContract
 def _compiled(tree: Any, reader: _Reader, where: str) -> ReadContract:
     contract, found = contract_of_tree(tree)
     faults = reader.faults + [replace(fault, line=reader.line_of(fault.place)) for fault in found]
-    return None if reader.faults else contract, _placed(faults, where)
+    return None if reader.faults else contract, _placed(faults, where, reader.odd_space)
 
 
-def _placed(faults: list[Fault], where: str) -> list[Fault]:
-    return [replace(fault, where=where) for fault in sorted(faults, key=lambda fault: fault.line)]
+def _placed(faults: list[Fault], where: str, odd_space: Cause | None = None) -> list[Fault]:
+    """The faults by line. If the document is rejected, an unusual space comes first, as the likely cause of them."""
+    faults = sorted(faults, key=lambda fault: fault.line)
+    if odd_space and any(not fault.warning for fault in faults):
+        cause = Fault((), odd_space.reason, odd_space.suggestion, odd_space.line)
+        faults = faults if cause in faults else [cause, *faults]
+    return [replace(fault, where=where) for fault in faults]
 
 
 class _Reader:
     """Builds a plain tree from the parser's events. faults: what was wrong; lines: where each place begins."""
 
-    def __init__(self, events: Any = None) -> None:
+    def __init__(self, events: Any = None, text: str = "") -> None:
+        self.odd_space: Cause | None = None  # the first one that is valid YAML but was probably meant as a normal space
+        self._text = text
         self.faults: list[Fault] = []
         self._lines: dict[Place, int] = {}
         self._events = events
@@ -142,10 +150,11 @@ class _Reader:
         foreign = _FOREIGN.search(text)
         if foreign:
             line = text.count("\n", 0, foreign.start()) + 1
-            raise self.refusal(line, f"holds the character {foreign[0]!a}", "remove it or write it as an escape")
+            raise self.refusal(line, f"contains the character {foreign[0]!a}", "remove it or write it as an escape")
         size = len(text.encode())
         if size > limit:
             raise self.refusal(1, f"is {size} bytes long", f"use at most {limit}")
+        self._text = text
         self._events = yaml.parse(text.removeprefix("\ufeff"), Loader=parser)
         return self._events
 
@@ -161,7 +170,7 @@ class _Reader:
         """The tree of a document that was begun. Raises `_Refused` when reading cannot go on."""
         tree = self._node(self._next(), ())
         if _place(self._next().end_mark) - self._begins > MAX_DOCUMENT:
-            raise self.refusal(self.first_line, f"is longer than {MAX_DOCUMENT} bytes", "nobody writes such a long one")
+            raise self.refusal(self.first_line, f"is longer than {MAX_DOCUMENT} bytes", "shorten it")
         return tree
 
     def _next(self) -> Any:
@@ -173,7 +182,8 @@ class _Reader:
             line = mark.line + 1 if mark is not None else 1
             if "nesting" in str(getattr(error, "problem", "")):  # the C parser's own limit, met while it looks ahead
                 raise self._too_deep(line) from None
-            raise self.refusal(line, "is not YAML", _SYNTAX_HINT) from None
+            cause = cause_of_error(self._text, line) or Cause(line, "is not valid YAML", _SYNTAX_HINT)
+            raise self.refusal(*cause) from None
 
     def _node(self, event: Any, place: Place) -> Any:
         line = _line(event)
@@ -207,13 +217,14 @@ class _Reader:
         while not isinstance(event := self._next(), yaml.MappingEndEvent):
             line = _line(event)
             if not isinstance(event, yaml.ScalarEvent):
-                raise self.refusal(line, "has a key that is no plain text", "write KEY: VALUE")
+                raise self.refusal(line, "has a key that is not a plain string", "write KEY: VALUE")
             if event.anchor is not None or event.tag is not None:
                 self._fault(place, line, f"has an anchor or a tag on the key {event.value[:40]!r}", "remove it")
+            self._note_odd_space(event)
             key = event.value
             if key in items:
                 first = self._lines[(*place, key)]
-                self._fault((*place, key), line, f"is there twice, first on line {first}", "keep one of them")
+                self._fault((*place, key), line, f"is a duplicate key, first used on line {first}", "keep one of them")
                 self._node(self._next(), (*place, key))
                 continue
             self._lines[(*place, key)] = line
@@ -225,6 +236,7 @@ class _Reader:
         text = event.value
         if not event.implicit[0]:  # quoted, or a block: a text and nothing else
             return text
+        self._note_odd_space(event)
         if text in ("true", "false"):
             return text == "true"
         if text in ("", "null"):
@@ -234,21 +246,28 @@ class _Reader:
         why = _ambiguous(text)
         if why:
             self._fault(
-                place, line, f"{text[:40]!r} is {why} to some readers and a text to others", f"write {text[:40]!r}"
+                place,
+                line,
+                f"{text[:40]!r} is ambiguous: some YAML parsers read it as {why} and others as a string",
+                f"write {text[:40]!r}",
             )
             return text
         if _FRACTION.fullmatch(text):
             return float(text)
         return text
 
+    def _note_odd_space(self, event: Any) -> None:
+        if self.odd_space is None and event.implicit[0]:
+            self.odd_space = odd_space_in(event.value, _line(event))
+
     def _fault(self, place: Place, line: int, reason: str, suggestion: str) -> None:
         self.faults.append(Fault(place, reason, suggestion, line))
         if len(self.faults) >= MAX_FAULTS:
-            self.faults.append(Fault((), f"has {MAX_FAULTS} faults and perhaps more", "correct these first", line))
+            self.faults.append(Fault((), f"has {MAX_FAULTS} or more errors", "correct these first", line))
             raise _Refused
 
     def _too_deep(self, line: int) -> _Refused:
-        return self.refusal(line, f"is nested more than {MAX_DEPTH} levels deep", "nobody writes such a deep one")
+        return self.refusal(line, f"is nested more than {MAX_DEPTH} levels deep", "reduce the nesting")
 
     def refusal(self, line: int, reason: str, suggestion: str) -> _Refused:
         """A fault after which reading stops; raise it."""
@@ -267,7 +286,7 @@ def _line(event: Any) -> int:
 def _ambiguous(text: str) -> str:
     """What a plain scalar is for some YAML readers, "" when all agree on it."""
     if text.lower() in _SWITCHES:
-        return "a truth value or nothing"
+        return "a boolean or null"
     if text.lower() in _INFINITE:
         return "a number"
     if _DATE.match(text):

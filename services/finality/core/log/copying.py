@@ -123,8 +123,8 @@ class Copy:
         if record.timestamp == 0:
             raise IntegrityFault(
                 "TIMESTAMP_ZERO",
-                f"{self.name}: record {record.offset} of the source has the timestamp 0, which no producer of ours can "
-                "write; nothing is copied behind it",
+                f"{self.name}: source record {record.offset} has timestamp 0, so Finality did not write it; "
+                "replication has stopped at this record",
             )
         headers = record.headers
         for name, _ in headers:
@@ -166,8 +166,8 @@ class Copy:
     def _differs(self, place: int) -> IntegrityFault:
         return IntegrityFault(
             "COPY_DIFFERS",
-            f"{self.name}: record {place} is not the one that the source has there; somebody else wrote into the copy: "
-            "take write access away from him, and fill a new generation",
+            f"{self.name}: record {place} differs from the source's record, so another client wrote to the copy; "
+            "revoke its write permission, and replicate into a new generation",
         )
 
 

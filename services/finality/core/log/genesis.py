@@ -13,6 +13,7 @@ import msgspec
 
 from finality.core.errors import UsageError
 from finality.core.hashing import encode
+from finality.core.plurals import counted
 from finality.core.signing import is_key
 
 __all__ = ["FOLD_VERSION", "FOLD_VERSIONS", "Genesis", "Parameters", "Voters", "decode_genesis", "encode_genesis"]
@@ -91,12 +92,14 @@ def encode_genesis(genesis: Genesis) -> bytes:
         raise UsageError(f"partitions = {genesis.partitions}: use 1 to 4096")
     names = [row.site for row in genesis.sites]
     if genesis.site not in names:
-        raise UsageError(f"the first active site {genesis.site!r} is none of {', '.join(names)}")
+        raise UsageError(f"the first active site {genesis.site!r} is not one of {', '.join(names)}")
     for row in genesis.sites:
         if len(set(row.voters)) != len(row.voters) or not row.voters:
-            raise UsageError(f"site {row.site!r}: voters must be named once each, and at least one")
+            raise UsageError(f"site {row.site!r}: list at least one voter, and each voter only once")
         if not len(row.voters) // 2 < row.quorum <= len(row.voters):
-            raise UsageError(f"site {row.site!r}: quorum {row.quorum} is no majority of {len(row.voters)} voters")
+            raise UsageError(
+                f"site {row.site!r}: quorum {row.quorum} is not a majority of {counted(len(row.voters), 'voter')}"
+            )
         if not row.has_sound_keys:
-            raise UsageError(f"site {row.site!r}: give a public key of 64 hex digits for each voter, or none")
+            raise UsageError(f"site {row.site!r}: specify a public key of 64 hex digits for every voter, or for none")
     return encode(genesis)

@@ -39,10 +39,10 @@ from finality.core.records import Record
 __all__ = ["REASONS", "check_input", "commit_of", "find_block", "restore_state"]
 
 REASONS: Mapping[str, str] = {  # for people; LOG_SHRUNK ends the process and says so itself
-    "BLOCK_GONE": "retention took the block that proves the saved state",
+    "BLOCK_GONE": "retention deleted the block that certifies the saved state",
     "DIGEST_DIFFERS": "the saved state is not what was certified",
-    "INPUT_DIFFERS": "another input record lies where the saved state ends",
-    "INPUT_GONE": "retention took the input record where the saved state ends",
+    "INPUT_DIFFERS": "the input record at the end of the saved state has changed",
+    "INPUT_GONE": "retention deleted the input record at the end of the saved state",
     "ITEM_DAMAGED": "the saved state cannot be read",
     "MARKER_DAMAGED": "the commit record of the saved state was changed",
     "NO_FLUSH": "no state was saved yet",

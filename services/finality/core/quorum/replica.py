@@ -141,8 +141,8 @@ class Replica:
         if position == 1 and record.value != self._genesis_value:
             raise IntegrityFault(
                 "GENESIS_DIFFERS",
-                f"input partition {self.partition} begins with another genesis than control; "
-                "check that both belong to one installation",
+                f"input partition {self.partition} has a different genesis than the control topic; check that both "
+                "belong to the same installation",
             )
         before, self.input = self.input, answer.tip
         if self.quarantine is not None:
@@ -337,7 +337,9 @@ def _require_known(fold: int) -> None:
     """Raise `UsageError` for a fold version that this release cannot compute."""
     if fold not in FOLD_VERSIONS:
         known = " and ".join(map(str, FOLD_VERSIONS))
-        raise UsageError(f"this site folds by version {fold}, and this release knows {known}: install a newer release")
+        raise UsageError(
+            f"this site uses fold version {fold}, but this release supports only {known}; install a newer release"
+        )
 
 
 def _mark_of(position: int, ordinal: int, entry: bytes) -> int:

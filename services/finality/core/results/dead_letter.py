@@ -21,10 +21,16 @@ __all__ = ["REPLAY", "Letter", "SourceOffset", "is_event", "letter_of", "place_o
 
 REPLAY = "fn-replay"
 _REMEDIES: Mapping[str, str] = {
-    "BEYOND_MEMORY": "the job was finished and forgotten before this event came; sent again it is refused again",
-    "LEASE_REFUSED": "another worker held the job's lease; what else the event said was folded: nothing to repair",
-    "NO_LEASE": "its holder had no lease any more; what else the event said was folded: nothing to repair",
-    "UNKNOWN_FORMAT": "no source knows its shape; name its source with --source when you send it again",
+    "BEYOND_MEMORY": (
+        "the job had finished and been forgotten before this event arrived; a replay would be rejected again"
+    ),
+    "LEASE_REFUSED": (
+        "another worker held the job's lease; the rest of the event was processed, so there is nothing to repair"
+    ),
+    "NO_LEASE": (
+        "the sender no longer held the lease; the rest of the event was processed, so there is nothing to repair"
+    ),
+    "UNKNOWN_FORMAT": "no source recognises its format; specify the source with --source when you replay it",
 }
 _FINAL = frozenset({"BEYOND_MEMORY", "LEASE_REFUSED", "NO_LEASE"})  # sent again, it changes nothing
 _OPTIONS: Mapping[str, str] = {"UNKNOWN_FORMAT": " --source SOURCE"}
@@ -116,8 +122,8 @@ def remedy(letter: Letter) -> str:
     """What a person can do about it."""
     known = _REMEDIES.get(letter.code)
     return known or (
-        "correct its topic or the settings of its source, then send it again; a record that is itself wrong is refused "
-        "again: correct its producer, and send a corrected copy"
+        "fix its topic or the source's settings, then replay it; if the record itself is invalid, fix its producer "
+        "and send a corrected copy"
     )
 
 

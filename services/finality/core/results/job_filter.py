@@ -40,7 +40,7 @@ class JobFilter:
         self, pattern: str = "", tenant: str = "", source: str = "", outcome: str = "", since: int = 0
     ) -> None:
         if len(pattern) > MAX_KEY_BYTES:
-            raise UsageError(f"the pattern has {len(pattern)} characters; a job key has {MAX_KEY_BYTES} at most")
+            raise UsageError(f"the pattern has {len(pattern)} characters, but a job key has at most {MAX_KEY_BYTES}")
         is_whole = any(char in pattern for char in "*?[") or is_job_key(pattern)
         self._glob = Glob(pattern if is_whole else f"*{pattern}*") if pattern else None
         self._tenants = _forms("tenant", tenant)
@@ -48,7 +48,7 @@ class JobFilter:
         self._outcome = _outcome(outcome)
         self._since = since
         if self._outcome == "" and since:
-            raise UsageError("an open job has not ended: ask for open jobs, or for those that ended since a time")
+            raise UsageError("open jobs have no end time; filter either by outcome OPEN or by end time")
 
     def takes(self, key: str, word: LatestEntry) -> bool:
         """The job meets all conditions."""
@@ -86,5 +86,5 @@ def _outcome(word: str) -> str | None:
     if word.upper() not in known:
         near = get_close_matches(word.upper(), known, 1)
         hint = f"did you mean {near[0]}?" if near else f"use one of {', '.join(known)}"
-        raise UsageError(f"{word!r} is no outcome; {hint}")
+        raise UsageError(f"{word!r} is not a valid outcome; {hint}")
     return "" if word.upper() == OPEN else word.upper()

@@ -16,42 +16,42 @@ def proof(report: Mapping[str, Any]) -> Element:
     """The command, and where its key comes from."""
     return section(
         "proof",
-        "Repeat the proof",
+        "Verify this report",
         element(
             "p",
-            "This page is not signed; report.json is, from which it was made. This command checks the signature and "
-            "computes every figure again from the records in the folder:",
+            "This page is generated from report.json, which is signed; the page itself is not. The following command "
+            "checks the signature and recomputes every result from the records in the folder:",
         ),
         element("pre", element("code", "finality drills verify FOLDER --key KEY")),
         element(
             "dl",
             element("dt", "FOLDER"),
-            element("dd", "the folder that this page came in: ", users(report["id"])),
+            element("dd", "the folder that contains this page: ", users(report["id"])),
             element("dt", "KEY"),
             element(
                 "dd",
-                "the public key of whoever answers for the drill. Get it from them by another way than this folder: a "
-                "key that comes with a report proves nothing about it.",
+                "the public key of the person responsible for the drill. Obtain it separately from this folder, "
+                "because a key that comes with a report proves nothing about it.",
             ),
             element("dt", "Fingerprint"),
             element(
                 "dd",
                 element("code", report["key"]),
-                " is the key that the report names. It must be the one that you got.",
+                " is the key that the report specifies. It must match the key that you obtained.",
             ),
             element("dt", "Version"),
-            element("dd", "Finality ", users(report["version"]), " made the report."),
+            element("dd", "Finality ", users(report["version"]), " generated the report."),
         ),
     )
 
 
 def annex(report: Mapping[str, Any]) -> Element:
     """What the verdict stands on: the logs' last entries, the files, the scenario."""
-    other = "the input that they name" if "since" in report["ground"] else "a second, independent computation"
+    other = "the input that they refer to" if "since" in report["ground"] else "a second, independent computation"
     equal = {
         None: f"Whether both sites' logs agree is {UNKNOWN}.",
-        True: f"Both sites' logs agree as far as both go, and with {other}.",
-        False: f"The logs do not agree, with each other or with {other}.",
+        True: f"Both sites' logs agree with each other over their common range, and with {other}.",
+        False: f"The logs disagree with each other or with {other}.",
     }
     chains: list[list[Part]] = [
         [f"p{row['partition']}", count(row["index"]), count(row["shared"]), element("code", row["chain"])]
@@ -61,7 +61,7 @@ def annex(report: Mapping[str, Any]) -> Element:
         [users(name), element("code", digest)] for name, digest in sorted(report["files"].items())
     ]
     leads = report["leads"]
-    caption = element("span", "Last certified entries at the site that leads in the end, ", users(leads["site"]))
+    caption = element("span", "Last certified entries at the final active site, ", users(leads["site"]))
     heads = ["Partition", "#Last entry", "#Last at both sites", "Chain value"]
     parts = [element("p", element("strong", equal[report["equal"]]))]
     parts += [table(caption, heads, chains, "rows hashes")] if chains else []

@@ -26,7 +26,9 @@ def rates(report: Mapping[str, Any]) -> Element:
     sites = sorted(report["seconds"].items())
     seconds = max((len(row) for _, site in sites for row in site.values()), default=0)
     if not seconds:
-        return section("rates", "Events and certified entries", element("p", "The report has no second with a figure."))
+        return section(
+            "rates", "Events and certified entries", element("p", "The report contains no throughput measurements.")
+        )
     each = -(-seconds // _STEPS)
     steps = {site: {name: _means(row, each, seconds) for name, row in both.items()} for site, both in sites}
     most = _round(max(max(row) for both in steps.values() for row in both.values()))
@@ -34,17 +36,17 @@ def rates(report: Mapping[str, Any]) -> Element:
         _site(report, number, site, steps[site], (each * 1000 * -(-seconds // each), most))
         for number, (site, _) in enumerate(sites)
     ]
-    scale = "in each second" if each == 1 else f"in a second; each step is the mean of {each} seconds"
-    said = f"Events written to the input and entries certified, {scale}. What a site copied is left out."
+    scale = "per second" if each == 1 else f"per second, with each step averaged over {each} seconds"
+    said = f"Events written to the input log and entries certified, {scale}. Replicated records are not counted."
     rows: list[list[Part]] = [[users(site), *_numbers(both)] for site, both in sites]
-    heads = ["Site", "#Events", "#Most in a second", "#Certified entries", "#Most in a second"]
+    heads = ["Site", "#Events", "#Peak per second", "#Certified entries", "#Peak per second"]
     return section(
         "rates",
         "Events and certified entries",
         element("p", said),
         _legend(),
         *drawn,
-        table("The same in numbers, over the whole drill", heads, rows),
+        table("Totals and peaks for the whole drill", heads, rows),
     )
 
 
@@ -78,9 +80,9 @@ def _site(
         x = share(takeover["command_at"] - report["began"], span)
         parts.append(element("line", x1=x, x2=x, y1=_TOP - 4, y2=bottom, kind="mark command"))
         parts.append(label(f"T{which}", x, _TOP - 8, "middle", "sign command"))
-    says = f"The upper edge is {count(most)} in a second; {plural(len(report['takeovers']), 'takeover')} marked."
+    says = f"The top of the chart is {count(most)} per second; {plural(len(report['takeovers']), 'takeover')} marked."
     name = f"rates-{number}"
-    return figure_of(["Site ", users(site)], drawing(name, f"Events a second at {site}", says, bottom + 20, *parts))
+    return figure_of(["Site ", users(site)], drawing(name, f"Events per second at {site}", says, bottom + 20, *parts))
 
 
 def _path(steps: Sequence[float], across: float, most: float, closed: bool = False) -> str:
@@ -112,7 +114,7 @@ def _legend() -> Element:
     signs = {
         "Certified entries": element("rect", x=0, y=4, width=36, height=10, kind="area"),
         "Events": element("line", x1=0, x2=36, y1=9, y2=9, kind="curve"),
-        "Command of a takeover": element("line", x1=18, x2=18, y1=0, y2=18, kind="mark command"),
+        "Takeover command": element("line", x1=18, x2=18, y1=0, y2=18, kind="mark command"),
     }
     rows = [
         element("li", element("svg", sign, width=36, height=18, aria_hidden="true"), element("span", text))

@@ -11,7 +11,7 @@ from finality.drills.page.words import UNKNOWN, clock_of, duration, time_of
 
 __all__ = ["recovery", "takeover_name"]
 
-_PEOPLE = "People: from the fault to the command"
+_PEOPLE = "Operator: from the fault to the command"
 _PRODUCT = "Finality: from the command to the first certified entry"
 
 
@@ -24,14 +24,16 @@ def takeover_name(number: int, takeover: Mapping[str, Any]) -> list[Part]:
 def recovery(report: Mapping[str, Any]) -> Element:
     """Two lines for each takeover."""
     if not report["takeovers"]:
-        return section("recovery", "Recovery time", element("p", "No takeover was commanded, so no time is known."))
+        return section(
+            "recovery", "Recovery time", element("p", "No takeover was started, so no recovery time was measured.")
+        )
     groups = [_group(number, row) for number, row in enumerate(report["takeovers"], 1)]
-    caption = element("caption", "Time that each takeover took")
-    heads = element("tr", element("th", "Part", scope="col"), element("th", "Took", scope="col", kind="number"))
+    caption = element("caption", "Duration of each takeover")
+    heads = element("tr", element("th", "Part", scope="col"), element("th", "Duration", scope="col", kind="number"))
     note = (
-        "A time to the first certified entry ends when the last of the partitions that had something to certify has "
-        "certified its first entry. All times are differences of time stamps in Kafka and in the drill's journal: "
-        "they are as exact as the clocks that wrote them."
+        "The time to the first certified entry ends when every partition with pending work has certified an entry. "
+        "All times are differences between timestamps in Kafka and in the drill's journal, so they are only as "
+        "accurate as the clocks that wrote them."
     )
     shown = element("table", caption, element("thead", heads), *groups, kind="groups")
     return section("recovery", "Recovery time", shown, element("p", note, kind="note"))

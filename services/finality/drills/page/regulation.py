@@ -30,7 +30,7 @@ _ROWS = [
         "Article 11(6): tests of continuity and recovery plans",
         "Test the plans at least once a year and after substantive changes to systems behind critical or important "
         "functions. All but microenterprises include switchovers to redundant facilities, and cyber-attacks.",
-        "One switchover test of Finality: when it was, what was broken, what was wanted and found.",
+        "One takeover test of Finality: its date, the injected faults, the goals and the results.",
         ("goals", "timeline", "recovery"),
         "Other systems and functions, cyber-attacks, the crisis communication plans, whether tests are frequent "
         "enough, and the review of the plans in the light of the results.",
@@ -39,7 +39,7 @@ _ROWS = [
         "Article 12(2): tests of restoration and recovery",
         "Test backup, restoration and recovery procedures periodically. Starting backup systems must not put the "
         "security of systems or the availability, authenticity, integrity or confidentiality of data at risk.",
-        "The recovery at the other site, the comparison of its data, and whether anything else was touched.",
+        "The recovery at the other site, the comparison of its data, and whether anything else was changed.",
         ("recovery", "copied", "clean-up"),
         "Restoration from backups, confidentiality, and the security of the systems.",
     ),
@@ -54,29 +54,29 @@ _ROWS = [
     Row(
         "Article 12(6): objectives for recovery time and recovery point",
         "Set them for each function, by how critical or important it is and by the effect on the market.",
-        "The time that recovery took and what had not been copied, against the goals of this drill.",
+        "The recovery time and the amount of unreplicated data, compared with the goals of this drill.",
         ("goals", "recovery", "copied"),
-        "How the objectives were chosen, and times of anything that comes before or after Finality.",
+        "How the objectives were chosen, and recovery times of systems upstream or downstream of Finality.",
     ),
     Row(
         "Article 12(7): checks and reconciliation after recovery",
         "Check, several times if need be and by reconciliation, that data kept the highest integrity and is consistent "
         "between systems.",
-        "The comparison of every source record and job with what is known, and of both sites' logs with each other "
-        "and with a second computation.",
+        "The comparison of every source record and job with the expected result, and of both sites' logs with each "
+        "other and with a second computation.",
         ("copied", "jobs", "annex"),
-        "Data of other systems, and data got back from parties outside.",
+        "Data in other systems, and data recovered from external parties.",
     ),
 ]
 _NAMES = {
     "goals": "Goals",
     "timeline": "Timeline",
     "recovery": "Recovery time",
-    "copied": "What was not copied",
+    "copied": "Unreplicated data",
     "clean-up": "Clean-up",
     "rates": "Events and certified entries",
     "settings": "Differences between the sites",
-    "jobs": "How the jobs ended",
+    "jobs": "Job outcomes",
     "annex": "Evidence",
 }
 
@@ -97,23 +97,23 @@ def regulation(report: Mapping[str, Any]) -> Element:
         for number, name in enumerate(row.sections):
             links.append(element("a", _NAMES[name], href=f"#{name}"))
             links[-1].tail = ", " if number < len(row.sections) - 1 else "."
-        rows = [element("dt", "Asks"), element("dd", row.asks)]
-        rows += [element("dt", "Answered here"), element("dd", row.here, " See ", links)]
-        rows += [element("dt", "Not answered here"), element("dd", row.missing)]
+        rows = [element("dt", "Requirement"), element("dd", row.asks)]
+        rows += [element("dt", "Covered by this report"), element("dd", row.here, " See ", links)]
+        rows += [element("dt", "Not covered"), element("dd", row.missing)]
         shown.append(element("div", element("h3", row.article), element("dl", *rows), kind="article"))
-    return section("regulation", "What this answers for DORA, and what it does not", *shown)
+    return section("regulation", "What this report covers for DORA", *shown)
 
 
 def _limits(report: Mapping[str, Any]) -> list[str]:
     ground = report["ground"]
     said = {
-        "The drill broke off: it is no finished test.": report["verdict"] == "broken",
-        "The drill missed goals: follow-up is due, and is not in this report.": report["verdict"] == "missed",
-        "No takeover was commanded, so no switchover was tested.": not report["takeovers"],
-        "It ran on local servers made for the drill, not on the clusters in use.": ground["servers"] == "stack",
+        "The drill was aborted, so it is not a completed test.": report["verdict"] == "broken",
+        "The drill missed goals. The required follow-up is not part of this report.": report["verdict"] == "missed",
+        "No takeover was started, so no switchover was tested.": not report["takeovers"],
+        "It ran on local servers started for the drill, not on the production clusters.": ground["servers"] == "stack",
         "A killed site lost only Finality's services; its brokers kept running.": ground["killed"] == "services"
         and not ground["real"],
-        "Both sites ran all the time: it shows a planned switch, not the loss of a site.": ground["real"],
-        "It ran in a namespace of its own with a made-up load, not on real jobs.": not ground["real"],
+        "Both sites were running throughout, so it shows a planned switchover, not the loss of a site.": ground["real"],
+        "It ran in its own namespace with synthetic load, not on real jobs.": not ground["real"],
     }
     return [text for text, holds in said.items() if holds]

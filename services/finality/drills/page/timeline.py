@@ -51,7 +51,7 @@ def timeline(report: Mapping[str, Any]) -> Element:
         for mark in marks
     ]
     heads = ["Mark", "#Time (UTC)", "#Since the start", "Kind", "What"]
-    times = f"The drill began at {time_of(began)} and ended at {time_of(report['ended'])}."
+    times = f"The drill started at {time_of(began)} and ended at {time_of(report['ended'])}."
     parts = [element("p", times), _legend(), _whole(report, marks)]
     if rows:
         parts.append(table("Faults, repairs and commands", heads, rows, "rows marks"))
@@ -59,7 +59,7 @@ def timeline(report: Mapping[str, Any]) -> Element:
         _near(number, row, report["ended"]) for number, row in enumerate(report["takeovers"], 1) if row["partitions"]
     ]
     if near:
-        parts += [element("h3", "Each takeover close up"), element("div", *near, kind="near")]
+        parts += [element("h3", "Each takeover in detail"), element("div", *near, kind="near")]
     return section("timeline", "Timeline", *parts)
 
 
@@ -80,8 +80,11 @@ def _whole(report: Mapping[str, Any], marks: Sequence[Mark]) -> Element:
         x = share(mark.at - began, span)
         parts.append(element("line", x1=x, x2=x, y1=(row + 1) * _MARK - 1, y2=bottom, kind=f"mark {mark.kind}"))
         signs.append(label(mark.sign, x, (row + 1) * _MARK - 5, "middle", f"sign {mark.kind}"))
-    says = f"{plural(len(marks), 'mark')} over {plural(len(numbers), 'partition')}; the tables below say the same."
-    caption = f"The whole drill, {duration(span)}: marks of faults and commands over a lane for each partition"
+    says = (
+        f"{plural(len(marks), 'mark')} across {plural(len(numbers), 'partition')}; the tables below contain the same "
+        "data."
+    )
+    caption = f"The whole drill, {duration(span)}: faults and commands, with one lane for each partition"
     return figure_of([caption], drawing("whole", "Timeline of the drill", says, bottom + 20, *parts, *signs))
 
 
@@ -183,9 +186,9 @@ def _legend() -> Element:
     """What the thickness of a lane means."""
     words = {
         "silent": "not measured by partition",
-        "ordered": "takeover ordered, no leader yet",
-        "led": "led, nothing certified yet",
-        "certified": "certifies entries",
+        "ordered": "takeover requested, no leader yet",
+        "led": "leader elected, nothing certified yet",
+        "certified": "certifying entries",
     }
     rows = [
         element(

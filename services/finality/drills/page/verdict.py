@@ -11,14 +11,14 @@ from finality.drills.page.words import bound, count, figure, name_of, plural
 
 __all__ = ["goals", "sentence", "verdict"]
 
-_SIGNS = {"met": "✓ Goals met", "missed": "✗ Goals missed", "broken": "! Drill broken off"}
+_SIGNS = {"met": "✓ Goals met", "missed": "✗ Goals missed", "broken": "! Drill aborted"}
 _MISSED = {
     "lost": "records lost: {}",
     "doubled": "jobs with two outcomes: {}",
-    "wrong": "jobs that ended otherwise than known: {}",
+    "wrong": "jobs with an unexpected outcome: {}",
     "equal": "the sites' logs or a second computation disagree",
-    "untouched": "something outside of the drill changed",
-    "clean": "something of the drill is left behind",
+    "untouched": "something outside the drill changed",
+    "clean": "some of the drill's resources were not removed",
 }
 
 
@@ -26,8 +26,8 @@ def sentence(report: Mapping[str, Any]) -> list[Part]:
     """What a reader must know who reads nothing else."""
     rows = report["goals"]
     if report["verdict"] == "broken":
-        why: Part = users(report["trouble"]) if report["trouble"] else "the report does not say why."
-        return ["The drill could not go to its end, so it proves no goal: ", why]
+        why: Part = users(report["trouble"]) if report["trouble"] else "the report gives no reason."
+        return ["The drill did not finish, so it proves none of its goals: ", why]
     if report["verdict"] == "met":
         return [f"The drill met {'its only goal' if len(rows) == 1 else f'all of its {len(rows)} goals'}."]
     missed = [row for row in rows if not row["met"]]
@@ -44,7 +44,7 @@ def _miss(name: str, wanted: int, found: int | None) -> str:
     called = name_of(name)
     if called != name:
         called = called[0].lower() + called[1:]
-    return f"{called}: {figure(name, found)} (wanted {bound(name, wanted)})"
+    return f"{called}: {figure(name, found)} (goal: {bound(name, wanted)})"
 
 
 def verdict(report: Mapping[str, Any]) -> Element:
@@ -72,7 +72,7 @@ def goals(report: Mapping[str, Any]) -> Element:
         ]
         for row in report["goals"]
     ]
-    broken = "The drill broke off: what was found is what was recorded until then, and proves no goal."
+    broken = "The drill was aborted. The results cover only the time until then and prove none of the goals."
     notes = [element("p", broken)] if report["verdict"] == "broken" else []
-    caption = "What was wanted and what was found; of several takeovers, the worst counts"
-    return section("goals", "Goals", *notes, table(caption, ["Goal", "Wanted", "Found", "Result"], rows))
+    caption = "Goals and results. With several takeovers, the worst result counts."
+    return section("goals", "Goals", *notes, table(caption, ["Goal", "Target", "Measured", "Result"], rows))

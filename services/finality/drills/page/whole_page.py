@@ -47,16 +47,16 @@ def _head(report: Mapping[str, Any]) -> Element:
 
 def _top(report: Mapping[str, Any]) -> Element:
     ground, load = report["ground"], report["load"]
-    servers = "local servers made for it" if ground["servers"] == "stack" else "the clusters of a configuration"
-    killed = "its brokers, too" if ground["killed"] == "brokers" else "Finality's services only"
+    servers = "local servers started for the drill" if ground["servers"] == "stack" else "the configured clusters"
+    killed = "its brokers too" if ground["killed"] == "brokers" else "Finality's services only"
     jobs = "real jobs" if ground["real"] else plural(load["jobs"], "job")
     span = duration(report["ended"] - report["began"])
     facts: dict[str, Part] = {
         "Report": users(report["id"]),
-        "Began": f"{time_of(report['began'])}, for {span}",
-        "Ran on": "the sites that are in use" if ground["real"] else f"{servers}; killing a site means {killed}",
+        "Started": f"{time_of(report['began'])}, for {span}",
+        "Ran on": "the production sites" if ground["real"] else f"{servers}; killing a site means {killed}",
         "Load": f"{plural(load['records'], 'record')} of {jobs}",
-        "Leads in the end": users(report["leads"]["site"]),
+        "Final active site": users(report["leads"]["site"]),
     }
     rows = [element("div", element("dt", name), element("dd", fact)) for name, fact in facts.items()]
     title = element("h1", "Failover drill: ", users(report["scenario"]["title"]))

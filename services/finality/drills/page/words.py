@@ -4,23 +4,25 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+from finality.core.plurals import counted
+
 __all__ = ["UNKNOWN", "bound", "clock_of", "count", "duration", "figure", "name_of", "plural", "time_of"]
 
 UNKNOWN = "unknown"
 _TIED = "\u00a0"  # a space at which no line ends
 _NAMES = {
     "fault_ms": "Time from the fault to the command",
-    "led_ms": "Time from the command until every partition is led",
+    "led_ms": "Time from the command until every partition has a leader",
     "certified_ms": "Time from the command to the first certified entry",
-    "missed": "Records that had not been copied",
-    "missed_ms": "Time that the records not copied span",
+    "missed": "Records not replicated",
+    "missed_ms": "Time span of the records not replicated",
     "unread": "Records that the old site had never read",
     "lost": "Records lost",
     "doubled": "Jobs with two outcomes",
-    "wrong": "Jobs that ended otherwise than known",
+    "wrong": "Jobs with an unexpected outcome",
     "equal": "Both sites' logs and a second computation agree",
-    "untouched": "Everything outside of the drill is as it was",
-    "clean": "Nothing of the drill is left behind",
+    "untouched": "Nothing outside the drill changed",
+    "clean": "All of the drill's resources were removed",
 }
 _YES_OR_NO = ("equal", "untouched", "clean")  # goals that count failures: 0 or 1
 
@@ -32,7 +34,7 @@ def count(number: int | None) -> str:
 
 def plural(number: int, one: str, more: str = "") -> str:
     """The number with its word. more: the word for any number but 1."""
-    return f"{number:,} {one if number == 1 else more or one + 's'}"
+    return counted(number, one, more, grouped=True)
 
 
 def duration(ms: int | None) -> str:

@@ -56,15 +56,15 @@ def _report(plan: Plan, extent: Extent, folder: Path, tell: Callable[[str], None
     try:
         trouble = _Drill(plan, extent, folder, journal).run()
     except KeyboardInterrupt:
-        tell(f"stopped on the way: 'finality site status' says who leads; {_go_on(plan)}")
+        tell(f"the drill was interrupted; 'finality site status' shows the active site; {_go_on(plan)}")
         raise
     journal.end(trouble)
-    tell("computing the figures from the raw records")
+    tell("computing the results from the raw records")
     return report_of(folder, plan.told, ground, journal.rows, None, key)
 
 
 def _go_on(plan: Plan) -> str:
-    return f"'finality site takeover --planned --to {plan.last}' leads to where the drill would have ended"
+    return f"run 'finality site switchover --to {plan.last}' to reach the drill's planned end state"
 
 
 class _Drill:
@@ -91,8 +91,10 @@ class _Drill:
                 raise Failed(f"somebody else has moved the lead: {leads} leads")
         except (FinalityError, OSError) as error:
             trouble = str(error)
-            self._journal.tell(f"the drill cannot go on: {trouble}; {steps.leads} led last, and {_go_on(self._plan)}")
-        self._journal.tell("keeping the records of both sites")
+            self._journal.tell(
+                f"the drill cannot continue: {trouble}; {steps.leads} was last active; {_go_on(self._plan)}"
+            )
+        self._journal.tell("saving the records of both sites")
         written: list[Written] = []
         for site in self._context.sites:
             trouble = self._keep(site, steps.ends, written) or trouble

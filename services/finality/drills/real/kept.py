@@ -41,7 +41,7 @@ class Extent(NamedTuple):
 
     def __str__(self) -> str:
         what = "since the last saved state" if self.places else "since the beginning"
-        return f"the records of both sites {what}, {self.records:,} by now"
+        return f"the records of both sites {what}, currently {self.records:,}"
 
     def rows(self, site: str) -> list[dict[str, Any]]:
         """The partitions of a site for the journal's line `since`."""
@@ -77,8 +77,8 @@ def _is_whole(site: OpenSite) -> bool:
 def _require_few(count: int) -> None:
     if count > MOST_LINES // 2:  # the other half is for what comes meanwhile
         raise Failed(
-            f"{count:,} records lie behind the last saved states, more than a report may hold: see that reconcilers "
-            "run at both sites, and try again later"
+            f"{count:,} records follow the last saved states, which is more than a report can hold; check that "
+            "reconcilers are running at both sites, and retry later"
         )
 
 
@@ -88,8 +88,8 @@ def require_room(out: Path, extent: Extent) -> None:
     free, needed = shutil.disk_usage(there).free, _LEAST + extent.records * _RECORD
     if free < needed:
         raise DependencyError(
-            f"{there} has {free // 10**6} MB left, and the report may take {needed // 10**6} MB: make room, or name "
-            "another folder with --out"
+            f"{there} has {free // 10**6} MB free, but the report may need {needed // 10**6} MB; free some disk "
+            "space, or choose another folder with --out"
         )
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from finality.core.errors import UsageError
+from finality.core.plurals import counted
 from finality.drills.real.kept import Extent, extent_of
 from finality.drills.scenario import SITES, ScenarioFile, Step, seconds
 from finality.kafka.send_command import read_control
@@ -50,11 +51,12 @@ class Plan(NamedTuple):
         """What people must know before they say yes."""
         way = " to ".join([self.first, *(move.to for move in self.moves)])
         return [
-            f"the real namespace {self.context.namespace!r} is drilled: {self.told.scenario.title}",
-            f"{self.first} leads now; the lead goes from {way}. {self.moves[0].to} could take over now",
-            "your services and jobs go on; what has to be started meanwhile is named, and waited for, up to "
+            f"this drill runs in the production namespace {self.context.namespace!r}: {self.told.scenario.title}",
+            f"{self.first} is active now; the active role will move from {way}. {self.moves[0].to} is ready to take "
+            "over",
+            "your services and jobs keep running; the drill lists any service that you must start, and waits up to "
             f"{PATIENCE_S / 60:.0f} minutes each time",
-            f"the report will hold {self.extent}, with keys and payloads of real jobs",
+            f"the report will contain {self.extent}, including keys and payloads of real jobs",
         ]
 
 
@@ -63,15 +65,15 @@ def require_harmless(told: ScenarioFile) -> None:
     for number, step in enumerate(told.scenario.steps):
         fault = _fault_of(step)
         if fault:
-            raise UsageError(f"{told.name}: steps[{number}] {fault}: leave out --for-real, or take 'planned'")
+            raise UsageError(f"{told.name}: steps[{number}] {fault}; omit --for-real, or use the scenario 'planned'")
 
 
 def _fault_of(step: Step) -> str:
     if step.do not in ("takeover", "failback"):
-        return f"is {step.do!r}, and a real drill only lets sites take over"
+        return f"is {step.do!r}, but a production drill allows only switchovers"
     if step.kind == "forced":
-        return "is a forced takeover, which gives up what was not copied"
-    return "kills the command half way" if step.kill_tool_at else ""
+        return "is a forced failover, which leaves unreplicated data behind"
+    return "kills the command halfway" if step.kill_tool_at else ""
 
 
 def moves_of(told: ScenarioFile, first: str, second: str) -> list[Move]:
@@ -81,7 +83,7 @@ def moves_of(told: ScenarioFile, first: str, second: str) -> list[Move]:
         for time in range(step.times):
             to = names[step.what] if step.what else second if leads == first else first
             if to == leads:
-                raise UsageError(f"{told.name}: steps[{number}]: {to} leads already by then")
+                raise UsageError(f"{told.name}: steps[{number}]: {to} is already active at that step")
             found.append(Move(seconds(step.every if time else step.wait), step.do == "failback", to))
             leads = to
     return found
@@ -94,12 +96,12 @@ def plan_of(told: ScenarioFile, context: Context, first: str) -> Plan:
     """
     require_harmless(told)
     if len(context.sites) != 2:
-        raise UsageError(f"{context.path} names {len(context.sites)} sites, a drill needs two")
+        raise UsageError(f"{context.path} defines {counted(len(context.sites), 'site')}, but a drill needs two")
     if first:
         context.site(first)  # refuses a name that is not there
     leads = leading_site(context)
     if first not in ("", leads.name):
-        raise UsageError(f"{leads.name} leads, not {first}: leave out --first")
+        raise UsageError(f"{leads.name} is active, not {first}; omit --first")
     second = next(site for site in context.sites if site != leads.name)
     moves = moves_of(told, leads.name, second)
     if moves[0].is_return:

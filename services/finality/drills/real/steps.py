@@ -38,7 +38,7 @@ class Steps:
     def run(self) -> None:
         """All moves. Raises `Failed` where one does not come to its end in time."""
         for move in self._plan.moves:
-            self._ask_for(f"before {move.to} leads", f"ingest --from {self.leads} --site {move.to}")
+            self._ask_for(f"before {move.to} becomes active", f"ingest --from {self.leads} --site {move.to}")
             time.sleep(move.wait_s)
             self._move(move)
 
@@ -62,7 +62,7 @@ class Steps:
     def _move(self, move: Move) -> None:
         old = self.leads
         self._journal.note("failback" if move.is_return else "takeover", to=move.to, kind="planned")
-        self._journal.tell(f"{move.to} is told to take over from {old}")
+        self._journal.tell(f"asking {move.to} to take over from {old}")
         if move.is_return:
             fail_back(WayBack(self._context, move.to, PATIENCE_S, self._lead, creates=False), self._say)
         else:
@@ -75,7 +75,7 @@ class Steps:
 
     def _ask_for(self, when: str, *services: str) -> None:
         """Name services that somebody else starts."""
-        self._say(f"needed {when}, where it does not run yet:")
+        self._say(f"required {when}, unless already running ('finality serve' starts these automatically):")
         for words in services:
             self._say(f"  start: finality run {words}")
 

@@ -120,7 +120,7 @@ class KafkaAppender:
             # By place: for one argument given by name, the client looks up the names of all others.
             producer.produce(self._topic, value, key, partition, report, None, timestamp, pairs)
         except BufferError:
-            raise Retry(f"topic {self._topic}: the producer's queue is full; it is tried again") from None
+            raise Retry(f"topic {self._topic}: the producer's queue is full; retrying") from None
         except KafkaException as error:
             if not error_of(error).fatal() and error_of(error).code() != KafkaError._FATAL:
                 raise translate(error, f"append to topic {self._topic} at {self._settings.servers}") from None

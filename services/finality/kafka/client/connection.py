@@ -86,12 +86,12 @@ class KafkaSettings(msgspec.Struct, frozen=True, repr_omit_defaults=True):
                 continue
             near = difflib.get_close_matches(name, _OPTIONS, 1)
             meant = f"; did you mean {near[0]!r}?" if near else ""
-            raise UsageError(f"kafka option {name!r} is unknown or not yours to set{meant}")
+            raise UsageError(f"kafka option {name!r} is unknown or reserved by Finality{meant}")
         if not options.get(SERVERS):
-            raise UsageError(f"kafka option {SERVERS!r} is missing: give host:port of one or more brokers")
+            raise UsageError(f"kafka option {SERVERS!r} is missing; specify host:port of one or more brokers")
         mechanism = options.get("sasl.mechanism") or options.get("sasl.mechanisms")
         if mechanism == "OAUTHBEARER" and options.get("sasl.oauthbearer.method", "default").lower() == "default":
-            raise UsageError("kafka option 'sasl.oauthbearer.method' must be 'oidc': nobody else here fetches a token")
+            raise UsageError("kafka option 'sasl.oauthbearer.method' must be 'oidc'; no other method is supported")
         return cls(options)
 
     @property

@@ -42,36 +42,46 @@ class Meaning(NamedTuple):
     hint: str
 
 
-UNCLASSIFIED = Meaning(Disposition.HALT, FinalityError, "nobody has said what this error means; it is not retried")
+UNCLASSIFIED = Meaning(Disposition.HALT, FinalityError, "this error is not classified, so it is not retried")
 
-_WAIT = Meaning(Disposition.RETRY, Retry, "the cluster is moving; it is tried again")
-_QUOTA = Meaning(Disposition.RETRY, Retry, "this user's quota is used up; it is tried again, or ask for a larger one")
-_REACH = Meaning(Disposition.RETRY, DependencyError, "check that the brokers run and can be reached")
-_SLOW = Meaning(Disposition.RETRY, DependencyError, "no answer in time; check the brokers' load and the network")
-_SHORT = Meaning(Disposition.RETRY, DependencyError, "too few replicas are in sync; bring the missing brokers back")
-_FULL = Meaning(Disposition.RETRY, Retry, "the producer's queue is full; it is tried again")
-_DROP = Meaning(Disposition.DROP_BATCH, Retry, "the append is in doubt; the log's end is read and decides")
+_WAIT = Meaning(Disposition.RETRY, Retry, "the cluster is changing leaders or coordinators; retrying")
+_QUOTA = Meaning(Disposition.RETRY, Retry, "this user's quota is exceeded; retrying. Raise the quota if this persists")
+_REACH = Meaning(Disposition.RETRY, DependencyError, "check that the brokers are running and reachable")
+_SLOW = Meaning(Disposition.RETRY, DependencyError, "the request timed out; check the brokers' load and the network")
+_SHORT = Meaning(Disposition.RETRY, DependencyError, "too few replicas are in sync; restart the missing brokers")
+_FULL = Meaning(Disposition.RETRY, Retry, "the producer's queue is full; retrying")
+_DROP = Meaning(
+    Disposition.DROP_BATCH,
+    Retry,
+    "the write may or may not have succeeded; Finality reads the end of the log to find out",
+)
 _BIG = Meaning(Disposition.REJECT, Rejected, "the record is larger than the topic's max.message.bytes")
-_BAD = Meaning(Disposition.REJECT, Rejected, "the broker refuses this record")
+_BAD = Meaning(Disposition.REJECT, Rejected, "the broker rejected this record")
 _FENCE = Meaning(Disposition.FENCE, Fenced, "another process has taken over")
-_ACCESS = Meaning(Disposition.HALT, UsageError, "the cluster's access rules refuse this user; check the ACLs")
+_ACCESS = Meaning(Disposition.HALT, UsageError, "this user does not have permission; check the ACLs")
 _NO_GROUP = Meaning(
-    Disposition.HALT, UsageError, "this user needs DESCRIBE on groups that begin with the namespace; check the ACLs"
+    Disposition.HALT, UsageError, "this user needs DESCRIBE on groups that start with the namespace; check the ACLs"
 )
 _POLICY = Meaning(
-    Disposition.HALT, UsageError, "the cluster's own policy refuses it; `finality setup plan` prints what is needed"
+    Disposition.HALT, UsageError, "the cluster's policy rejected it; `finality setup plan` prints what is needed"
 )
-_LOGIN = Meaning(Disposition.HALT, UsageError, "the login was refused; check the security, ssl and sasl options")
-_OPTION = Meaning(Disposition.HALT, UsageError, "an option is not accepted; check its name and value")
-_FEW = Meaning(Disposition.RETRY, DependencyError, "fewer brokers are up than the topic needs replicas; start them")
+_LOGIN = Meaning(Disposition.HALT, UsageError, "authentication failed; check the security, ssl and sasl options")
+_OPTION = Meaning(Disposition.HALT, UsageError, "an option is invalid; check its name and value")
+_FEW = Meaning(
+    Disposition.RETRY, DependencyError, "fewer brokers are running than the topic's replication factor; start them"
+)
 _ABSENT = Meaning(Disposition.HALT, TopicAbsent, "the topic or partition does not exist; run `finality setup apply`")
-_OLD = Meaning(Disposition.HALT, UsageError, "the brokers do not know this request; use 3.6 or newer")
-_SHRUNK = Meaning(Disposition.HALT, IntegrityFault, "records that were there are gone; compare with the other site")
+_OLD = Meaning(Disposition.HALT, UsageError, "the brokers do not support this request; use Kafka 3.6 or newer")
+_SHRUNK = Meaning(
+    Disposition.HALT, IntegrityFault, "previously written records are missing; compare with the other site"
+)
 _DISK = Meaning(Disposition.RETRY, DependencyError, "a broker cannot use its disk; see its log")
 _DAMAGED = Meaning(Disposition.HALT, IntegrityFault, "bytes read from the log are damaged; check disks and network")
-_OURS = Meaning(Disposition.HALT, FinalityError, "a call was made that should not be possible; please report it")
-_DEAD = Meaning(Disposition.DROP_BATCH, Retry, "the producer is beyond use; it is dropped and a fresh one begins")
-_EXISTS = Meaning(Disposition.RETRY, Retry, "somebody else made it at the same time; what is there is compared")
+_OURS = Meaning(Disposition.HALT, FinalityError, "this is a bug in Finality; please report it")
+_DEAD = Meaning(Disposition.DROP_BATCH, Retry, "the producer failed permanently and is being replaced")
+_EXISTS = Meaning(
+    Disposition.RETRY, Retry, "another client created it at the same time; the existing one is checked instead"
+)
 _GROUP = Meaning(
     Disposition.DROP_BATCH, Retry, "partitions moved to another member; uncommitted records are read again"
 )

@@ -19,8 +19,8 @@ _ANSWER_S = 0.5
 _CAUSES = {  # error: what to look at, and whether that can pass by itself
     KafkaError._AUTHENTICATION: ("check user, password and sasl.mechanism", False),
     KafkaError._SSL: ("check ssl.ca.location, the certificates and the port", False),
-    KafkaError._RESOLVE: ("check the host's name", True),
-    KafkaError._TRANSPORT: ("check address, port and security.protocol, and that the brokers run", True),
+    KafkaError._RESOLVE: ("check the host name", True),
+    KafkaError._TRANSPORT: ("check the address, port and security.protocol, and that the brokers are running", True),
 }
 _MAY_PASS = "Disconnected"  # in the middle of a handshake: a broker that is going down does so, too
 
@@ -46,7 +46,9 @@ def greet(settings: KafkaSettings, timeout_s: float = 8.0) -> None:
             if found is not None:
                 raise _named(found, settings)
         if is_over:
-            raise DependencyError(f"no broker at {settings.servers} answers; check address, port and security.protocol")
+            raise DependencyError(
+                f"no broker at {settings.servers} responds; check the address, port and security.protocol"
+            )
 
 
 def _named(error: KafkaError, settings: KafkaSettings) -> FinalityError:

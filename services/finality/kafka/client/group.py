@@ -22,6 +22,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Topic
 
 from finality.core.errors import Disposition, FinalityError, IntegrityFault, Retry, UsageError
 from finality.core.interfaces import RawRecord, SourcePartition
+from finality.core.plurals import counted
 from finality.core.records import Record
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import meaning, translate
@@ -215,8 +216,8 @@ class KafkaGroupReader:
         if code in _OUT_OF_RANGE:
             raise IntegrityFault(
                 "RETENTION_OVERTOOK",
-                f"topic {message.topic()}, partition {message.partition()} no longer holds the offset where ingest "
-                f"stands ({problem.str()}); start ingest again, it says how to go on",
+                f"topic {message.topic()}, partition {message.partition()} no longer contains ingest's current offset "
+                f"({problem.str()}); restart ingest, which will print the recovery steps",
             )
         if code in (KafkaError.UNKNOWN_TOPIC_OR_PART, KafkaError._UNKNOWN_TOPIC):
             return  # a topic of the pattern was deleted
@@ -258,9 +259,9 @@ class KafkaGroupReader:
         source = place.topic.removeprefix(self._prefix)
         return IntegrityFault(
             "RETENTION_OVERTOOK",
-            f"topic {place.topic}, partition {place.partition} begins at {first}, ingest stood at {resume}: retention "
-            f"took {first - resume} offsets unread; find the records elsewhere, then name the loss and go on: "
-            f"finality sources close-gap {source} {place.partition}",
+            f"topic {place.topic}, partition {place.partition} starts at {first}, but ingest was at {resume}: "
+            f"retention deleted {counted(first - resume, 'unread offset')}; recover the records elsewhere if you can, "
+            f"then run: finality sources close-gap {source} {place.partition}",
         )
 
     def _revoked(self, consumer: Consumer, partitions: list[TopicPartition]) -> None:
@@ -308,7 +309,7 @@ def progress_of(
     """
     topic_id, count = describe(settings, topic)
     if not 0 <= partition < count:
-        raise UsageError(f"topic {topic} has {count} partitions, none numbered {partition}")
+        raise UsageError(f"topic {topic} has {counted(count, 'partition')}, so partition {partition} does not exist")
     consumer, _ = open_consumer(settings, group, {**CONSUMER, "group.id": group})  # it asks, and joins no group
     try:
         committed = _committed(consumer, [TopicPartition(topic, partition)])[0].offset

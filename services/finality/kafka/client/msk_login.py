@@ -30,7 +30,7 @@ def with_msk_login(options: Mapping[str, str]) -> dict[str, Any]:
     found = _HOST.search(options["bootstrap.servers"])
     region = found[1] if found else os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION")
     if not region:
-        raise UsageError(f"sasl.mechanism {MSK_IAM}: the servers' names hold no region; set AWS_REGION")
+        raise UsageError(f"sasl.mechanism {MSK_IAM}: the broker names contain no region; set AWS_REGION")
 
     def token(config: str) -> tuple[str, float]:
         value, expires_ms = MSKAuthTokenProvider.generate_auth_token(region)

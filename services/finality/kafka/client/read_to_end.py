@@ -109,8 +109,8 @@ def read_to_end(
             raise
         raise IntegrityFault(
             "RETENTION_OVERTOOK",
-            f"{where} begins at offset {begin}, what was asked for at {first}: retention took the records between; ask "
-            "the other site, and raise retention",
+            f"{where} starts at offset {begin}, but offset {first} was requested: retention deleted the records in "
+            "between; read from the other site, and raise retention",
         ) from None
     finally:
         consumer.close()
@@ -194,7 +194,9 @@ def _until(consumer: Consumer, where: str, end: int, silence_s: float) -> Iterat
         if messages:
             heard = monotonic()
         elif monotonic() - heard > silence_s:
-            raise DependencyError(f"{where}: nothing came for {silence_s:g} s before offset {end}; check the brokers")
+            raise DependencyError(
+                f"{where}: no record arrived for {silence_s:g} s before offset {end}; check the brokers"
+            )
 
 
 def _offsets(

@@ -242,13 +242,13 @@ class KafkaReader:
     def _hole(self, partition: int, expected: int, offset: int) -> IntegrityFault:
         return IntegrityFault(
             "LOG_SHRUNK",
-            f"{self._where}, partition {partition}: record {expected} is missing, the next one is {offset}; this topic "
-            "has no holes by itself: compare with the other site",
+            f"{self._where}, partition {partition}: record {expected} is missing, and the next one is {offset}; this "
+            "topic must not have gaps, so compare with the other site",
         )
 
     def _backwards(self, partition: int, offset: int, epoch: int) -> IntegrityFault:
         return IntegrityFault(
             "LOG_SHRUNK",
-            f"{self._where}, partition {partition}: record {offset} has leader epoch {epoch}, an earlier one has "
-            f"{self._epochs[partition]}; this is not the log that was read before: compare with the other site",
+            f"{self._where}, partition {partition}: record {offset} has leader epoch {epoch}, but an earlier one has "
+            f"{self._epochs[partition]}; the log has been replaced, so compare with the other site",
         )

@@ -24,6 +24,7 @@ from confluent_kafka.admin import AdminClient, OffsetSpec  # type: ignore[attr-d
 
 from finality.core.errors import Disposition, FinalityError, IntegrityFault, Retry, UsageError
 from finality.core.interfaces import Clock, End
+from finality.core.plurals import counted
 from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.errors import TopicAbsent, error_of, meaning, translate
 
@@ -50,7 +51,7 @@ def ask(future: Future[Any], where: str, timeout_s: float) -> Any:
     except KafkaException as error:
         raise translate(error, where) from None
     except TimeoutError:
-        raise Retry(f"{where}: no answer within {timeout_s:g} s; check that the brokers can be reached") from None
+        raise Retry(f"{where}: no response within {timeout_s:g} s; check that the brokers are reachable") from None
 
 
 def ask_offsets(
@@ -77,7 +78,7 @@ def ask_offsets(
             if min(found.values(), default=0) >= 0:
                 return found
             if monotonic() > deadline:
-                raise Retry(f"{where}: no broker said where its partitions end; check that the brokers are up")
+                raise Retry(f"{where}: no broker reported the end offsets; check that the brokers are running")
         except TopicAbsent:
             if monotonic() > patience:
                 raise
@@ -87,7 +88,10 @@ def ask_offsets(
         sleep(0.05)
         _, count = describe_patiently(admin, topic, where, timeout_s)
         if wanted and max(wanted) >= count:
-            raise TopicAbsent(f"{where} has {count} partitions, none numbered {max(wanted)}; check the set-up")
+            raise TopicAbsent(
+                f"{where} has {counted(count, 'partition')}, so partition {max(wanted)} does not exist; run 'finality "
+                "setup check'"
+            )
 
 
 def describe_topic(admin: AdminClient, topic: str, timeout_s: float) -> Future[Any]:
@@ -164,7 +168,10 @@ class TopicWatch:
         self.topic_id, count = describe_patiently(self._admin, self._topic, self._where, timeout_s)
         absent = [partition for partition in self._partitions if partition >= count]
         if absent:
-            raise UsageError(f"{self._where} has {count} partitions, none numbered {absent[0]}; check the set-up")
+            raise UsageError(
+                f"{self._where} has {counted(count, 'partition')}, so partition {absent[0]} does not exist; run "
+                "'finality setup check'"
+            )
 
     def offsets(self, edge: Edge, timeout_s: float) -> dict[int, int]:
         """Start or end offsets now. Blocks at most about `timeout_s`."""
@@ -204,8 +211,9 @@ class TopicWatch:
         if start > position:
             return IntegrityFault(
                 "RETENTION_OVERTOOK",
-                f"{self._where}, partition {partition}: the next record to read is {position}, the log now begins at "
-                f"{start}; what lay between was removed unread: raise retention, take it from the other site",
+                f"{self._where}, partition {partition}: the next record to read is {position}, but the log now starts "
+                f"at {start}; the records in between were deleted unread. Raise retention, and restore them from the "
+                "other site",
             )
         end = self.offsets("end", timeout_s)[partition]
         return self._shrunk(partition, position, end) if end < position else None
@@ -273,18 +281,16 @@ class TopicWatch:
     def _recreated(self, found: str) -> IntegrityFault:
         return IntegrityFault(
             "TOPIC_RECREATED",
-            f"{self._where}: it was opened with id {self.topic_id} and now has id {found}; somebody deleted it and "
-            "made it again: restore it from the other site",
+            f"{self._where}: its id changed from {self.topic_id} to {found}, so it was deleted and recreated; restore "
+            "it from the other site",
         )
 
     def _gone(self) -> IntegrityFault:
-        return IntegrityFault(
-            "LOG_SHRUNK", f"{self._where}: it no longer exists; somebody deleted it: restore it from the other site"
-        )
+        return IntegrityFault("LOG_SHRUNK", f"{self._where}: it was deleted; restore it from the other site")
 
     def _shrunk(self, partition: int, position: int, end: int) -> IntegrityFault:
         return IntegrityFault(
             "LOG_SHRUNK",
-            f"{self._where}, partition {partition}: records were read up to {position}, the log now ends at {end}; "
-            "acknowledged records are gone (unclean election, restored disk): compare with the other site",
+            f"{self._where}, partition {partition}: records were read up to {position}, but the log now ends at "
+            f"{end}; acknowledged records were lost (unclean election or restored disk); compare with the other site",
         )

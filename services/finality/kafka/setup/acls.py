@@ -43,9 +43,9 @@ def grants_of(names: Names, principals: Mapping[str, str]) -> list[Grant]:
     known = services()
     for service, principal in principals.items():
         if service not in known:
-            raise UsageError(f"there is no service {service!r}; known are {', '.join(known)}")
+            raise UsageError(f"{service!r} is not a known service; use one of {', '.join(known)}")
         if ":" not in principal:
-            raise UsageError(f"{service}={principal}: write the principal as Kafka does, such as User:{principal}")
+            raise UsageError(f"{service}={principal}: use Kafka's format for the principal, such as User:{principal}")
     grants = (
         Grant(principals.get(service, f"User:{names.namespace}-{service}"), right)
         for service in known

@@ -51,7 +51,7 @@ def create_missing(admin: AdminClient, site: KafkaSite, plans: list[TopicPlan], 
     """
     names = [plan.name for plan in plans]
     if not site.creates:
-        _await_leaders(admin, site, names, timeout_s, "create them as `finality setup plan` says")
+        _await_leaders(admin, site, names, timeout_s, "create them as shown by `finality setup plan`")
         return []
     created: list[str] = []
     deadline = monotonic() + timeout_s
@@ -65,7 +65,7 @@ def create_missing(admin: AdminClient, site: KafkaSite, plans: list[TopicPlan], 
             if monotonic() > deadline:
                 raise
         sleep(0.2)
-    _await_leaders(admin, site, names, timeout_s, "check that the brokers are up")
+    _await_leaders(admin, site, names, timeout_s, "check that the brokers are running")
     chosen = [plan for plan in plans if plan.name in created and plan.replication == CLUSTERS_OWN]
     if chosen:
         _protect(admin, site, chosen, timeout_s)
@@ -106,7 +106,9 @@ def _request(
             if error_of(error).code() != KafkaError.TOPIC_ALREADY_EXISTS:
                 trouble[name] = error
         except TimeoutError:
-            raise DependencyError(f"create topic {name} at {site.settings.servers}: no answer; apply again") from None
+            raise DependencyError(
+                f"create topic {name} at {site.settings.servers}: no response; run 'finality setup apply' again"
+            ) from None
     return trouble
 
 

@@ -24,6 +24,7 @@ from confluent_kafka.admin import AdminClient
 from finality.core.errors import DependencyError, IntegrityFault, UsageError
 from finality.core.log.genesis import Genesis, decode_genesis, encode_genesis
 from finality.core.names import Names
+from finality.core.plurals import counted
 from finality.core.records import GENESIS, KIND, Record
 from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.errors import TopicAbsent
@@ -99,7 +100,7 @@ def apply(
     candidate = encode_genesis(wanted)
     if set(order) != {row.site for row in wanted.sites}:
         listed = ", ".join(row.site for row in wanted.sites)
-        raise UsageError(f"the genesis names the sites {listed}; those to set up are {', '.join(order)}")
+        raise UsageError(f"the genesis lists the sites {listed}, but the sites to set up are {', '.join(order)}")
     admins = {name: open_admin(sites[name].settings, "setup") for name in order}
     writers = {name: GenesisWriters(site.settings, site.names, timeout_s) for name, site in sites.items()}
     created: dict[str, list[str]] = {name: [] for name in order}
@@ -112,7 +113,7 @@ def apply(
     record = _settle(order, sites, writers, candidate, written, timeout_s)
     differences = genesis_differences(record.genesis, wanted)
     if differences:
-        raise UsageError(f"there is a genesis already, and it differs: {'; '.join(differences)}")
+        raise UsageError(f"a different genesis already exists: {'; '.join(differences)}")
     for name in order:
         plans = _plans(admins[name], sites[name], record.genesis.partitions, timeout_s, sources)
         created[name] += create_missing(admins[name], sites[name], plans, timeout_s)
@@ -161,7 +162,7 @@ def require_plan(site: KafkaSite, kinds: Iterable[str], partitions: int, timeout
     found = _compare(admin, site, plans, timeout_s)
     if found:
         text = "; ".join(map(str, found))
-        raise IntegrityFault("SETTINGS_DIFFER", f"at {site.settings.servers}: {text}; put it right first")
+        raise IntegrityFault("SETTINGS_DIFFER", f"at {site.settings.servers}: {text}; correct this first")
 
 
 def require_sizes(site: KafkaSite, kinds: Iterable[str], timeout_s: float = _TIMEOUT_S) -> None:
@@ -174,8 +175,8 @@ def require_sizes(site: KafkaSite, kinds: Iterable[str], timeout_s: float = _TIM
     for topic, options in found.items():
         if int(options.get("max.message.bytes", wanted[topic])) < wanted[topic]:
             raise UsageError(
-                f"topic {topic} at {site.settings.servers} takes records of {options['max.message.bytes']} bytes, some "
-                f"have {wanted[topic]}: set its max.message.bytes as `finality setup check` says"
+                f"topic {topic} at {site.settings.servers} accepts records of up to {options['max.message.bytes']} "
+                f"bytes, but {wanted[topic]} are needed; set its max.message.bytes as shown by `finality setup check`"
             )
 
 
@@ -215,7 +216,9 @@ def _settle(
             written.setdefault(f"{name}:{site.names.control}", []).append(0)
             here = _control_of(site, timeout_s)
             if here is None:
-                raise DependencyError(f"topic {site.names.control}: the genesis was not read back; apply again")
+                raise DependencyError(
+                    f"topic {site.names.control}: the genesis was not confirmed; run 'finality setup apply' again"
+                )
         if found is None:
             found = here  # the arbiter has spoken, for us or for somebody who was faster
             value = here.value
@@ -237,8 +240,8 @@ def _write_inputs(
     count = _once_known(lambda: _count_partitions(admin, site, topic, timeout_s), timeout_s)
     if count != record.genesis.partitions:
         raise UsageError(
-            f"topic {topic} at {site.settings.servers} has {count} partitions, the genesis fixes "
-            f"{record.genesis.partitions}; remove the topic if it holds nothing, and apply again"
+            f"topic {topic} at {site.settings.servers} has {counted(count, 'partition')}, but the genesis requires "
+            f"{record.genesis.partitions}; delete the topic if it is empty, and run 'finality setup apply' again"
         )
     empty = _once_known(lambda: _empty_partitions(site, topic, record), timeout_s)
     if empty:
@@ -246,7 +249,9 @@ def _write_inputs(
         written[f"{record.genesis.site}:{topic}"] = empty
     left = _once_known(lambda: _empty_partitions(site, topic, record), timeout_s) if empty else []
     if left:
-        raise DependencyError(f"topic {topic}, partition {left[0]}: the genesis was not read back; apply again")
+        raise DependencyError(
+            f"topic {topic}, partition {left[0]}: the genesis was not confirmed; run 'finality setup apply' again"
+        )
 
 
 def _empty_partitions(site: KafkaSite, topic: str, record: GenesisRecord) -> list[int]:
@@ -288,7 +293,7 @@ def _genesis_in(settings: KafkaSettings, control: str) -> GenesisRecord | None:
 def _decode(first: Record | None, where: str) -> GenesisRecord:
     kinds = [content for name, content in first.headers if name == KIND] if first else []
     if first is None or first.offset != 0 or kinds != [GENESIS] or first.value is None:
-        raise IntegrityFault("NO_GENESIS", f"{where} does not begin with a genesis; restore it from the other site")
+        raise IntegrityFault("NO_GENESIS", f"{where} does not start with a genesis; restore it from the other site")
     try:
         return GenesisRecord(decode_genesis(first.value), first.value)
     except msgspec.MsgspecError as error:
@@ -298,8 +303,8 @@ def _decode(first: Record | None, where: str) -> GenesisRecord:
 def _differs(place: str, settings: KafkaSettings) -> IntegrityFault:
     return IntegrityFault(
         "GENESIS_DIFFERS",
-        f"{place} at {settings.servers} begins with another genesis than the other places: these are two different "
-        "histories; choose another namespace, or remove the topics of the one that is not wanted",
+        f"{place} at {settings.servers} has a different genesis than the other topics, so it belongs to another "
+        "installation; choose another namespace, or delete the unwanted installation's topics",
     )
 
 
@@ -312,5 +317,8 @@ def _plans(
 def _count_partitions(admin: AdminClient, site: KafkaSite, topic: str, timeout_s: float) -> int:
     found = describe_topics(admin, site, [topic], timeout_s)
     if topic not in found:
-        raise TopicAbsent(f"topic {topic} at {site.settings.servers} is not known to every broker; apply again")
+        raise TopicAbsent(
+            f"topic {topic} at {site.settings.servers} is not yet known to every broker; run 'finality setup apply' "
+            "again"
+        )
     return found[topic][0]

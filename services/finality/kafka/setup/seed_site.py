@@ -91,7 +91,7 @@ class Seeder:
             position = self._seed(partition)
             if position:
                 line = (
-                    f"partition {partition}: {source} no longer holds its first records; {target} begins with its "
+                    f"partition {partition}: {source} no longer has its first records; {target} starts from its "
                     f"verified state, at position {position}"
                 )
                 self._log.event("site_seeded", line, "info", partition=partition, position=position)
@@ -123,9 +123,9 @@ class Seeder:
         if isinstance(found, str):
             raise IntegrityFault(
                 "RETENTION_OVERTOOK",
-                f"partition {partition} at {source.settings.servers} no longer begins with its first record, and "
-                f"{source.names.topic('state')} does not stand for what was removed ({found}): no new site can begin "
-                "from it; let a reconciler there flush its state",
+                f"partition {partition} at {source.settings.servers} has lost its first records, and "
+                f"{source.names.topic('state')} does not cover them ({found}), so a new site cannot start from it; "
+                "let a reconciler there save its state",
             )
         marker, block = found.marker, found.block
         require_rights(self._target.settings, {self._target.names.topic(kind): _RIGHTS[kind] for kind in _RIGHTS})
@@ -153,7 +153,9 @@ class Seeder:
         if end[partition]:
             sleep(_LOOK_S)
             if end_offsets(settings, topic, (partition,)) != end:
-                raise Retry(f"topic {topic} at {settings.servers}, partition {partition}: somebody else writes there")
+                raise Retry(
+                    f"topic {topic} at {settings.servers}, partition {partition}: another process is writing to it"
+                )
 
     def _plant(self, kind: str, partition: int, offset: int, place: int) -> int:
         """Copy one record to where the target then begins; its offset there."""
@@ -171,10 +173,12 @@ class Seeder:
             if (row.key, row.value, list(row.headers)) == (record.key, record.value, headers)
         ]
         if first is None or not landed:
-            raise DependencyError(f"{where}: what was written was not read back; trying again")
+            raise DependencyError(f"{where}: the write was not confirmed; retrying")
         if first.offset == 0:
             if (KIND, SEED) not in first.headers:
-                raise IntegrityFault("SITE_IN_USE", f"{where} is filled by somebody else: it is left as it is")
+                raise IntegrityFault(
+                    "SITE_IN_USE", f"{where} is being filled by another process and was left unchanged"
+                )
             admin = open_admin(target.settings, "seed")
             for future in admin.delete_records([TopicPartition(topic, partition, 1)]).values():
                 ask(future, where, _PATIENCE_S)
@@ -211,5 +215,5 @@ def _append(settings: KafkaSettings, kind: str, topic: str, record: Record, seed
     finally:
         appender.close()
     if left or errors:
-        why = ", ".join(errors) or "no answer"
-        raise DependencyError(f"topic {topic} at {settings.servers}: a seed was not acknowledged ({why})")
+        why = ", ".join(errors) or "no response"
+        raise DependencyError(f"topic {topic} at {settings.servers}: the initial state was not acknowledged ({why})")

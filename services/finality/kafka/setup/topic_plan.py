@@ -197,10 +197,10 @@ def new_genesis(
     the wall clock's time where `log_time` is `ticks`.
     """
     if log_time == "ticks" and start_ns <= 0:
-        raise UsageError("log time by ticks begins at the present time: give start_ns")
+        raise UsageError("log time 'ticks' starts at the current time; specify start_ns")
     fixed = parameters or Parameters(log_time=log_time)
     if fixed.log_time != log_time:
-        raise UsageError(f"log_time is {log_time!r}, the parameters say {fixed.log_time!r}")
+        raise UsageError(f"log_time is {log_time!r}, but the parameters specify {fixed.log_time!r}")
     sites = []
     for site in sorted(voters):
         known = (keys or {}).get(site) or {}
@@ -213,7 +213,7 @@ def genesis_differences(found: Genesis, wanted: Genesis) -> list[str]:
     """Where the genesis that is there contradicts the options. Nonce and time of birth are nobody's wish."""
     by_chance = ("nonce", "log_time")
     return [
-        f"{name} is {getattr(found, name)!r}, asked for was {getattr(wanted, name)!r}"
+        f"{name} is {getattr(found, name)!r}, but {getattr(wanted, name)!r} was requested"
         for name in Genesis.__struct_fields__
         if name not in by_chance and getattr(found, name) != getattr(wanted, name)
     ]

@@ -36,5 +36,5 @@ class GenesisWriters:
         if left or errors:
             raise DependencyError(
                 f"topic {self._topics[kind]} at {self._servers}: the genesis was not acknowledged "
-                f"({', '.join(errors) or 'no answer'}); check the brokers and apply again"
+                f"({', '.join(errors) or 'no response'}); check the brokers, and run 'finality setup apply' again"
             )

@@ -49,7 +49,7 @@ def alone(home: Path) -> Iterator[None]:
             handle.seek(0)
             holder = handle.read().strip() or "unknown"
             raise Failed(
-                f"another command (process {holder}) is at work on stack {home.name!r}: wait for it, or end it"
+                f"another command (process {holder}) is using stack {home.name!r}; wait for it, or stop it"
             ) from None
         handle.truncate(0)
         handle.write(str(os.getpid()))

@@ -49,7 +49,7 @@ def await_all(
         if missing and now - started > deadline_s:
             name, (process, _) = next(iter(missing.items()))
             what = f"is not ready after {deadline_s:.0f} s"
-            raise DependencyError(explain(process, what) if process else f"{name} {what}: is its address right?")
+            raise DependencyError(explain(process, what) if process else f"{name} {what}; check its address")
         if missing and now - told > TELL_S:
             told = now
             progress(f"waiting for {', '.join(missing)} ({now - started:.0f} of {deadline_s:.0f} s)")
@@ -63,11 +63,11 @@ def explain(process: ServerProcess, what: str) -> str:
     free = os.statvfs(process.log.parent) if process.log.parent.exists() else None
     room = free.f_bavail * free.f_frsize if free else 1 << 40
     if "File too large" in words:
-        return f"{process.name} {what}, no file may be that large ('ulimit -f'): {words!r}; log: {process.log}"
+        return f"{process.name} {what}, the file size limit ('ulimit -f') is too low: {words!r}; log: {process.log}"
     if any(sign in words for sign in ("No space left", "quota exceeded")) or room < 1 << 20:
         return (
-            f"no room on the disk of {process.log.parent.parent} for {process.name} ({room / 1e6:.0f} MB free, "
-            f"{words!r}): free some, or run elsewhere; log: {process.log}"
+            f"not enough disk space in {process.log.parent.parent} for {process.name} ({room / 1e6:.0f} MB "
+            f"free, {words!r}); free some, or run in another folder; log: {process.log}"
         )
     if "Address already in use" in words or "Could not create server TCP listening socket" in words:
         return f"{process.name} {what}, its port is taken: {words!r}; choose another --port; log: {process.log}"

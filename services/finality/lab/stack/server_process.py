@@ -214,5 +214,5 @@ def _ps(pid: int, column: str) -> str:
     except OSError as error:
         if sys.platform == "linux":
             return ""
-        raise DependencyError(f"the program ps cannot be run: {error.strerror}; it must be on the path") from None
+        raise DependencyError(f"the program ps cannot be run: {error.strerror}; it must be on the PATH") from None
     return done.stdout.strip()

@@ -97,7 +97,7 @@ def read_plan(home: Path) -> StackPlan | None:
         return None
     except (OSError, msgspec.DecodeError) as error:
         raise UsageError(
-            f"{path} cannot be read ({error}): 'finality stack down --name {home.name} --delete' starts over"
+            f"{path} cannot be read ({error}); run 'finality stack down --name {home.name} --delete' to start over"
         ) from None
 
 

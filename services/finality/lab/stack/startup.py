@@ -15,6 +15,7 @@ from pathlib import Path
 import msgspec
 
 from finality.core.errors import DependencyError, UsageError
+from finality.core.plurals import counted
 from finality.lab.stack.broker import Broker
 from finality.lab.stack.home import context_text, end_all, erase, redis_urls, set_current
 from finality.lab.stack.install.jars import JarCache
@@ -49,12 +50,15 @@ class Wish(msgspec.Struct, frozen=True):
     def check(self) -> None:
         """Raises `UsageError`."""
         if not _NAME.fullmatch(self.name) or self.name == "current":
-            raise UsageError(f"a stack's name is of a-z, 0-9 and '-', at most 32, not 'current': {self.name!r}")
+            raise UsageError(
+                "a stack name must have 1 to 32 of the characters a-z, 0-9 and '-', and must not be 'current': "
+                f"{self.name!r}"
+            )
         for site, count in self.sites.items():
             if count not in (1, 3):
-                raise UsageError(f"{count} brokers at {site}: a site has 1 or 3")
+                raise UsageError(f"{count} brokers at {site}: a site must have 1 or 3")
         if not 1 <= self.voters <= 9:
-            raise UsageError(f"{self.voters} voters: a site has 1 to 9")
+            raise UsageError(f"{self.voters} voters: a site must have 1 to 9")
 
     @property
     def names(self) -> list[tuple[str, int]]:
@@ -80,7 +84,7 @@ class Startup:
         old = read_plan(self._home)
         running = [process for process in recorded(self._home) if process.pid is not None]
         if old is not None and old.phase != "ready":
-            self._progress(f"cleaning up after a start of {old.name!r} that did not end")
+            self._progress(f"cleaning up after an incomplete start of {old.name!r}")
             end_all(self._home, gently=False)
             running = []
         elif old is None and running:
@@ -105,7 +109,9 @@ class Startup:
             write_plan(self._home, msgspec.structs.replace(self._plan, phase="ready"))
         except OSError as error:
             self._back()
-            what = "no room on the disk" if error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG) else error.strerror
+            what = (
+                "not enough disk space" if error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG) else error.strerror
+            )
             raise DependencyError(f"{self._home}: {what}; free some, or run in another folder") from None
         except DependencyError as error:
             lost = "its port is taken" in str(error) and self._wish.port is None and self._tries < TRIES
@@ -113,10 +119,12 @@ class Startup:
             damaged = jars.damaged()
             if damaged:
                 names = ", ".join(path.name for path in damaged)
-                raise DependencyError(f"{error}; {names} in the cache was damaged and is removed: try again") from None
+                raise DependencyError(
+                    f"{error}; {names} in the cache was damaged and has been removed; try again"
+                ) from None
             if not lost:
                 raise
-            self._progress("a port was taken meanwhile; choosing others")
+            self._progress("a port was taken in the meantime; choosing other ports")
             return False
         except BaseException:
             self._back()
@@ -126,14 +134,14 @@ class Startup:
     def _start(self, brokers: Sequence[Broker], redis: RedisServer | None, url: str) -> None:
         idle = [broker for broker in brokers if broker.pid is None]
         if not idle and (redis is None or redis.pid is not None):
-            self._progress(f"stack {self._wish.name!r} is running already")
+            self._progress(f"stack {self._wish.name!r} is already running")
         if redis is not None and redis.pid is None:
             redis.begin()
         self._format(idle)
         for broker in idle:
             broker.begin(recording=broker is idle[0])
         if idle:
-            self._progress(f"starting {len(idle)} broker(s): {', '.join(broker.name for broker in idle)}")
+            self._progress(f"starting {counted(len(idle), 'broker')}: {', '.join(broker.name for broker in idle)}")
         questions: dict[str, tuple[ServerProcess | None, Callable[[], bool]]] = {
             "redis": (redis, lambda: pings(url)),
         }
@@ -144,10 +152,10 @@ class Startup:
     def _format(self, brokers: Sequence[Broker]) -> None:
         tools = [(broker, tool) for broker in brokers if (tool := broker.prepare()) is not None]
         if tools:
-            self._progress(f"formatting {len(tools)} data folder(s)")
+            self._progress(f"formatting {counted(len(tools), 'data folder')}")
         for broker, tool in tools:
             if not tool.wait_gone(self._deadline_s):
-                raise DependencyError(explain(tool, f"has not ended after {self._deadline_s:.0f} s"))
+                raise DependencyError(explain(tool, f"has not finished after {self._deadline_s:.0f} s"))
             if tool.exit_code != 0:
                 raise DependencyError(explain(tool, "failed"))
             broker.formatted()
@@ -163,8 +171,9 @@ class Startup:
         free = shutil.disk_usage(self._home).free
         if free < count * ROOM_BYTES:
             raise DependencyError(
-                f"no room on the disk of {self._home}: {free / 1e6:.0f} MB free, {count} broker(s) need "
-                f"{count * ROOM_BYTES / 1e6:.0f} MB; free some, or run in another folder"
+                f"not enough disk space in {self._home}: {free / 1e6:.0f} MB free, but "
+                f"{count * ROOM_BYTES / 1e6:.0f} MB are needed for {counted(count, 'broker')}; free some, or "
+                "run in another folder"
             )
 
     def _new(self) -> StackPlan:
@@ -175,17 +184,20 @@ class Startup:
         wish = self._wish
         delete = f"'finality stack down --name {old.name} --delete'"
         if old.kafka != KAFKA:
-            raise UsageError(f"the data of stack {old.name!r} is of Kafka {old.kafka}, this is {KAFKA}: {delete} first")
+            raise UsageError(
+                f"the data of stack {old.name!r} is from Kafka {old.kafka}, but this release uses {KAFKA}; run "
+                f"{delete} first"
+            )
         if {site: len(old.of_site(site)) for site in old.clusters} != wish.sites:
             asked = "+".join(str(count) for count in wish.sites.values())
             raise UsageError(
-                f"stack {old.name!r} has {old.shape} brokers, not {asked}: {delete} first, or another --name"
+                f"stack {old.name!r} has {old.shape} brokers, not {asked}; run {delete} first, or use another --name"
             )
         keep = running or (wish.port is None and all(is_free(port) for port in old.ports))
         made = self._planned(old.clusters, old if keep else None)
         if running and made != msgspec.structs.replace(old, voters=wish.voters):
             raise UsageError(
-                f"stack {old.name!r} runs with other options: 'finality stack down --name {old.name}' first"
+                f"stack {old.name!r} is running with other options; run 'finality stack down --name {old.name}' first"
             )
         return made
 

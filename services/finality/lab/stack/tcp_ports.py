@@ -29,7 +29,9 @@ def choose_ports(count: int) -> list[int]:
             port = random.randint(LOWEST, HIGHEST)
             if _bound(port, held):
                 chosen.append(port)
-    raise DependencyError(f"no {count} free ports between {LOWEST} and {HIGHEST} on {HOST}: stop what holds them")
+    raise DependencyError(
+        f"cannot find {count} free ports between {LOWEST} and {HIGHEST} on {HOST}; stop the programs that use them"
+    )
 
 
 def take_ports(first: int, count: int) -> list[int]:
@@ -38,8 +40,8 @@ def take_ports(first: int, count: int) -> list[int]:
         for port in range(first, first + count):
             if not 0 < port < 65_536 or not _bound(port, held):
                 raise DependencyError(
-                    f"port {port} is taken: this stack wants {first} to {first + count - 1} on {HOST}; "
-                    "choose another --port, or none to have free ones found"
+                    f"port {port} is taken: this stack needs {first} to {first + count - 1} on {HOST}; choose another "
+                    "--port, or omit it to use free ports"
                 )
     return list(range(first, first + count))
 

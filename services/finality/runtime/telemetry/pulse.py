@@ -25,7 +25,7 @@ class Pulse:
         self._clock = clock
         self._at = clock()
         self._moves = False
-        self.hindrance = "it starts"
+        self.hindrance = "the service is starting"
         self.judge: Callable[[], str] = lambda: ""
 
     def beat(self) -> None:
@@ -46,7 +46,9 @@ class Pulse:
 
     def lacks_life(self) -> str:
         """Why the process should be restarted, "" when it should not."""
-        return f"the loop has not moved for {self.age_s:.0f} s" if self._moves and self.age_s > HANGS_S else ""
+        return (
+            f"the main loop has made no progress for {self.age_s:.0f} s" if self._moves and self.age_s > HANGS_S else ""
+        )
 
     def lacks_readiness(self) -> str:
         """Why the service does not do its work now, "" when it does."""

@@ -121,6 +121,6 @@ def serve_pages(address: Address, pulse: Pulse, registry: CollectorRegistry) -> 
     try:
         server = make_server(*address, _pages(pulse, registry), kind, _Handler)
     except OSError as error:
-        raise UsageError(f"--http {address}: {error.strerror or error}; name a free address of this machine") from None
+        raise UsageError(f"--http {address}: {error.strerror or error}; use a free address on this machine") from None
     Thread(target=server.serve_forever, name="pages", daemon=True).start()
     return Address(address.host, server.server_port)

@@ -45,7 +45,7 @@ def open_traces(bound: Mapping[str, str], log: Log) -> Traces | None:
         from opentelemetry.sdk.trace import TracerProvider
         from opentelemetry.sdk.trace.export import BatchSpanProcessor
     except ImportError:
-        text = "an OpenTelemetry endpoint is set, and nothing is sent there: install finality[traces]"
+        text = "an OpenTelemetry endpoint is set, but no traces are sent; install finality[traces]"
         log.event("no_traces", text, "warning")
         return None
 

@@ -90,7 +90,7 @@ def newest_control(context: Context) -> tuple[OpenSite, ControlLog]:
     Raises `DependencyError` when none does, `UsageError` where there is one site only.
     """
     if len(context.sites) < 2:
-        raise UsageError(f"{context.path} names one site only; add the other one, such as a table [sites.dr]")
+        raise UsageError(f"{context.path} defines only one site; add the other one, such as a table [sites.dr]")
     found: tuple[OpenSite, ControlLog] | None = None
     troubles = []
     for name in context.sites:

@@ -76,7 +76,7 @@ def follow_new(inputs: Partition, opening: Opening, sides: Sides) -> NewSide:
             raise _overtaken(sides.new)
     raise IntegrityFault(
         "CHAIN_DIFFERS",
-        f"the input of {sides.new.site} does not come to the chain value that is certified at position "
+        f"the input of {sides.new.site} does not produce the chain value certified at position "
         f"{opening.command.position}; run 'finality verify --site {sides.new.site}'",
     )
 
@@ -84,7 +84,7 @@ def follow_new(inputs: Partition, opening: Opening, sides: Sides) -> NewSide:
 def _overtaken(home: Home) -> IntegrityFault:
     return IntegrityFault(
         "RETENTION_OVERTOOK",
-        f"the input of {home.site} does not reach back to the takeover: retention took those records",
+        f"the input of {home.site} does not reach back to the takeover, because retention deleted those records",
     )
 
 
@@ -152,7 +152,7 @@ def follow_old(inputs: Partition, found: NewSide, sides: Sides) -> tuple[InputTa
                 break
     where = f"position {found.shared.position} of {sides.old.site}"
     if tail.place < found.shared.position:
-        raise IntegrityFault("LOG_SHRUNK", f"{sides.new.site} has {where}, which itself ends at {tail.place}")
+        raise IntegrityFault("LOG_SHRUNK", f"{sides.new.site} has {where}, but that site's input ends at {tail.place}")
     if tail.tip.chain != found.shared.chain:
         raise IntegrityFault("COPY_DIFFERS", f"{sides.new.site} does not have the records up to {where}")
     return tail, start

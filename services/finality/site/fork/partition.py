@@ -39,7 +39,8 @@ class KafkaPartition:
             self.start = start_offsets(settings, topic, (partition,))[partition]
         except TopicAbsent:
             raise IntegrityFault(
-                "RETENTION_OVERTOOK", f"topic {topic} at {settings.servers} was deleted, with all that it could tell"
+                "RETENTION_OVERTOOK",
+                f"topic {topic} at {settings.servers} was deleted, so its records cannot be compared",
             ) from None
         self.end = end_offsets(settings, topic, (partition,))[partition]
         self._picker: RecordPicker | None = None

@@ -80,8 +80,8 @@ def takeover_of(genesis: bytes, commands: Sequence[Numbered], epoch: int = 0) ->
             found = Takeover(command.epoch, Sides(before, led, now), commands[place:])
         before, led = now, command.epoch
     if found is None:
-        wanted = f"epoch {epoch} did not begin with a takeover" if epoch else "no site has taken over yet"
-        raise UsageError(f"{wanted}: {before.site} leads, in epoch {led}")
+        wanted = f"epoch {epoch} did not start with a takeover" if epoch else "no site has taken over yet"
+        raise UsageError(f"{wanted}: {before.site} is active in epoch {led}")
     return found
 
 

@@ -59,7 +59,7 @@ def shared_log(old: Partition, new: Partition, stream: bytes, opening: Opening, 
     there = far.chain_at(index, -1) if index else None
     if chain is not None and there is not None and there != chain.hex():
         raise IntegrityFault(
-            "COPY_DIFFERS", f"both sites certified index {index}, and not the same; run 'finality verify'"
+            "COPY_DIFFERS", f"both sites certified index {index}, but with different entries; run 'finality verify'"
         )
     return SharedLog(index, chain or b"", last, near.last())
 

@@ -36,10 +36,13 @@ def faults_alone(contract: Contract) -> list[Fault]:
             found.append(Fault((_SPEC, "expect", field), reason, advice))
         if contract.names is None:
             reason = "needs selector.job, or any job of the tenant would count as that run"
-            found.append(Fault((_SPEC, "expect"), reason, "name the job that should run"))
+            found.append(Fault((_SPEC, "expect"), reason, "specify the job that should run"))
         grace = parse_duration(contract.expect.grace)
         if contract.deadline is not None and grace >= contract.deadline:
-            reason = f"lets a run begin when it must have ended, {format_duration(contract.deadline)} after its time"
+            reason = (
+                f"allows a run to start after its deadline, which is {format_duration(contract.deadline)} after the "
+                "scheduled time"
+            )
             found.append(Fault((_SPEC, "expect", "grace"), reason, "make the deadline longer than the grace"))
     if contract.deadline is not None:
         for field, limit in (("latency", contract.latency), ("runTime", contract.run_time)):
@@ -60,14 +63,16 @@ def faults_beside(contract: Contract, others: Iterable[Contract]) -> list[Fault]
     for other in rest:
         if _selector(other) == _selector(contract):
             first, second = sorted((contract.name, other.name))
-            reason = f"is the same as that of {other.name!r}: {first!r} would rule all jobs, and {second!r} none"
-            advice = "select other jobs, or make one contract of both"
+            reason = (
+                f"is the same as that of {other.name!r}, so {first!r} would apply to all jobs and {second!r} to none"
+            )
+            advice = "select other jobs, or merge the two contracts"
             found.append(Fault((_SPEC, "selector"), reason, advice, warning=True))
     example = example_job(contract)
     if example is not None and contract.expect is not None:
         ruling = select([*rest, contract], *example)
         if ruling is not contract and ruling is not None:
-            reason = f"cannot be told: a job {example[2]!r} is ruled by {ruling.name!r}, which is more specific"
+            reason = f"cannot be checked: a job {example[2]!r} falls under {ruling.name!r}, which is more specific"
             found.append(Fault((_SPEC, "expect"), reason, f"move 'expect' to {ruling.name!r}"))
     return found
 
@@ -97,9 +102,11 @@ def admit(site: OpenSite, contract: Contract, others: Iterable[Contract]) -> lis
     """Warnings on a contract that is about to be applied. Raises `UsageError` for what refuses it."""
     if contract.expect is not None:
         if _fold_version(site) < 2:
-            raise UsageError(f"{contract.name}: 'expect' needs fold version 2; switch the site: finality site fold 2")
+            raise UsageError(
+                f"{contract.name}: 'expect' needs fold version 2; upgrade the site with 'finality site fold 2'"
+            )
         if site.genesis.parameters.log_time == "events":
-            raise UsageError(f"{contract.name}: 'expect' needs a site whose time goes on by itself, not by events")
+            raise UsageError(f"{contract.name}: 'expect' needs a site whose log time is 'ticks', not 'events'")
     faults = [*faults_alone(contract), *faults_beside(contract, others)]
     refusing = [fault for fault in faults if not fault.warning]
     if refusing:

@@ -27,13 +27,17 @@ def fault_of(expect: Expect) -> tuple[str, str, str]:
     try:
         zone = ZoneInfo(expect.zone)
     except (KeyError, OSError, ValueError):
-        return "zone", f"is {expect.zone!r}, which no time zone is called", "write one as Europe/Zurich or UTC"
+        return "zone", f"is {expect.zone!r}, which is not a known time zone", "use a name such as Europe/Zurich or UTC"
     try:
         next(CronSim(expect.cron, datetime(2024, 1, 1, tzinfo=zone)))
     except CronSimError as error:
-        return "cron", f"is no schedule: {str(error)[0].lower()}{str(error)[1:]}", "write it as cron does: 0 5 * * *"
+        return (
+            "cron",
+            f"is not a valid schedule: {str(error)[0].lower()}{str(error)[1:]}",
+            "use cron syntax, such as 0 5 * * *",
+        )
     except StopIteration:
-        return "cron", "names a day that never comes", "write it as cron does: 0 5 * * *"
+        return "cron", "specifies a date that never occurs", "use cron syntax, such as 0 5 * * *"
     return "", "", ""
 
 

@@ -77,7 +77,9 @@ def _seen(site: OpenSite) -> Seen:
     troubles: list[str] = []
     views, lives = rows_of(site, rule.voters, troubles)
     if not views:
-        return seen._replace(trouble=troubles[0] if troubles else f"the vote store of {site.name} does not answer")
+        return seen._replace(
+            trouble=troubles[0] if troubles else f"the vote store (Redis) of {site.name} does not respond"
+        )
     boots = {name: [view.rows[name].boot for view in views.values() if name in view.rows] for name in lives}
     return seen._replace(
         quorum=rule.quorum, voters={name: min(map(_knows, rows), default=0) for name, rows in boots.items()}

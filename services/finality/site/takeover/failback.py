@@ -25,6 +25,7 @@ from typing import NamedTuple, Protocol
 from finality.core.errors import Failed, UsageError
 from finality.core.log.accept_input import Home
 from finality.core.log.control_topic import Numbered
+from finality.core.plurals import counted
 from finality.site.fork.report import Takeover, takeover_of
 
 __all__ = ["MOST_AGE_MS", "MOST_BEHIND", "Return", "Step", "View", "fail_back", "left_by", "missing", "step_of", "told"]
@@ -101,7 +102,7 @@ def left_by(genesis: bytes, commands: list[Numbered], site: str) -> Takeover:
             return found
         epoch = found.sides.before
         if epoch < 2:
-            raise UsageError(f"nobody has taken over from {site}: there is no way back to it")
+            raise UsageError(f"no site has taken over from {site}, so there is nothing to fail back")
 
 
 def step_of(view: View) -> Step:
@@ -134,24 +135,28 @@ def told(view: View) -> str:
     old, new = view.leads.site, view.target.site
     step = step_of(view)
     if step is Step.STOP:
-        return f"{', '.join(view.running)} still run on the old topics of {new}: stop all services there first"
+        return f"the old topics of {new} are still used by {', '.join(view.running)}; stop all services there first"
     if step is Step.CREATE:
         return (
-            f"{new} took records that {old} lacked, so it goes on in new topics, of generation {view.target.generation}"
+            f"{new} has records that were not replicated to {old}, so it continues with new topics of generation "
+            f"{view.target.generation}"
         )
     if step is Step.FOLLOW:
         copy = (
-            "has no copy yet" if view.behind is None else f"lacks {view.behind} records of {view.age_ms / 1000:.0f} s"
+            "has no replicated data yet"
+            if view.behind is None
+            else f"is {counted(view.behind, 'record')} ({view.age_ms / 1000:.0f} s) behind"
         )
-        return f"{new} {copy}; {len(view.silent)} of its {len(view.voters)} voters are silent"
+        return f"{new} {copy}; voters not running: {len(view.silent)} of {len(view.voters)}"
     if step is Step.OFFER:
-        return f"{old} lacks {view.owed} records that {new} had taken; 'finality site fork' names them"
+        records = counted(view.owed or 0, "record")
+        return f"{old} is missing {records} that {new} had ingested; 'finality site fork' lists them"
     if step is Step.DONE:
-        return f"{new} leads"
+        return f"{new} is active"
     if old == new:
-        return f"{new} is about to lead"
-    gone = "; what it had alone is no longer in its old topics" if view.owed is None else ""
-    return f"{new} follows {old}{gone}"
+        return f"{new} is about to become active"
+    gone = "; its unreplicated records are no longer in its old topics" if view.owed is None else ""
+    return f"{new} is a standby of {old}{gone}"
 
 
 def fail_back(
@@ -175,6 +180,8 @@ def fail_back(
             tell(line)
             for command in known[1]:
                 tell(f"  start: {command}")
+            if known[1]:
+                tell("  If the sites run 'finality serve', it starts these services automatically.")
         if step is Step.DONE or dry_run or (prepare and step is Step.MOVE):
             return view, created
         if step is Step.CREATE:
@@ -183,4 +190,4 @@ def fail_back(
             way.take_over(view.target)
             moved = True
         elif not way.wait():
-            raise Failed(f"{line}; run it again when that has changed, it goes on")
+            raise Failed(f"{line}; when that is resolved, run the command again to continue")

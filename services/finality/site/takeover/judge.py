@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from finality.core.errors import DependencyError, Failed, IntegrityFault, UsageError
 from finality.core.interfaces import ActiveSite
+from finality.core.plurals import counted
 
 __all__ = ["RECENT_S", "Move", "Seen", "Wanted", "judge"]
 
@@ -61,7 +62,9 @@ class Move(NamedTuple):
 def judge(wanted: Wanted, seen: Mapping[str, Seen]) -> Move:
     """The move, or the refusal: `UsageError`, `DependencyError`, `Failed`, `IntegrityFault`."""
     if wanted.planned == wanted.forced:
-        raise UsageError("say either --planned or --forced")
+        raise UsageError(
+            "specify either --planned or --forced, or use 'finality site switchover' or 'finality site failover'"
+        )
     known = [row.leads for row in seen.values() if row.leads is not None]
     if not known:
         raise DependencyError(next(row.trouble for row in seen.values()))
@@ -70,16 +73,16 @@ def judge(wanted: Wanted, seen: Mapping[str, Seen]) -> Move:
     if len(rivals) > 1:
         names = " and ".join(sorted(f"{site}.g{generation}" for site, generation in rivals))
         raise IntegrityFault(
-            "EPOCH_FORKED", f"the control topics name {names} for epoch {newest.epoch}: see 'finality site fork'"
+            "EPOCH_FORKED", f"the control topics list {names} for epoch {newest.epoch}; see 'finality site fork'"
         )
     ordered_s = min((row.age_s for row in seen.values() if row.leads == newest), default=0.0)
     target = wanted.to or _other(newest, seen, ordered_s)
     if target not in seen:
-        raise UsageError(f"unknown site {target!r}; known are {', '.join(seen)}")
+        raise UsageError(f"unknown site {target!r}; use one of {', '.join(seen)}")
     goes_on = newest.epoch > 1 and ordered_s < RECENT_S
     if target == newest.site:
         if not goes_on and seen[target].epoch >= newest.epoch:
-            raise UsageError(f"{target} leads already, in epoch {newest.epoch}")
+            raise UsageError(f"{target} is already active, in epoch {newest.epoch}")
         old = next(name for name in seen if name != target)
         was_forced = any(row.is_forced for row in seen.values() if row.leads == newest)
         return Move(old, newest, wanted.planned and not was_forced, is_ordered=True)
@@ -87,7 +90,9 @@ def judge(wanted: Wanted, seen: Mapping[str, Seen]) -> Move:
     _check_target(move, seen[target])
     under_way = seen[newest.site]
     if not under_way.trouble and under_way.epoch < newest.epoch:
-        raise Failed(f"{newest.site} is taking over: go on with that, 'finality site takeover --to {newest.site}'")
+        raise Failed(
+            f"{newest.site} is still taking over; to finish that first, run the command again with --to {newest.site}"
+        )
     (_check_planned if wanted.planned else _check_forced)(wanted, move, seen)
     return move
 
@@ -95,11 +100,11 @@ def judge(wanted: Wanted, seen: Mapping[str, Seen]) -> Move:
 def _other(newest: ActiveSite, seen: Mapping[str, Seen], ordered_s: float) -> str:
     others = [name for name in seen if name != newest.site]
     if len(others) != 1:
-        raise UsageError(f"name the site that is to lead: --to {' or --to '.join(others) or 'SITE'}")
+        raise UsageError(f"specify the site to make active: --to {' or --to '.join(others) or 'SITE'}")
     if newest.epoch > 1 and ordered_s < RECENT_S:
         raise UsageError(
-            f"{newest.site} took over {ordered_s:.0f} s ago: say --to {newest.site} to go on with that, or "
-            f"--to {others[0]} to move again"
+            f"{newest.site} took over {ordered_s:.0f} s ago; use --to {newest.site} to finish that takeover, or --to "
+            f"{others[0]} to switch again"
         )
     return others[0]
 
@@ -110,48 +115,57 @@ def _check_target(move: Move, target: Seen) -> None:
         raise DependencyError(f"{name} cannot take over: {target.trouble}")
     if target.is_mirrored:
         raise Failed(
-            f"{name} is fed by a foreign mirror, which leaves no places: nobody could say what was not copied; "
-            "feed it by 'finality run copier'"
+            f"{name} is fed by an external mirror, so Finality cannot tell which records were not replicated; "
+            "replicate with 'finality run copier' instead"
         )
     if target.quarantined:
-        raise IntegrityFault("QUARANTINED", f"{name} computed something else: {target.quarantined}")
+        raise IntegrityFault("QUARANTINED", f"{name} computed different results: {target.quarantined}")
     if target.fold < _FIRST_FOLD:
-        raise Failed(f"takeovers need fold version {_FIRST_FOLD}: 'finality site fold {_FIRST_FOLD}', once all run it")
+        raise Failed(
+            f"takeovers need fold version {_FIRST_FOLD}; upgrade all voters, then run 'finality site fold "
+            f"{_FIRST_FOLD}'"
+        )
     if len(target.voters) < target.quorum:
         raise Failed(
-            f"{len(target.voters)} voters of {name} live, {target.quorum} must agree: start them, "
-            f"'finality run standby --site {name}'"
+            f"{name} has {counted(len(target.voters), 'running voter')}, but its quorum is {target.quorum}; start the "
+            f"others with 'finality run standby --site {name}'"
         )
     old = [voter for voter, version in target.voters.items() if version < _FIRST_FOLD]
     if old:
-        raise Failed(f"{', '.join(sorted(old))} at {name} run a build that knows no takeovers: upgrade them first")
+        raise Failed(
+            f"these voters at {name} run a release that does not support takeovers: {', '.join(sorted(old))}; upgrade "
+            "them first"
+        )
 
 
 def _check_planned(wanted: Wanted, move: Move, seen: Mapping[str, Seen]) -> None:
     old, target = seen[move.old], seen[move.target.site]
     if old.trouble:
-        raise DependencyError(f"{move.old} leads and does not answer ({old.trouble}); if it is lost, say --forced")
+        raise DependencyError(
+            f"the active site {move.old} is unreachable ({old.trouble}); if it is lost, use 'finality site failover'"
+        )
     if target.lag is None:
         raise Failed(
-            f"{move.target.site} has no copy yet: 'finality run copier --from {move.old} --site {move.target.site}'"
+            f"{move.target.site} has no replicated data yet; start 'finality run copier --from {move.old} --site "
+            f"{move.target.site}'"
         )
     records, seconds = target.lag
     if records > wanted.behind or seconds > wanted.behind_s:
         raise Failed(
-            f"{move.target.site} lacks {records} records of {seconds:.0f} s, and nobody would lead for as long as that "
-            f"takes to copy: wait, or say --behind {records}"
+            f"{move.target.site} is {counted(records, 'record')} ({seconds:.0f} s) behind, and no site would be "
+            f"active until it catches up; wait, or use --behind {records}"
         )
 
 
 def _check_forced(wanted: Wanted, move: Move, seen: Mapping[str, Seen]) -> None:
     if not (wanted.fenced or wanted.accept_fork):
         raise UsageError(
-            f"say how {move.old} was stopped (--fenced 'power off'), or --accept-fork if it may go on: then both "
-            "write, and what only it has is offered again later"
+            f"specify how {move.old} was stopped (--fenced 'power off'), or use --accept-fork if it may still be "
+            "running; both sites may then write, and the old site's extra records are recovered later"
         )
     old = seen[move.old]
     if not old.trouble and old.voters and not wanted.accept_fork:
         raise Failed(
-            f"{move.old} answers, and {', '.join(sorted(old.voters))} run there: say --planned, or stop them, or "
-            "--accept-fork"
+            f"{move.old} is reachable and has running voters ({', '.join(sorted(old.voters))}); use 'finality site "
+            "switchover', stop them, or add --accept-fork"
         )

@@ -46,8 +46,8 @@ def order(site: OpenSite, target: ActiveSite, forced: str | None = None) -> None
     if found == target:
         return
     if found is not None and found.epoch >= target.epoch:
-        raise Fenced(f"{found.site} takes over, in epoch {found.epoch}: somebody ordered that first")
-    raise Failed(f"the command is not in {site.names.control} of {site.name}: run it again")
+        raise Fenced(f"{found.site} is taking over in epoch {found.epoch}, because another takeover command came first")
+    raise Failed(f"the command is not in {site.names.control} of {site.name}; run it again")
 
 
 def carry_over(old: OpenSite, new: OpenSite, upto: ActiveSite) -> None:
@@ -60,7 +60,9 @@ def carry_over(old: OpenSite, new: OpenSite, upto: ActiveSite) -> None:
         for row in missing:
             appender.append(0, None, row.value, ((KIND, COMMAND),))
         if appender.flush(_TIMEOUT_S) or any(report.error for report in appender.poll()):
-            raise DependencyError(f"{new.names.control} at {new.kafka.servers} took no command: run it again")
+            raise DependencyError(
+                f"{new.names.control} at {new.kafka.servers} did not accept the command; run it again"
+            )
     finally:
         appender.close()
 

@@ -13,6 +13,7 @@ from time import monotonic
 from typing import Any
 
 from finality.core.errors import DependencyError, Failed, FinalityError
+from finality.core.plurals import counted
 from finality.settings import Context
 from finality.site.open_site import OpenSite
 from finality.site.takeover.ask import Sites, ask
@@ -40,7 +41,7 @@ def take_over(context: Context, wanted: Wanted, wait_s: float, tell: Tell, *, dr
     new = sites.opened[move.target.site]
     old = sites.opened.get(move.old)
     if not move.is_ordered:
-        tell(f"{move.target.site} is to take over from {move.old}, in epoch {move.target.epoch}")
+        tell(f"{move.target.site} is taking over from {move.old}, in epoch {move.target.epoch}")
     first = old if move.planned else new
     if first is not None:
         order(first, move.target, None if move.planned else wanted.fenced)
@@ -49,7 +50,10 @@ def take_over(context: Context, wanted: Wanted, wait_s: float, tell: Tell, *, dr
         is_led = follower.wait(wait_s, tell)
     if not is_led:
         rows = ", ".join(f"{count} {phase}" for phase, count in follower.counts().items())
-        raise Failed(f"after {wait_s:g} s: {rows} of {new.genesis.partitions} partitions; run it again, it goes on")
+        raise Failed(
+            f"after {wait_s:g} s: {rows} of {counted(new.genesis.partitions, 'partition')}; run the command again to "
+            "continue"
+        )
     debts = _settle(context, sites, move, wanted, tell)
     began_ms = min(filter(None, (ordered_at(site, move.target) for site in sites.opened.values())), default=0)
     return _document(move, wanted, follower.logs[-1].rows, debts, began_ms)
@@ -86,7 +90,7 @@ class _Follower:
             for phase, count in counts.items():
                 if count == total and phase not in self._told:
                     self._told.add(phase)
-                    tell(f"{phase}: {total} of {total} partitions")
+                    tell(f"{phase}: {total} of {counted(total, 'partition')}")
             if not self._is_passed_on and counts["copied"] == total:
                 self._is_passed_on = True
                 if self._old is not None:  # not before: a standby would take it for a forced takeover
@@ -114,7 +118,7 @@ def _settle(context: Context, sites: Sites, move: Move, wanted: Wanted, tell: Te
     if not move.planned:
         given = give_again(new, move.target.epoch)
         if given:
-            tell(f"what holds was given again: {len(given)} commands")
+            tell(f"reapplied {counted(len(given), 'command')} at the new active site")
     old = sites.open(context, move.old)
     try:
         if old is None:
@@ -122,7 +126,7 @@ def _settle(context: Context, sites: Sites, move: Move, wanted: Wanted, tell: Te
         order(old, move.target, None if move.planned else wanted.fenced)
     except FinalityError as error:
         debts.append({"what": f"control topic of {move.old}", "why": str(error)})
-        debts.append({"what": f"sources of {move.old}", "why": "nobody knows what lies unread there"})
+        debts.append({"what": f"sources of {move.old}", "why": "the number of unread records there is unknown"})
     return debts
 
 

@@ -69,19 +69,19 @@ class Watcher:
         try:
             sight = self._look()
         except FinalityError as error:
-            self._say(f"cannot tell who leads: {error}")
+            self._say(f"cannot determine the active site: {error}")
             self._gone_since = None
             return False
         if sight.leads == self._site:
-            self._say(f"{self._site} leads")
+            self._say(f"{self._site} is active")
             return True
         if not sight.gone:
             self._gone_since = None
-            self._say(f"{sight.leads} leads, and answers")
+            self._say(f"{sight.leads} is active and reachable")
             return False
         if self._gone_since is None:
             self._gone_since = now
-        self._say(f"{sight.leads} is gone: {sight.gone}")
+        self._say(f"{sight.leads} is down: {sight.gone}")
         if now - self._gone_since >= self._policy.after_s:
             self._act(sight.leads)
         return False
@@ -90,17 +90,17 @@ class Watcher:
         for witness in self._policy.witnesses:
             doubt = self._run(witness)
             if doubt:
-                self._say(f"no takeover: {shlex.join(witness)} does not agree ({doubt})")
+                self._say(f"no failover: the witness {shlex.join(witness)} did not confirm the outage ({doubt})")
                 return
         if self._policy.fence:
             failed = self._run(self._policy.fence)
             if failed:
-                self._say(f"no takeover: the fence of {old} failed ({failed})")
+                self._say(f"no failover: fencing {old} failed ({failed})")
                 return
         try:
             self._take_over(shlex.join(self._policy.fence) or "by policy, without a fence")
         except FinalityError as error:
-            self._say(f"the takeover did not succeed: {error}")
+            self._say(f"the failover did not succeed: {error}")
 
     def _say(self, text: str) -> None:
         if text != self._told:
@@ -113,9 +113,9 @@ def words_of(line: str) -> list[str]:
     try:
         words = shlex.split(line)
     except ValueError as error:
-        raise UsageError(f"{line!r} is no command ({error}); quote it as for a shell") from None
+        raise UsageError(f"{line!r} is not a valid command ({error}); quote it as you would in a shell") from None
     if not words:
-        raise UsageError("an empty command; name a program")
+        raise UsageError("the command is empty; specify a program")
     return words
 
 
@@ -124,7 +124,7 @@ def run_program(words: Sequence[str]) -> str:
     try:
         done = subprocess.run(words, check=False, stdin=subprocess.DEVNULL, capture_output=True, timeout=_PROGRAM_S)
     except subprocess.TimeoutExpired:
-        return f"no answer within {_PROGRAM_S:g} s"
+        return f"no response within {_PROGRAM_S:g} s"
     except OSError as error:
         return str(error.strerror)
     return f"exit {done.returncode}" if done.returncode else ""

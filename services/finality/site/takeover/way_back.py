@@ -60,7 +60,7 @@ class WayBack:
         active = open_site(self._context, leads.site, leads.generation)
         rule = tips_of(active)[0].voters_of(self._site)
         if rule is None:
-            raise UsageError(f"site {self._site!r} is not in the genesis, so it cannot lead")
+            raise UsageError(f"site {self._site!r} is not in the genesis, so it cannot become active")
         if view.has < view.target.generation:
             running = _living(open_site(self._context, old.site, old.generation), rule)
             return view._replace(running=running)
@@ -103,7 +103,7 @@ class WayBack:
             self._owed = None
             return
         if trouble:
-            raise DependencyError(f"{self._site} cannot lead again yet: {trouble}")
+            raise DependencyError(f"{self._site} cannot become active again yet: {trouble}")
         commands = sum(row["fate"] == "OPEN" and row["kind"] == "command" for row in report["orphans"])
         self._owed = report["sums"]["fates"]["OPEN"] - commands  # whether those still hold, people decide
 
@@ -120,7 +120,7 @@ def _living(site: OpenSite, rule: Voters) -> tuple[str, ...]:
     troubles: list[str] = []
     views, lives = rows_of(site, rule.voters, troubles)
     if not views:
-        raise DependencyError(troubles[0] if troubles else f"the vote store of {site.name} does not answer")
+        raise DependencyError(troubles[0] if troubles else f"the vote store (Redis) of {site.name} does not respond")
     return tuple([voter for voter in rule.voters if voter in lives])
 
 

@@ -160,8 +160,8 @@ def _no_end(file: InputFile) -> str:
     limit = size_text(MAX_FILE_BYTES)
     size = size_text(file.plain_size) if file.plain_size > MAX_FILE_BYTES else f"more than {limit}"
     return (
-        f"{shown_path(file)}: one document of {size}, at most {limit}; "
-        f"give its records one a line, as jq -c '.items[]' FILE does"
+        f"{shown_path(file)}: a single document of {size} exceeds the limit of {limit}; write one record per line, "
+        "for example with jq -c '.items[]' FILE"
     )
 
 

@@ -122,7 +122,7 @@ class _Opening:
             return bytes(self._kept[place : place + _CHUNK])
         if place < self._taken:
             raise UsageError(
-                f"{shown_path(self._path)}: a pipe can be read once only; save it as a file, and name that"
+                f"{shown_path(self._path)}: a pipe can be read only once; save it to a file, and specify that file"
             )
         piece = cast(BufferedReader, self._file).read1(_CHUNK)
         self._taken += len(piece)

@@ -46,7 +46,7 @@ _PACKED = (  # first bytes, what it is, what to do with FILE
     (b"ORC", "an ORC file", f"write it as JSON: orc-contents FILE | {_READ}"),
     (b"SQLite format 3\x00", "an SQLite database", "export the table as JSON: sqlite3 -json FILE 'select …'"),
     (b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "an old Excel workbook", "save it as CSV (UTF-8)"),
-    (b"%PDF-", "a PDF", "name the file that the job system wrote"),
+    (b"%PDF-", "a PDF", "specify the file that the job system wrote"),
 )
 _TAR = (b"ustar", "a tar archive", f"unpack it: tar -xOf FILE | {_READ}")
 _WORKBOOK = ("an Excel workbook", "save it as CSV (UTF-8)")
@@ -96,13 +96,13 @@ _FORMS = tuple(
         (r"\s*<\?xml|\s*<testsuites?\b", "XML", "the JSON that the job system's API gives"),
         (
             r'.*"message"\s*:\s*"(?:Bad credentials|Not Found|API rate limit|40[134])',
-            "an error that an API answered",
-            "the same call, signed in",
+            "an error response from an API",
+            "the same call, with authentication",
         ),
         (r'(?>\s*\{.*?"topic"\s*:).*"payload"\s*:\s*"', "the output of 'kcat -J'", "jq -r .payload FILE"),
         (r'\s*\{\s*"log"\s*:\s*"', "a log of containers", "jq -r .log FILE"),
-        (r'\s*"\{\\"', "JSON inside of texts", "jq -r . FILE"),
-        (r"[^\n{\[]+\{\s*\"", "JSON behind other text", "grep -o '{.*}' FILE"),
+        (r'\s*"\{\\"', "JSON inside strings", "jq -r . FILE"),
+        (r"[^\n{\[]+\{\s*\"", "JSON preceded by other text", "grep -o '{.*}' FILE"),
         (
             r'\s*\{\s*"(?:data|entries|events|items|records|results|rows)"\s*:\s*\[',
             "a list of records",
@@ -128,7 +128,9 @@ def refuse_packed(path: Path, head: bytes) -> None:
     if head.startswith(b"PK") and (path.suffix.lower() in (".xlsx", ".xlsm") or b"[Content_Types].xml" in head):
         found = _WORKBOOK
     what, remedy = found
-    raise UsageError(f"{shown_path(path)} is {what}, which is not read; {remedy.replace('FILE', shown_path(path))}")
+    raise UsageError(
+        f"{shown_path(path)} is {what}, which is not supported; {remedy.replace('FILE', shown_path(path))}"
+    )
 
 
 def remedy(head: bytes, forms: Iterable[OtherForm] = ()) -> str:
@@ -140,5 +142,5 @@ def remedy(head: bytes, forms: Iterable[OtherForm] = ()) -> str:
     flat = " ".join(text.split("\n")[:400]) if text.lstrip()[:1] in ("{", "[") else text
     for form in (*forms, *_FORMS):
         if re.match(form.shape, flat, re.IGNORECASE):
-            return f"it looks like {form.what}; what is read comes from: {form.command}"
+            return f"it looks like {form.what}; get supported input from: {form.command}"
     return ""

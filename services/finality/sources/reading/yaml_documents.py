@@ -16,6 +16,7 @@ from typing import Any
 import orjson
 import yaml
 
+from finality.core.contracts.yaml_causes import cause_of_error
 from finality.core.errors import UsageError
 from finality.sources.base import Reading
 from finality.sources.reading.input_file import InputFile, fetch
@@ -43,7 +44,7 @@ def read_yaml(file: InputFile, line: bytes, content: BufferedIOBase) -> list[Rea
         limit = size_text(MAX_YAML_BYTES)
         size = size_text(file.plain_size) if file.plain_size else f"more than {limit}"
         raise UsageError(
-            f"{shown_path(file)}: {size} of YAML, at most {limit}; print it as JSON: kubectl get … -o json"
+            f"{shown_path(file)}: {size} of YAML exceeds the limit of {limit}; print it as JSON: kubectl get … -o json"
         )
     readings: list[Reading] = []
     try:
@@ -54,10 +55,12 @@ def read_yaml(file: InputFile, line: bytes, content: BufferedIOBase) -> list[Rea
                     readings.append(Reading(value, (), f"{file.name}:{number}"))
     except (yaml.YAMLError, _Unread, ValueError) as error:
         mark = getattr(error, "problem_mark", None)
+        if mark is not None and (cause := cause_of_error(text.decode("utf-8", "replace"), mark.line + 1)):
+            raise UsageError(f"{shown_path(file)}:{cause.line}: the line {cause.reason}; {cause.suggestion}") from None
         where = f"{shown_path(file)}:{mark.line + 1}" if mark is not None else shown_path(file)
         why = " ".join(str(getattr(error, "problem", None) or error).split())
         raise UsageError(
-            f"{where}: no YAML that is read ({why[:80]}); print it as JSON: kubectl get … -o json"
+            f"{where}: invalid or unsupported YAML ({why[:80]}); print it as JSON: kubectl get … -o json"
         ) from None
     return readings
 

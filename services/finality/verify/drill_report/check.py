@@ -45,11 +45,11 @@ def check_report(folder: Path, key: str) -> dict[str, Any]:
     is no report, `Failed` when its raw records are missing or cannot be read.
     """
     if not is_key(key):
-        raise UsageError("the public key has 64 hex digits in lower case: see who signed the report")
+        raise UsageError("the public key must be 64 lower-case hex digits; get it from the report's signer")
     place = Folder(folder)
     packed = place.document("report.json", MOST_OF_REPORT)
     if packed is None:
-        raise UsageError(f"{folder} has no report.json: name the folder of a drill's report")
+        raise UsageError(f"{folder} has no report.json; specify the folder of a drill report")
     report = _read(folder / "report.json", packed)
     place.list_raw()
     differences = [*_check_signature(place, packed, report, key), *_check_files(place, report["files"])]
@@ -70,12 +70,12 @@ def _read(path: Path, packed: bytes) -> dict[str, Any]:
     try:
         report = json.loads(packed)
     except (ValueError, RecursionError):
-        raise UsageError(f"{path} is no JSON document") from None
+        raise UsageError(f"{path} is not valid JSON") from None
     if not isinstance(report, dict) or report.get("format") != 1:
-        raise UsageError(f"{path} is no report of a drill in format 1")
+        raise UsageError(f"{path} is not a drill report in format 1")
     if report.keys() != _STATED | _COMPUTED:
         names = ", ".join(sorted(map(repr, report.keys() ^ (_STATED | _COMPUTED)))[:5])
-        raise UsageError(f"{path} is no report of a drill: it lacks or should not have {names:.200}")
+        raise UsageError(f"{path} is not a drill report: these keys are missing or unexpected: {names:.200}")
     goals, files = report["goals"], report["files"]
     sound = {
         "id": isinstance(report["id"], str),
@@ -87,7 +87,7 @@ def _read(path: Path, packed: bytes) -> dict[str, Any]:
     }
     for name, is_sound in sound.items():
         if not is_sound:
-            raise UsageError(f"{path} is no report of a drill: '{name}' is not what it must be")
+            raise UsageError(f"{path} is not a drill report: '{name}' is invalid")
     return report
 
 
@@ -108,7 +108,7 @@ def _check_signature(place: Folder, packed: bytes, report: dict[str, Any], key: 
         yield _difference("key", report["key"], key)
     canonical = json.dumps(report, ensure_ascii=False, sort_keys=True, separators=(",", ":"))
     if canonical.encode(errors="replace") != packed:
-        yield _difference("report.json", "canonical JSON", "something else: a name may stand there twice")
+        yield _difference("report.json", "canonical JSON", "other content; a key may occur twice")
 
 
 def _ground(place: Folder, said: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
@@ -122,7 +122,7 @@ def _ground(place: Folder, said: Mapping[str, Any]) -> tuple[dict[str, Any], dic
 def _check_files(place: Folder, said: Mapping[str, str]) -> Iterator[dict[str, Any]]:
     """Each file that is not what was signed."""
     for name in sorted(said.keys() | place.files | place.odd):
-        found = place.sha256(name) if name in place.files else "no regular file" if name in place.odd else None
+        found = place.sha256(name) if name in place.files else "not a regular file" if name in place.odd else None
         if found is None or said.get(name) != found:
             yield _difference(name, said.get(name), found)
 

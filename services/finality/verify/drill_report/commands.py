@@ -74,5 +74,5 @@ class Commands:
             ):
                 raise ValueError
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
-            raise Failed(f"{name}: its first record is no genesis") from None
+            raise Failed(f"{name}: its first record is not a genesis") from None
         self.genesis = value

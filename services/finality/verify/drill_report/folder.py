@@ -39,7 +39,7 @@ class Folder:
         self.odd: set[str] = set()
         self._lines = self._bytes = 0
         if not path.is_dir():
-            raise UsageError(f"{path} is no folder: name the one that holds report.json")
+            raise UsageError(f"{path} is not a folder; specify the folder that contains report.json")
 
     def document(self, name: str, most: int) -> bytes | None:
         """A file beside `raw/`; None when it is not there. Raises `UsageError` for a larger one."""
@@ -48,20 +48,20 @@ class Folder:
         with self._open(name) as file:
             found = file.read(most + 1)
         if len(found) > most:
-            raise UsageError(f"{self._path / name} is larger than {most} bytes, which no report is")
+            raise UsageError(f"{self._path / name} is larger than the limit of {most} bytes")
         return found
 
     def list_raw(self) -> None:
         """Find the files."""
         raw = self._path / "raw"
         if raw.is_symlink() or not raw.is_dir():
-            raise Failed(f"{raw} is missing: without the raw records no figure can be computed again")
+            raise Failed(f"{raw} is missing; the results cannot be recomputed without the raw records")
         try:
             self._list("raw", 0)
         except OSError as error:
             raise DependencyError(f"{raw} cannot be read: {error.strerror}") from None
         if not self.files:
-            raise Failed(f"{raw} is empty: without the raw records no figure can be computed again")
+            raise Failed(f"{raw} is empty; the results cannot be recomputed without the raw records")
 
     def _list(self, name: str, depth: int) -> None:
         with os.scandir(self._path / name) as entries:
@@ -74,7 +74,7 @@ class Folder:
                 is_sound = shown == inner and entry.is_file(follow_symlinks=False)
                 (self.files if is_sound else self.odd).add(shown)
                 if len(self.files) + len(self.odd) > MOST_FILES:
-                    raise UsageError(f"{self._path / 'raw'} has more than {MOST_FILES} files, which no drill makes")
+                    raise UsageError(f"{self._path / 'raw'} has more than the limit of {MOST_FILES} files")
 
     def sha256(self, name: str) -> str:
         """Of a file as it lies there."""
@@ -94,14 +94,14 @@ class Folder:
                     try:
                         line = lines.readline(MOST_OF_LINE + 1)
                     except (OSError, EOFError, zlib.error):
-                        raise Failed(f"{name}, line {number}: cannot be unpacked") from None
+                        raise Failed(f"{name}, line {number}: cannot be decompressed") from None
                     if not line:
                         return
                     self._count(name, number, len(line))
                     try:
                         row = json.loads(line)
                     except (ValueError, RecursionError):
-                        raise Failed(f"{name}, line {number}: is no JSON") from None
+                        raise Failed(f"{name}, line {number}: is not valid JSON") from None
                     yield row
                     number += 1
 
@@ -109,10 +109,10 @@ class Folder:
         self._lines += 1
         self._bytes += size
         if size > MOST_OF_LINE:
-            raise UsageError(f"{name}, line {number}: is longer than {MOST_OF_LINE} bytes, which no record is")
+            raise UsageError(f"{name}, line {number}: is longer than the limit of {MOST_OF_LINE} bytes")
         if self._lines > MOST_LINES or self._bytes > MOST_BYTES:
             limits = f"{MOST_LINES} records or {MOST_BYTES >> 30} GiB"
-            raise UsageError(f"{name}, line {number}: the raw files hold more than {limits}, which is not read")
+            raise UsageError(f"{name}, line {number}: the raw files exceed the limit of {limits}")
 
     def _open(self, name: str) -> IO[bytes]:
         path = self._path / name
@@ -124,5 +124,5 @@ class Folder:
             raise DependencyError(f"{path} cannot be opened: {error.strerror}") from None
         if not stat.S_ISREG(os.fstat(handle).st_mode):
             os.close(handle)
-            raise UsageError(f"{path} is no regular file")
+            raise UsageError(f"{path} is not a regular file")
         return os.fdopen(handle, "rb")

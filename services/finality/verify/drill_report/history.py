@@ -50,7 +50,7 @@ class Site:
         self._digested += json.loads(entry).get("items", 0)
         if self._digested > MOST_DIGESTED:
             where = f"{self.home[0]}, generation {self.home[1]}"
-            raise UsageError(f"the input of {where} asks for digests of more than {MOST_DIGESTED} items; no drill does")
+            raise UsageError(f"the input of {where} requests digests of more than the limit of {MOST_DIGESTED} items")
 
 
 class Partition:

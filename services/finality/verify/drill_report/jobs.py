@@ -51,7 +51,7 @@ class Jobs:
         self.is_known = True
         for number, row in enumerate(folder.rows(JOBS), 1):
             if not (isinstance(row, list) and len(row) == 3 and all(isinstance(part, str) for part in row)):
-                raise Failed(f"{JOBS}, line {number}: is no row [job, phase, outcome]")
+                raise Failed(f"{JOBS}, line {number}: is not a row [job, phase, outcome]")
             job, wanted = row[0], (row[1], row[2])
             self.known += 1
             found = self._said.pop(job, None)

@@ -36,17 +36,17 @@ class Journal:
         self._settings: dict[str, dict[str, Any]] = {}  # by site
         self._around: dict[str, dict[str, Any]] = {}  # by site, then before and after
         if JOURNAL not in folder.files:
-            raise Failed(f"{JOURNAL} is missing: without it no figure can be computed again")
+            raise Failed(f"{JOURNAL} is missing; the results cannot be recomputed without it")
         for number, line in enumerate(folder.rows(JOURNAL), 1):
             try:
                 self._read(line)
             except (KeyError, TypeError, ValueError, AttributeError):
-                raise Failed(f"{JOURNAL}, line {number}: is no line of a journal") from None
+                raise Failed(f"{JOURNAL}, line {number}: is not a valid journal line") from None
         self.faults.sort()
         if self.began < 0 or self.ended < self.began:
-            raise Failed(f"{JOURNAL} lacks 'begin', or 'end' behind it")
+            raise Failed(f"{JOURNAL} has no 'begin', or no 'end' after it")
         if self.ended - self.began > LONGEST * 1_000:
-            raise Failed(f"{JOURNAL}: the drill lasted longer than {LONGEST} seconds, which none does")
+            raise Failed(f"{JOURNAL}: the drill lasted longer than the limit of {LONGEST} seconds")
 
     def _read(self, line: dict[str, Any]) -> None:
         at, what = _whole(line["at"]), line["do"]

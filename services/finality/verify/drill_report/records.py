@@ -43,9 +43,9 @@ def records(folder: Folder, name: str) -> Iterator[Record]:
             record = Record(partition, offset, timestamp, _bytes(key), _bytes(value), pairs)
         except (ValueError, TypeError, AttributeError):
             wanted = "[partition, offset, timestamp, key, value, headers]"
-            raise Failed(f"{name}, line {number}: is no record {wanted}") from None
+            raise Failed(f"{name}, line {number}: is not a record {wanted}") from None
         if (partition, offset) <= last:
-            raise Failed(f"{name}, line {number}: partition {partition}, offset {offset} stands behind {last}")
+            raise Failed(f"{name}, line {number}: partition {partition}, offset {offset} is out of order after {last}")
         last = (partition, offset)
         yield record
 
@@ -77,7 +77,7 @@ class Stream:
     def end(self) -> None:
         """All partitions were taken. Raises `Failed` when there are others."""
         if self._next is not None:
-            raise Failed(f"{self._name}: partition {self._next.partition} is none that genesis has")
+            raise Failed(f"{self._name}: partition {self._next.partition} is not in the genesis")
 
 
 def header(headers: Headers, name: str) -> bytes | None:

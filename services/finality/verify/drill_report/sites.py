@@ -63,7 +63,7 @@ def _since(journal: Journal, commands: Commands, site: str) -> list[Since]:
             raise ValueError
         return [since_of(row, commands.genesis, number) for number, row in enumerate(rows)]
     except ValueError:
-        raise Failed(f"{JOURNAL}: 'since' of {site} does not say where each partition begins") from None
+        raise Failed(f"{JOURNAL}: 'since' of {site} does not specify where each partition starts") from None
 
 
 class Sources:

@@ -22,6 +22,7 @@ from finality.core.figures import Figure
 from finality.core.interfaces import Appender, Clock, RecordReader, StepHook, unread_of
 from finality.core.log.accept_input import Home
 from finality.core.log.copying import Copy, InputTail, LogTail
+from finality.core.plurals import counted
 from finality.core.records import Out, Record
 from finality.core.transfer import Transfer
 from finality.workers.copier.freshness import Freshness
@@ -122,8 +123,8 @@ class _Flow:
             return
         raise IntegrityFault(
             "LOG_SHRUNK",
-            f"{self.copy.name} holds {self.copy.target.place} records, its source ends at {self.copy.source.place}: "
-            "the source lost what was copied; the copy is the one to keep",
+            f"{self.copy.name} has {counted(self.copy.target.place, 'record')}, but its source ends at "
+            f"{self.copy.source.place}: the source has lost replicated records; keep the copy",
         )
 
 
@@ -208,7 +209,7 @@ class Copier:
         if over:
             self._lanes = {partition: lane for partition, lane in self._lanes.items() if partition not in over}
         if not self._lanes:
-            raise Fenced("the site that is copied to leads itself now: nothing more is copied to it")
+            raise Fenced("the target site is now active, so replication to it has stopped")
         read = self._read_input(_SLICE, 0 if landed else self._wait_s(now)) + self._read_log(100)
         if landed or read:
             self._heard_at = now

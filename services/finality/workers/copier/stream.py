@@ -125,7 +125,7 @@ class StreamSink:
         elif self._place < self._sent and self._quiet_since >= 0 and self._stood_at_end_of(self._quiet_since):
             self._refusals += 1
             if self._refusals > _REFUSALS:
-                raise self._refused("it was written and read, and does not count there")
+                raise self._refused("it was written, but the target does not accept it as valid")
             return self._begin()
         if self._place == self._reported:
             return []
@@ -176,6 +176,7 @@ class StreamSink:
     def _refused(self, why: str) -> IntegrityFault:
         return IntegrityFault(
             "COPY_REFUSED",
-            f"topic {self._stream.topic}, partition {self._partition}: the record behind place {self._place} cannot be "
-            f"copied ({why}); nothing is copied behind it: compare both sites' settings with `finality setup check`",
+            f"topic {self._stream.topic}, partition {self._partition}: the record after position {self._place} cannot "
+            f"be replicated ({why}), so replication has stopped; compare both sites' settings with `finality setup "
+            "check`",
         )

@@ -233,7 +233,7 @@ class Ingest:
         elif self._open and now - self._heard_at > self._options.silence_s * 1e9:
             self._heard_at = now
             raise Retry(
-                f"ingest: no broker has acknowledged any of {self._open} records for {self._options.silence_s:g} s"
+                f"ingest: no broker has acknowledged a record for {self._options.silence_s:g} s ({self._open} pending)"
             )
 
     def _commit(self) -> None:
@@ -251,10 +251,10 @@ class Ingest:
 
 def _must_end(report: Delivery) -> DependencyError:
     """An error after which this process may not go on: what it sent is in doubt, and only a new session repeats it."""
-    remedy = "set max.message.bytes as `finality setup check` says" if report.error == "MSG_SIZE_TOO_LARGE" else ""
+    remedy = "set max.message.bytes as shown by `finality setup check`" if report.error == "MSG_SIZE_TOO_LARGE" else ""
     error = DependencyError(
-        f"ingest: the broker refused a record for input partition {report.partition} ({report.error}); nothing was "
-        f"committed, {remedy or 'start it again when the brokers answer'}"
+        f"ingest: the broker rejected a record for input partition {report.partition} ({report.error}); nothing was "
+        f"committed, {remedy or 'restart ingest when the brokers respond'}"
     )
     error.disposition = Disposition.HALT
     return error

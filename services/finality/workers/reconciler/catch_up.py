@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from finality.core.interfaces import Log, log_of
+from finality.core.plurals import counted
 from finality.core.quorum.check_state import REASONS
 from finality.core.quorum.replica import Replica
 from finality.workers.reconciler.liveness import Liveness
@@ -63,7 +64,7 @@ class CatchUps:
 
     def lacks(self) -> str:
         """What keeps this process from being where its peers are, "" when nothing does."""
-        return f"{len(self._missing)} partitions catch up" if self._missing else ""
+        return f"{counted(len(self._missing), 'partition')} catching up" if self._missing else ""
 
     def line(self) -> str:
         """The whole in one line."""
@@ -71,9 +72,9 @@ class CatchUps:
         known = [row for row in rows if not row.origin.reason]
         records = sum(row.origin.records for row in known)
         parts = [
-            f"recovered {len(rows)} partitions in {max([row.seconds for row in rows], default=0.0):.1f} s",
-            f"{len(known)} from the state ({records:,} records)",
-            f"{sum(row.folded for row in rows):,} input records folded",
+            f"recovered {counted(len(rows), 'partition')} in {max([row.seconds for row in rows], default=0.0):.1f} s",
+            f"{len(known)} from the state ({counted(records, 'record', grouped=True)})",
+            f"{counted(sum(row.folded for row in rows), 'input record', grouped=True)} processed",
         ]
         whys: dict[str, list[str]] = {}
         for row in rows:

@@ -14,6 +14,7 @@ from collections.abc import Mapping
 
 from finality.core.alerts import Alert
 from finality.core.log.genesis import Voters
+from finality.core.plurals import counted
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.votes import HashAtIndex, PartitionView, quorum_clock
 
@@ -63,11 +64,11 @@ class Alarms:
     def _quarantined(self) -> Alert:
         left = self._replica.quarantine
         assert left is not None
-        whose = "read other input than they did" if left.cause == "INPUT" else "folded the same input to something else"
+        whose = "read different input" if left.cause == "INPUT" else "computed a different result from the same input"
         text = (
-            f"a quorum certified something else from index {left.number} on (input position {left.position}); this "
-            f"replica {whose} ({left.cause}), and votes no more. The majority may be wrong: run 'finality verify "
-            f"--partition {self._replica.partition}', mend who is wrong, restart it"
+            f"a quorum certified different entries from index {left.number} on (input position {left.position}); this "
+            f"replica {whose} ({left.cause}) and no longer votes. The majority may be wrong: run 'finality verify "
+            f"--partition {self._replica.partition}', then fix and restart the faulty replica"
         )
         return self._alert("QUARANTINED", left.cause, text, left.number, left.position)
 
@@ -76,24 +77,36 @@ class Alarms:
             return []
         seconds = (wall - quorum_ns) / 1e9
         cause, word = ("FAST", "ahead of") if seconds > 0 else ("SLOW", "behind")
-        text = f"this machine's clock is {abs(seconds):.0f} s {word} the quorum's; set it. Log time follows the quorum"
+        text = (
+            f"this machine's clock is {abs(seconds):.0f} s {word} the quorum's; correct it. Log time follows the quorum"
+        )
         return [self._alert("CLOCK", cause, text)]
 
     def _stalled(self, view: PartitionView | None, clocks: Mapping[str, int], voters: Voters) -> Alert:
         alive = [voter for voter in voters.voters if voter in clocks]
         silent = ", ".join(voter for voter in voters.voters if voter not in clocks)
         if view is None:
-            cause, why = "REDIS", "Redis does not answer; it may come back empty"
+            cause, why = "REDIS", "Redis is unreachable; restart it, even without its data"
         elif len(alive) < voters.quorum:
-            cause, why = "VOTERS", f"{len(alive)} voters live, {voters.quorum} are needed; start {silent}"
+            cause, why = (
+                "VOTERS",
+                f"{counted(len(alive), 'voter')} running, but the quorum is {voters.quorum}; start {silent}",
+            )
         elif _is_split(view, voters):
-            cause, why = "SPLIT", "the voters computed different things and no quorum agrees; stop none, compare them"
+            cause, why = (
+                "SPLIT",
+                "the voters computed different results and no quorum agrees; keep them running, and compare their "
+                "releases",
+            )
         elif view.lease is None:
-            cause, why = "LEADER", "no voter is fit to lead; look at what the others say"
+            cause, why = "LEADER", "no voter can become leader; check the other system alerts"
         else:
-            cause, why = "LOG", "blocks are not read back from the log; look at the brokers"
+            cause, why = "LOG", "written blocks cannot be read back from the certified log; check the brokers"
         first = self._replica.window[0]
-        text = f"{len(self._replica.window)} entries wait from index {first.number} on: {why} ({cause})"
+        text = (
+            f"{counted(len(self._replica.window), 'entry', 'entries')} waiting since index {first.number}: {why} "
+            f"({cause})"
+        )
         return self._alert("STALLED", cause, text, first.number, first.position)
 
 

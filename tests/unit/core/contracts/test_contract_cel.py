@@ -83,7 +83,7 @@ def test_the_phase_is_open_to_dispute_while_two_endings_stand() -> None:
         ("phase == 1", "no matching overload"),
         ("rows_out > 0 &&", "Syntax error"),
         ("rows_out > > 0", "Syntax error"),
-        ("phase.matches('(')", "no regular expression"),
+        ("phase.matches('(')", "not a valid regular expression"),
         ("phase.matches(word)", "without a literal pattern"),
         ("labels.all(k, true)", "comprehension"),
         ("[1, 2].exists(k, k > 1)", "comprehension"),
@@ -107,7 +107,7 @@ def test_the_phase_is_open_to_dispute_while_two_endings_stand() -> None:
         ("rows_out == 12345678901234567890", "15 digits"),
         ("break > 1", "reserved"),
         ("x" * (MAX_SOURCE + 1), "characters long"),
-        ("phase == '\ud800'", "computed|read"),
+        ("phase == '\ud800'", "not a valid condition|read"),
         ("phase == 'a\x00", "read"),
     ],
 )
@@ -177,7 +177,7 @@ def test_bombs_and_bad_patterns_leave_memory_and_standard_error_alone() -> None:
 
 
 def test_a_metric_with_nearly_the_name_of_something_else_is_pointed_out() -> None:
-    assert compile_predicate("atempts > 1").doubts == (("takes 'atempts' for a metric", "did you mean 'attempts'?"),)
+    assert compile_predicate("atempts > 1").doubts == (("treats 'atempts' as a metric", "did you mean 'attempts'?"),)
     assert compile_predicate("rows_out > 1").doubts == ()
 
 

@@ -81,8 +81,8 @@ def test_a_fault_is_one_line_that_says_where_what_and_what_to_write() -> None:
     assert "f.yaml:5: spec.selctor: is not a known key; did you mean 'selector'?" in lines
     assert "f.yaml:7: spec.targetState.phase: 'COMPLETED' is not allowed here; did you mean 'SUCCEEDED'?" in lines
     assert "f.yaml:11: spec.limits.run_time: is not a known key; did you mean 'runTime'?" in lines
-    assert "f.yaml:12: spec.settle: 30 is not a text; add a unit, as in 30s" in lines
-    assert "f.yaml:23: spec.settle: is there twice, first on line 12; keep one of them" in lines
+    assert "f.yaml:12: spec.settle: 30 is not a string; add a unit, as in 30s" in lines
+    assert "f.yaml:23: spec.settle: is a duplicate key, first used on line 12; keep one of them" in lines
     assert all("\n" not in line for line in lines)
 
 
@@ -130,15 +130,15 @@ HOSTILE = {
     "tag": (HEAD + "  settle: !!python/object/apply:os.system [x]\n", "tag"),
     "own tag": (HEAD + "  settle: !env HOME\n", "tag"),
     "merge key": (HEAD + "  <<: {settle: none}\n", "known key"),
-    "duplicate key": (HEAD + "  settle: 1s\n  settle: 2s\n", "twice"),
+    "duplicate key": (HEAD + "  settle: 1s\n  settle: 2s\n", "duplicate key"),
     "second document": (HEAD + "  {}\n---\na: b\n", "second document"),
     "key that is a list": ("? [a]\n: b\n", "key"),
     "nothing": ("", "empty"),
     "only a comment": ("# x\n", "empty"),
     "a word": ("hello", "mapping"),
     "a list": ("- a\n", "mapping"),
-    "tab": (HEAD + "\tsettle: none\n", "not YAML"),
-    "folded by mistake": (HEAD + "  targetState:\n    metrics:\n      a: >= 0.92\n", "not YAML"),
+    "tab": (HEAD + "\tsettle: none\n", "indented with a tab"),
+    "folded by mistake": (HEAD + "  targetState:\n    metrics:\n      a: >= 0.92\n", "not valid YAML"),
     "nul": (HEAD + "  settle: \x00\n", "character"),
     "half a character": ("a: \ud800", "character"),
     "deep flow": ("[" * 100_000, "deep"),
@@ -148,7 +148,7 @@ HOSTILE = {
     "a megabyte": ("#" * 1_000_000, "bytes long"),
     "a megabyte of keys": (HEAD + "".join(f"  k{at}: 1\n" for at in range(100_000)), "bytes long"),
     "many keys": (HEAD + "".join(f"  limit{at}: 1\n" for at in range(15_000)), "more than"),
-    "many duplicates": (HEAD + "  settle: 1s\n" * 15_000, "faults"),
+    "many duplicates": (HEAD + "  settle: 1s\n" * 15_000, "or more errors"),
     "many labels": (HEAD + "  selector: {labels: {" + ", ".join(f"k{at}: x" for at in range(15_000)) + "}}\n", "items"),
     "many stages": (HEAD + "  stages: [" + ", ".join(["x"] * 60_000) + "]\n", "items"),
     "long text": (HEAD + "  settle: " + "x" * 200_000 + "\n", "characters long"),

@@ -68,7 +68,7 @@ def test_the_largest_contract_makes_entries_that_fit() -> None:
 
 def test_predicates_that_would_not_fit_are_refused_by_both_readings() -> None:
     tree = document("\u4e00")
-    with pytest.raises(ContractError, match="fit into an entry"):
+    with pytest.raises(ContractError, match="bytes in total, but the limit is"):
         compile_contract(json.dumps(tree).encode())
     with pytest.raises(ValueError, match="fit into an entry"):
         compiled(document_of(json.dumps(tree).encode()))

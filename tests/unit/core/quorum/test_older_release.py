@@ -14,7 +14,7 @@ from finality.core.quorum.replica import Replica
 from finality.core.records import BLOCK, COMMAND, KIND, LEADER, Record
 from support.histories.borg_history import HOME, event_records, genesis, head, sample_events
 
-LINE = "this site folds by version 2, and this release knows 1: install a newer release"
+LINE = "this site uses fold version 2, but this release supports only 1; install a newer release"
 
 
 @pytest.fixture

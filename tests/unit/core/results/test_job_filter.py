@@ -66,7 +66,7 @@ def test_a_pattern_of_many_stars_costs_little() -> None:
     ("words", "says"),
     [
         ({"outcome": "violted"}, "did you mean VIOLATED"),
-        ({"outcome": "open", "since": 1}, "has not ended"),
+        ({"outcome": "open", "since": 1}, "open jobs have no end time"),
         ({"pattern": "x" * 513}, "512"),
         ({"tenant": "x" * 600}, "no job has this tenant"),
     ],

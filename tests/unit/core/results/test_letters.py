@@ -34,8 +34,8 @@ def test_a_letter_says_what_why_and_from_where() -> None:
     assert letter.origin == SourceOffset("AAAAAAAAAAAAAAAAAAAAAA", 3, 17)
     assert letter.origin.header == b"AAAAAAAAAAAAAAAAAAAAAA 3 17"
     assert raw_headers(letter.headers) == [("producer", b"p1")]
-    assert "send it again" in remedy(letter)
-    assert "a record that is itself wrong is refused again" in remedy(letter)
+    assert "replay it" in remedy(letter)
+    assert "if the record itself is invalid, fix its producer" in remedy(letter)
     as_it_is, corrected = ways_out(letter)
     assert as_it_is.endswith("finality dead-letters replay 2:41")
     assert "--save FILE" in corrected
@@ -55,7 +55,7 @@ def test_a_letter_names_its_job_where_one_is_known() -> None:
     letter = letter_of(published(BEYOND, b"raw"))
     assert letter is not None
     assert (letter.code, letter.job) == ("BEYOND_MEMORY", "t/s/i/k/1")
-    assert "refused again" in remedy(letter)
+    assert "rejected again" in remedy(letter)
     assert ways_out(letter) == []  # no command helps
 
 

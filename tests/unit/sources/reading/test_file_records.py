@@ -72,7 +72,7 @@ def test_a_pipe_that_was_read_to_its_end_says_so(pipe):
     file = InputFile(pipe(LINES))
     file.settle()
     assert len(list(read_json(file))) == 3
-    with pytest.raises(UsageError, match="once only"):
+    with pytest.raises(UsageError, match="only once"):
         list(read_json(file))
 
 
@@ -102,7 +102,7 @@ def test_a_packed_form_that_is_not_read_names_the_command_that_unpacks_it(tmp_pa
         (b"\n \n", "the file is empty"),
         (b"<!DOCTYPE html><html>sign in</html>", "the address of the API"),
         (b"NAME   COMPLETIONS   AGE\nnightly 1/1 3h\n", "kubectl get … -o json"),
-        (b'{"job": "a/b/c/d/e",}', "broken JSON: Expecting"),
+        (b'{"job": "a/b/c/d/e",}', "not valid JSON: Expecting"),
         (b"hello\n", "sources list"),
     ],
 )
@@ -120,7 +120,7 @@ def test_a_file_of_which_nothing_could_be_read_is_an_error_and_one_bad_record_is
     bad.write_bytes(b'{"job":"a/b/c/d/1","phase":"SUCCESS"}\n' * 2)
     good.write_bytes(b'{"job":"a/b/c/d/1","phase":"SUCCESS"}\n{"job":"a/b/c/d/1","phase":"SUCCEEDED"}')
     assert jobs_of(good) == ["a/b/c/d/1"]
-    with pytest.raises(UsageError, match="none of its 2 records could be read; BAD_EVENT bad:1: phase is"):
+    with pytest.raises(UsageError, match=r"no record could be read \(2 tried\); BAD_EVENT bad:1: phase is"):
         jobs_of(bad)
 
 

@@ -23,7 +23,7 @@ FORMS = [
     ("5101;train;COMPLETED;2026\n", "another delimiter"),
     ('[\n{"execution":\n{"workflowId":"a"}}]', "temporal workflow show"),
     ("<testsuites>\n<a/>", "XML"),
-    ('{"message":"Bad credentials"}', "signed in"),
+    ('{"message":"Bad credentials"}', "with authentication"),
     ('{"topic":"t","partition":0,"key":null,"payload":"{}"}', "jq -r .payload"),
     ('{"log":"{}","stream":"stdout"}', "jq -r .log"),
     ('"{\\"job\\":1}"', "jq -r ."),
@@ -44,7 +44,7 @@ def test_a_form_that_is_not_read_is_named(tmp_path, text, said):
 
 def test_forms_that_a_source_names_come_first():
     own = OtherForm(r".*\bBadge\b", "a badge", "cirunner export")
-    assert remedy(b"<html>Badge</html>", [own]) == "it looks like a badge; what is read comes from: cirunner export"
+    assert remedy(b"<html>Badge</html>", [own]) == "it looks like a badge; get supported input from: cirunner export"
     assert remedy(b"badge", ()) == ""
 
 

@@ -44,14 +44,14 @@ def refused(path: Path, error: type[FinalityError], says: str, key: str = SIGNER
 
 
 def test_what_is_no_report_is_refused(mine: DrillFolder, tmp_path: Path) -> None:
-    refused(tmp_path / "nowhere", UsageError, "is no folder")
+    refused(tmp_path / "nowhere", UsageError, "is not a folder")
     refused(tmp_path, UsageError, "has no report.json")
-    refused(mine.path, UsageError, "64 hex digits", key="key.pub")
+    refused(mine.path, UsageError, "64 lower-case hex digits", key="key.pub")
     report = mine.path / "report.json"
     sound = report.read_bytes()
     for packed, says in (
-        (b"", "is no JSON document"),
-        (b"[" * 100_000, "is no JSON document"),
+        (b"", "is not valid JSON"),
+        (b"[" * 100_000, "is not valid JSON"),
         (b"[]", "in format 1"),
         (sound.replace(b'"format":1', b'"format":2'), "in format 1"),
         (sound.replace(b'"lost":0,', b""), "'lost'"),
@@ -78,16 +78,20 @@ def test_without_raw_records_the_answer_is_no(mine: DrillFolder) -> None:
 @pytest.mark.parametrize(
     ("name", "text", "says"),
     [
-        (LOG, "[0,0,1,null,null,[]]\n{", "line 2: is no JSON"),
-        (LOG, '[0,0,1,null,"\u20ac",[]]\n', "line 1: is no record"),
-        (LOG, "[0,0,1,null,null,[[1,null]]]\n", "line 1: is no record"),
-        (LOG, "[0,true,1,null,null,[]]\n", "line 1: is no record"),
-        (LOG, "[0,4,1,null,null,[]]\n[0,4,1,null,null,[]]\n", "line 2: partition 0, offset 4 stands behind (0, 4)"),
-        (LOG, "[0,0,1,null,null,[]]\n[1,0,1,null,null,[]]\n", "partition 1 is none that genesis has"),
-        ("raw/dr/control.ndjson.gz", '[0,0,1,null,"{}",[["fn-kind","genesis"]]]\n', "is no genesis"),
-        ("raw/jobs.ndjson.gz", '["a","b"]\n', "line 1: is no row [job, phase, outcome]"),
-        ("raw/journal.ndjson", '{"at":"now","do":"begin"}\n', "line 1: is no line of a journal"),
-        ("raw/journal.ndjson", '{"at":5,"do":"begin"}\n', "lacks 'begin', or 'end'"),
+        (LOG, "[0,0,1,null,null,[]]\n{", "line 2: is not valid JSON"),
+        (LOG, '[0,0,1,null,"\u20ac",[]]\n', "line 1: is not a record"),
+        (LOG, "[0,0,1,null,null,[[1,null]]]\n", "line 1: is not a record"),
+        (LOG, "[0,true,1,null,null,[]]\n", "line 1: is not a record"),
+        (
+            LOG,
+            "[0,4,1,null,null,[]]\n[0,4,1,null,null,[]]\n",
+            "line 2: partition 0, offset 4 is out of order after (0, 4)",
+        ),
+        (LOG, "[0,0,1,null,null,[]]\n[1,0,1,null,null,[]]\n", "partition 1 is not in the genesis"),
+        ("raw/dr/control.ndjson.gz", '[0,0,1,null,"{}",[["fn-kind","genesis"]]]\n', "is not a genesis"),
+        ("raw/jobs.ndjson.gz", '["a","b"]\n', "line 1: is not a row [job, phase, outcome]"),
+        ("raw/journal.ndjson", '{"at":"now","do":"begin"}\n', "line 1: is not a valid journal line"),
+        ("raw/journal.ndjson", '{"at":5,"do":"begin"}\n', "has no 'begin', or no 'end'"),
         ("raw/journal.ndjson", f'{{"at":5,"do":"begin"}}\n{{"at":{BEGAN},"do":"end","trouble":""}}\n', "longer than"),
     ],
 )
@@ -111,19 +115,23 @@ def test_a_small_file_that_unpacks_to_a_huge_one_is_refused(mine: DrillFolder, m
     path.write_bytes(gzip.compress(b" " * (folder.MOST_OF_LINE + 5)))
     assert path.stat().st_size < 20_000
     mine.sign_again()
-    refused(mine.path, UsageError, f"line 1: is longer than {folder.MOST_OF_LINE} bytes")
+    refused(mine.path, UsageError, f"line 1: is longer than the limit of {folder.MOST_OF_LINE} bytes")
     path.write_bytes(sound)
     mine.sign_again()
     assert check_report(mine.path, SIGNER.key)["ok"]
     for limit in ("MOST_LINES", "MOST_BYTES"):
         with monkeypatch.context() as patched:
             patched.setattr(folder, limit, 50)
-            refused(mine.path, UsageError, "the raw files hold more than")
+            refused(mine.path, UsageError, "the raw files exceed the limit of")
     with monkeypatch.context() as patched:
         patched.setattr(history, "MOST_DIGESTED", 30)  # of 4, 8, 12 and 16 records
-        refused(mine.path, UsageError, "the input of primary, generation 2 asks for digests of more than 30 items")
+        refused(
+            mine.path,
+            UsageError,
+            "the input of primary, generation 2 requests digests of more than the limit of 30 items",
+        )
     monkeypatch.setattr(folder, "MOST_FILES", 5)
-    refused(mine.path, UsageError, "has more than 5 files")
+    refused(mine.path, UsageError, "has more than the limit of 5 files")
 
 
 def test_links_and_pipes_are_named_and_never_opened(mine: DrillFolder, tmp_path: Path) -> None:
@@ -136,7 +144,7 @@ def test_links_and_pipes_are_named_and_never_opened(mine: DrillFolder, tmp_path:
     (mine.path / "raw/dr/deep").mkdir()
     differences = check_report(mine.path, SIGNER.key)["differences"]
     assert {row["what"]: row["found"] for row in differences} == dict.fromkeys(
-        ("raw/dr/deep", LOG, "raw/dr/pipe", "raw/mars"), "no regular file"
+        ("raw/dr/deep", LOG, "raw/dr/pipe", "raw/mars"), "not a regular file"
     )
     report = mine.path / "report.json"
     report.rename(tmp_path / "report.json")

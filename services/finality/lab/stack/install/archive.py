@@ -62,7 +62,9 @@ class ClassArchive:
             with (self._folder / ".archive").open("w") as handle:
                 fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 if not self._file.exists():
-                    progress("making an archive of Kafka's classes, once: brokers then start in half the time")
+                    progress(
+                        "creating a class archive for Kafka (first run only), which halves the brokers' startup time"
+                    )
                     self._dump()
         except OSError:  # another process makes it, or the folder cannot be written
             return

@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any
 
 from finality.core.errors import DependencyError
+from finality.core.plurals import counted
 from finality.lab.stack.install.lock import Jar, JarLock
 
 __all__ = ["JarCache", "cache_folders", "local_repository"]
@@ -70,8 +71,8 @@ class JarCache:
                 self._fill(folder)
         except OSError as error:
             raise DependencyError(
-                f"Kafka's jars cannot be kept in {folder}: {error.strerror or error}; they need "
-                f"{_megabytes(self._lock.size)} MB there, or set XDG_CACHE_HOME to a folder with room"
+                f"Kafka's jars cannot be stored in {folder}: {error.strerror or error}; free "
+                f"{_megabytes(self._lock.size)} MB there, or set XDG_CACHE_HOME to another folder"
             ) from None
         return [folder / jar.name for jar in self._lock.jars]
 
@@ -99,7 +100,7 @@ class JarCache:
             except OSError as error:
                 reasons.append(f"{folder}: {error.strerror or error}")
         raise DependencyError(
-            f"no folder for Kafka's jars ({'; '.join(reasons)}): set XDG_CACHE_HOME to one that can be written"
+            f"no folder for Kafka's jars ({'; '.join(reasons)}); set XDG_CACHE_HOME to a writable folder"
         )
 
     def _fill(self, folder: Path) -> None:
@@ -115,7 +116,7 @@ class JarCache:
     def _download(self, folder: Path, wanted: Sequence[Jar]) -> None:
         total = sum(jar.size for jar in wanted)
         what = f"Apache Kafka {self._lock.kafka}"
-        self._progress(f"{what}: downloading {len(wanted)} jars, {_megabytes(total)} MB, once, to {folder}")
+        self._progress(f"{what}: downloading {counted(len(wanted), 'jar')}, {_megabytes(total)} MB, once, to {folder}")
         done = told = 0
         with tempfile.TemporaryDirectory(dir=folder, prefix="download-") as scratch:
             fetch = _fetcher(Path(scratch))
@@ -141,12 +142,12 @@ class JarCache:
             else:
                 if _size(path) == jar.size and _is(path, jar):
                     return path
-                reason = "what came is not what the lock file says"
+                reason = "the download does not match the lock file"
                 path.unlink()
             time.sleep(pause_s)
         raise DependencyError(
-            f"Kafka's jars ({_megabytes(self._lock.size)} MB, needed once) cannot be downloaded, {jar.name}: {reason}; "
-            "connect this machine, set HTTPS_PROXY, or name a cache that has them with XDG_CACHE_HOME"
+            f"Kafka's jars ({_megabytes(self._lock.size)} MB, needed once) cannot be downloaded, {jar.name}: "
+            f"{reason}; check the network, set HTTPS_PROXY, or point XDG_CACHE_HOME at a cache that has them"
         )
 
 
@@ -155,7 +156,9 @@ def _fetcher(scratch: Path) -> Callable[[Jar], Path]:
         from jgo.config import GlobalSettings
         from jgo.maven import MavenContext
     except ImportError:
-        raise DependencyError("the wheel jgo, which fetches Kafka, is missing: pip install 'finality[stack]'") from None
+        raise DependencyError(
+            "the package jgo, which downloads Kafka, is missing: pip install 'finality[stack]'"
+        ) from None
     settings: Any = GlobalSettings.load()
     mirrors = dict(settings.repositories)
     context = MavenContext(repo_cache=scratch, remote_repos=mirrors or None, timeout=TIMEOUT_S)
