@@ -315,7 +315,7 @@ def _order(ctx: typer.Context, op: str, key: str, site: str, wait: float, json: 
     answers = await_command(handle, done.place, wait, _is_answered)
     partition = next((number for number, entry in answers.items() if "error" not in entry), None)
     codes = {str(entry.get("error", "")) for entry in answers.values()}
-    if partition is None and len(answers) == handle.genesis.partitions:
+    if partition is None and ("JOB_IS_FINAL" in codes or len(answers) == handle.genesis.partitions):
         code = "JOB_IS_FINAL" if "JOB_IS_FINAL" in codes else "NO_SUCH_JOB"
         raise UsageError(f"job {key}: {_WHY[code]}")
     if partition is None and wait:

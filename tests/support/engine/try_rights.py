@@ -21,7 +21,6 @@ from finality.site.setup import planned_topics
 from support.engine import kafka_attempts, redis_attempts
 
 Told = tuple[int, list[str]]
-NOT_CONFIGURED = {"executor", "scaler", "serve", "validator"}  # The other users still try all that these may do.
 
 
 def passwords_of(path: Path) -> dict[str, str]:
@@ -30,13 +29,11 @@ def passwords_of(path: Path) -> dict[str, str]:
 
 
 def try_kafka(context: Context, site: str, passwords: dict[str, str]) -> Iterator[Told]:
-    """Every service needs a user of its own, except those that the secured setup does not configure."""
+    """A service without a user of its own is a KeyError."""
     topics = [row.name for row in planned_topics(context, 4)]
     for service in services():
         wanted = kafka_attempts.must_be_refused(service, Names.of(context.namespace), topics)
         user = f"finality-{service}"
-        if service in NOT_CONFIGURED and user not in passwords:
-            continue
         options: dict[str, Any] = {
             **context.site(site).kafka,
             "sasl.username": user,
