@@ -10,6 +10,7 @@ from collections.abc import Iterable
 
 from finality.core.errors import UsageError
 from finality.core.names import Names
+from finality.core.plurals import counted
 from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.greet import greet
 from finality.kafka.client.read_to_end import end_offsets
@@ -86,7 +87,8 @@ def _set_up(context: Context, name: str, missing: list[str], partitions: int, lo
         genesis = record.genesis
         done = admin.apply(sites, lambda: genesis, source_names(context))
     count = sum(map(len, done.created.values()))
-    text = f"created {count} topics for a new installation with {done.record.genesis.partitions} partitions"
+    size = counted(done.record.genesis.partitions, "partition")
+    text = f"created {counted(count, 'topic')} for a new installation with {size}"
     SERVICE_LOG.event("topics_created", text, count=count)
 
 
