@@ -64,28 +64,32 @@ _YOURS = {  # of an event, as programs may write it
 }
 _CLOUD = {
     "ce_specversion": {"const": "1.0"},
-    "ce_id": {"type": "string", "description": "Unique for ever, and the same at every site."},
+    "ce_id": {"type": "string", "description": "A permanently unique ID that is the same at every site."},
     "ce_source": {"type": "string"},
     "ce_subject": {**_KEY, "description": "The job; also the record's key."},
     "fn-partition": {"type": "string", "pattern": "^[0-9]+$"},
-    "fn-index": {"type": "string", "pattern": "^[0-9]+$", "description": "Place in the certified log; it rises."},
-    "fn-epoch": {"type": "string", "pattern": "^[0-9]+$", "description": "Counts changes of the site that leads."},
+    "fn-index": {"type": "string", "pattern": "^[0-9]+$", "description": "The index in the certified log."},
+    "fn-epoch": {
+        "type": "string",
+        "pattern": "^[0-9]+$",
+        "description": "Increases with each change of the active site.",
+    },
 }
 _ENTRIES = {  # kind of an entry: its struct, and what it is
     "outcome": (OutcomeEntry, "How a job ended."),
-    "amendment": (OutcomeEntry, "How an outcome must be corrected: 'amends' is the fn-index of that entry."),
-    "delta": (DeltaEntry, "What an open job lacks of its contract."),
-    "command": (CommandEntry, "An order to an executor. 'id' is its idempotency key."),
+    "amendment": (OutcomeEntry, "A correction of an outcome. 'amends' is the fn-index of the earlier entry."),
+    "delta": (DeltaEntry, "The requirements that an open job has not met."),
+    "command": (CommandEntry, "An action request for an executor. 'id' is its idempotency key."),
     "mark": (DigestEntry, "A filler, so that a quiet topic never becomes empty. Skip it."),
 }
 _LETTERS = {
-    "rejected": (RejectedEntry, "The bytes of a record that could not be used; the entry stands in fn-entry."),
-    "beyond-memory": (BeyondMemoryEntry, "An event about a job that was finished and forgotten, likewise."),
+    "rejected": (RejectedEntry, "The bytes of a rejected record. Its log entry is in the header fn-entry."),
+    "beyond-memory": (BeyondMemoryEntry, "An event for a job that finished too long ago to be remembered."),
 }
 _TOPICS = {
-    "outcomes": ("How jobs ended, and amendments of that.", ("outcome", "amendment", "mark")),
-    "deltas": ("What open jobs lack of their contracts.", ("delta", "mark")),
-    "commands": ("Orders to executors.", ("command", "mark")),
+    "outcomes": ("The outcomes of jobs, and their amendments.", ("outcome", "amendment", "mark")),
+    "deltas": ("The requirements that open jobs have not met.", ("delta", "mark")),
+    "commands": ("Action requests for executors.", ("command", "mark")),
     "dead-letters": ("Records that could not be used.", ("rejected", "beyond-memory", "mark")),
 }
 
@@ -98,7 +102,7 @@ def asyncapi_document() -> dict[str, Any]:
     messages |= {kind: _letter_message(kind, struct, said) for kind, (struct, said) in _LETTERS.items()}
     messages |= {"event": _event_message(), "native": _native_message()}
     channels = {topic: _channel(Names().topic(topic), said, kinds) for topic, (said, kinds) in _TOPICS.items()}
-    channels["events"] = _channel(Names().raw(_OWN), "Events of programs that report themselves.", ["event"])
+    channels["events"] = _channel(Names().raw(_OWN), "Events from programs that report their own jobs.", ["event"])
     channels["native"] = _channel(Names().raw("{source}"), "What other systems emit, as they write it.", ["native"])
     others = sorted(source.name for source in SOURCES if source.name != _OWN)
     channels["native"]["parameters"] = {"source": {"enum": others, "description": "See docs/sources."}}
@@ -108,8 +112,8 @@ def asyncapi_document() -> dict[str, Any]:
             "title": "Finality",
             "version": "1",
             "description": "Topics that other programs read and write. Read with isolation.level=read_committed. "
-            "'finality' is the namespace of your configuration; at a site that came back after a forced takeover, the "
-            "names of topics that Finality writes end in .g2, .g3 and so on.",
+            "'finality' is the namespace of your configuration; at a site that failed back after a forced failover, "
+            "the names of the topics that Finality writes end in .g2, .g3 and so on.",
             "license": {"name": "Apache-2.0"},
         },
         "defaultContentType": "application/json",
@@ -164,15 +168,15 @@ def _letter_message(kind: str, struct: type, said: str) -> dict[str, Any]:
             "contentMediaType": "application/json",
             "description": f"See {_SCHEMAS}{struct.__name__}.",
         },
-        "fn-src": {"type": "string", "description": "Where the record lay in its source topic."},
-        "fn-part": {"type": "string", "pattern": "^[0-9]+/[0-9]+$", "description": "Of a record in several parts."},
+        "fn-src": {"type": "string", "description": "The position of the record in its source topic."},
+        "fn-part": {"type": "string", "pattern": "^[0-9]+/[0-9]+$", "description": "Which part of a split record."},
         **{
             f"fn-fault-{name}": {"type": "string", "description": said}
             for name, said in (
                 ("detail", "What is wrong, in one line."),
-                ("field", "Which field."),
-                ("found", "What stood there."),
-                ("wanted", "What belongs there."),
+                ("field", "The invalid field."),
+                ("found", "The value that was found."),
+                ("wanted", "The expected form."),
             )
         },
     }
@@ -190,7 +194,7 @@ def _event_message() -> dict[str, Any]:
 
 
 def _native_message() -> dict[str, Any]:
-    header = {"type": "string", "description": "Names the source of a record in a topic of mixed ones."}
+    header = {"type": "string", "description": "Identifies the source of a record in a topic with several sources."}
     return {
         "summary": "A record of another system, unchanged. docs/sources has each format.",
         "headers": {"type": "object", "properties": {"fn-source": header}},
