@@ -60,8 +60,9 @@ def ci() -> list[Group]:
         Group("install", [sys.executable, str(ROOT / "tests" / "support" / "runner" / "install.py")], 25),
         Group("servers", usual, 60, after=("demo", "install"), tests=servers, workers=SERVER_WORKERS),
         Group("containers", usual, 35, after=("demo", "servers"), tests=[COMPOSE]),
-        Group("simulation", usual, 60, after=("demo",), tests=["tests/simulation"], background=True),
-        Group("slow", slow, 60, after=("demo", "simulation"), tests=UNITS, background=True),
+        # The server tests keep both cores busy, but the container tests leave one free.
+        Group("simulation", usual, 60, after=("demo", "servers"), tests=["tests/simulation"], background=True),
+        Group("slow", slow, 60, after=("demo", "servers", "simulation"), tests=UNITS, background=True),
     ]
 
 

@@ -41,4 +41,5 @@ def test_one_user_is_enough_for_both_roles_and_a_narrower_one_is_rejected(secure
         dr.shows(JOB, "VIOLATED")
         admin = redis.admin()
         until(lambda: any(admin.hexists(key, JOB) for key in admin.keys("*:jobs")), "the job in the job table")
-        assert admin.execute_command("ACL", "LOG") == [], "Redis has rejected nothing"
+        rejected = {row["object"] for row in admin.acl_log()}
+        assert rejected <= {"time", "hello"}, "only the optional checks of the server's clock and version may fail"

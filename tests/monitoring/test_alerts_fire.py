@@ -76,6 +76,7 @@ def test_alerts_of_voters_ingest_and_learner(case: Callable[..., Case], promethe
         here.launch("projector", "--http", str(ports["projector"]))
         learner = here.launch("learner", "--replica", "wrong", "--plant", "fold:30", "--http", str(ports["learner"]))
         until(lambda: here.watch.read() or here.watch.blocks > 3, "blocks", voters.drip(load))
+        until(lambda: load.sent >= 100, "events beyond the positions of the planted faults", voters.drip(load))
         fires(prometheus, ("FinalityClockWrong", "r3"), ("FinalityQuarantined", "r5"))
         fires(prometheus, ("FinalityLearnerDiffers", ""))
         here.raw_load(Workload(borg_rows(1)), rows=[b"neither,row,nor,document"]).finish()

@@ -19,7 +19,8 @@ def test_one_container_serves_a_site_and_keeps_its_index(engine):
         engine.sh(f"PARTITIONS=2 {up}")
         until(lambda: "token add" in engine.sh(f"{COMPOSE} logs finality"), "the hint to add a token", patience_s=300)
         token = re.search(r"finality_\w+", engine.sh(f"{token_add} </dev/null"))[0]
-        curl = f"curl -fsS -H 'Authorization: Bearer {token}' -H 'Content-Type: application/json'"
+        inside = " ".join(engine.inside)  # The published port is in the network namespace of the engine.
+        curl = f"{inside} curl -fsS -H 'Authorization: Bearer {token}' -H 'Content-Type: application/json'"
         event = json.dumps({"job": JOB, "phase": "FAILED"})
         api = "http://127.0.0.1:8080/api/v1"
         until(lambda: not engine.run(f"{curl} -d '{event}' {api}/events/canonical").returncode, "the API")
