@@ -1,4 +1,4 @@
-"""Draws what `docs/SCALING.md` compares: missed contracts over worker hours, by rule and day.
+"""Draws what `docs/EVIDENCE.md` compares: missed contracts over worker hours, by rule and day.
 
 Run as a program it draws the picture again from the page's table.
 """
