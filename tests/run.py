@@ -62,7 +62,7 @@ def ci() -> list[Group]:
         Group("containers", usual, 35, after=("demo", "servers"), tests=[COMPOSE]),
         # The server tests keep both cores busy, but the container tests leave one free.
         Group("simulation", usual, 60, after=("demo", "servers"), tests=["tests/simulation"], background=True),
-        Group("slow", slow, 60, after=("demo", "servers", "simulation"), tests=UNITS, background=True),
+        Group("slow", slow, 60, after=("demo", "servers"), tests=UNITS, background=True),
     ]
 
 

@@ -32,7 +32,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder, user_shell(Path(folder)) as shell:
         quickstart = Quickstart(shell)
         quickstart.follow(6)
-        capture(f"{quickstart.url}{JOBS}/monday", "failed-job", "VIOLATED", 560)
+        capture(f"{quickstart.url}{JOBS}/monday", "failed-job", "VIOLATED", 430)
         capture(f"{quickstart.url}{JOBS}/tuesday", "rerun-job", "SATISFIED", 760)
         shell.tell(f"finality contracts apply {packaged('contracts/models.yaml')}")
         shell.tell(f"finality replay --source canonical {packaged('models.ndjson')}")

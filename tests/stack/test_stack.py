@@ -78,7 +78,7 @@ def test_a_stack_that_was_stopped_comes_back_with_its_data(folder: Folder) -> No
     second.heal(PATIENCE_S)
     assert {"ready"} == {row.state for row in survey(second.home)}
 
-    with pytest.raises(UsageError, match=r"has 1 brokers, not 3; .* --delete"):
+    with pytest.raises(UsageError, match=r"has broker count 1, not 3; .* --delete"):
         Stack.start(folder.stacks, brokers=3, with_dr=False)
     with pytest.raises(UsageError, match="is running with other options"):
         Stack.start(folder.stacks, with_dr=False, overrides={"log.cleaner.backoff.ms": "1000"})

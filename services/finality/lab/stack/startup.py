@@ -191,7 +191,7 @@ class Startup:
         if {site: len(old.of_site(site)) for site in old.clusters} != wish.sites:
             asked = "+".join(str(count) for count in wish.sites.values())
             raise UsageError(
-                f"stack {old.name!r} has {old.shape} brokers, not {asked}; run {delete} first, or use another --name"
+                f"stack {old.name!r} has broker count {old.shape}, not {asked}; run {delete} or use another --name"
             )
         keep = running or (wish.port is None and all(is_free(port) for port in old.ports))
         made = self._planned(old.clusters, old if keep else None)
