@@ -17,6 +17,7 @@ from finality.core.errors import Rejected
 __all__ = [
     "BLOCK",
     "CAUSE",
+    "CHECKPOINT",
     "COMMAND",
     "COPY",
     "EVENT",
@@ -60,6 +61,7 @@ EVENT = b"event"
 PACK = b"pack"  # many events, see `core/log/packs.py`
 REJECTED = b"rejected"
 TICK = b"tick"
+CHECKPOINT = b"checkpoint"  # From fold version 3 on, the fold answers it with a digest.
 COMMAND = b"command"
 LEADER = b"leader"
 BLOCK = b"block"
