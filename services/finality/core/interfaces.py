@@ -36,6 +36,7 @@ __all__ = [
     "Sink",
     "SinkReport",
     "SourcePartition",
+    "SourceWatch",
     "StepHook",
     "log_of",
     "unread_of",
@@ -120,6 +121,16 @@ class GroupReader(Protocol):
 
     def close(self) -> None:
         """Leave the group. Never raises."""
+
+
+class SourceWatch(Protocol):
+    """Tells ingest when a source topic was deleted and created again, which a consumer does not notice by itself."""
+
+    def topic_ids(self) -> Mapping[str, str]:
+        """The latest known id of each topic that is being read, by name. Never waits."""
+
+    def rejoin(self) -> None:
+        """Close all sessions. New ones open at the committed offsets, under the topics' current ids."""
 
 
 class Delivery(msgspec.Struct, frozen=True, gc=False):

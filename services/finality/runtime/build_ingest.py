@@ -17,7 +17,7 @@ from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.topic_plan import write_limit
 from finality.kafka.source_marks import offset_behind
 from finality.runtime.elsewhere import is_open_at, others_of, owed_by, reads_packs_at
-from finality.runtime.service_log import tell_troubles
+from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_start
 from finality.runtime.telemetry.traces import TracedSources, Traces
 from finality.settings import Context
@@ -70,7 +70,7 @@ def ingest_of(
     over_gaps = roles.over_gaps if origin is None else _over_gaps_of(origin, roles.over_gaps)
     control = KafkaReader(site.kafka, site.names.control, {0: 0}, clock, dense=True)
     tell_troubles("kafka_away", site.name, control, site=site.name)
-    reader: GroupReader = KafkaGroupReader(
+    reader = KafkaGroupReader(
         site.kafka if origin is None else origin.kafka,
         site.names.group("ingest"),
         prefix,
@@ -89,6 +89,8 @@ def ingest_of(
         probe if probe is not None else NoStepHook(),
         keys,
         roles=Roles(site.home, control, roles, others, is_open_at(site), origin is not None, reads_packs_at(site)),
+        watch=reader,
+        log=SERVICE_LOG,
     )
 
 

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from finality.core.interfaces import ActiveSite
 from finality.core.log.accept_input import Home
 from finality.core.log.commands import decode_command, is_gap
+from finality.core.log.input_loss import InputLoss, loss_in
 from finality.core.log.genesis import FOLD_VERSIONS, decode_genesis
 from finality.core.records import COMMAND, FORCED, GENESIS, KIND, Record
 
@@ -42,6 +43,7 @@ class ControlLog:
         self.is_forced = False
         self.fold = 1  # the version that the commands so far ask for
         self._gaps: dict[tuple[str, int], list[tuple[int, int]]] = {}
+        self._losses: list[InputLoss] = []
         self._by_place: dict[tuple[int, int], int] = {}
 
     def read(self, record: Record) -> None:
@@ -74,6 +76,17 @@ class ControlLog:
             self.fold = max(self.fold, command.fold)
         elif command.op == "gap" and is_gap(command):
             self._gaps.setdefault((command.topic, command.partition), []).append((command.since, command.upto))
+            if (loss := loss_in(command, record.value)) is not None:
+                self._losses.append(loss)
+
+    @property
+    def input_losses(self) -> int:
+        """How many losses of input records an operator has accepted."""
+        return len(self._losses)
+
+    def input_loss(self, home: Home, partition: int) -> InputLoss | None:
+        """The latest accepted loss in a partition of a site's input log."""
+        return next((row for row in reversed(self._losses) if (row.home, row.partition) == (home, partition)), None)
 
     @property
     def leads(self) -> ActiveSite | None:

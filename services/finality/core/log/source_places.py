@@ -8,9 +8,14 @@ from finality.core.errors import Rejected
 from finality.core.log.packs import single_records
 from finality.core.records import SOURCE, Coordinate, Headers, Record, decode_place
 
-__all__ = ["Marks", "folded_marks", "least_offsets", "marks_of", "move_mark", "places_of"]
+__all__ = ["Marks", "committed_under", "folded_marks", "least_offsets", "marks_of", "move_mark", "places_of"]
 
 Marks = dict[tuple[str, int], Coordinate]
+
+
+def committed_under(topic_id: str, offset: int, stored_id: str | None) -> int:
+    """A committed offset, or -1 if it was stored for an earlier topic of the same name. Older releases stored no id."""
+    return offset if stored_id in (None, "", topic_id) else -1
 
 
 def marks_of(records: Iterable[Record]) -> Marks:

@@ -5,6 +5,9 @@ brokers forget the offsets of a group that is away for a week), the owner is ask
 begins where the partition does. If the partition begins later than that, records were never read, which is a named
 fault: a silent reset would be a silent loss. A command that names the gap closes it, and the session opens behind it.
 
+A topic that is deleted and created again starts at offset 0 under a new id. The id is therefore requested at every
+assignment, is watched in between, and is stored with each committed offset. An offset of another id is ignored.
+
 A batch that no reader can unpack (more than 100 MB, from a few kilobytes) would hold up its partition for ever; it is
 handed out as unreadable records, one for each offset. One whose checksum is wrong is damaged, and a named fault.
 
@@ -22,12 +25,14 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Topic
 
 from finality.core.errors import Disposition, FinalityError, IntegrityFault, Retry, UsageError
 from finality.core.interfaces import RawRecord, SourcePartition
+from finality.core.log.source_places import committed_under
 from finality.core.plurals import counted
 from finality.core.records import Record
 from finality.kafka.client.connection import KafkaSettings, open_consumer
-from finality.kafka.client.errors import meaning, translate
+from finality.kafka.client.errors import TopicAbsent, meaning, translate
 from finality.kafka.client.read_to_end import describe
 from finality.kafka.client.reader import CONSUMER, LASTING, record_of
+from finality.kafka.client.topic_ids import TopicIds
 
 __all__ = ["GroupProgress", "KafkaGroupReader", "Stood", "progress_of"]
 
@@ -78,9 +83,9 @@ class KafkaGroupReader:
         self._over_gaps = over_gaps
         self._stood = stood
         self._owed = owed
-        self._ids: dict[str, str] = {}
+        self._ids = TopicIds(settings)
         for topic in topics:
-            self._id_of(topic)
+            self._ids.ask(topic)
         self._opened: list[tuple[SourcePartition, int]] = []
         self._closed: list[SourcePartition] = []
         self._held: dict[tuple[str, int], SourcePartition] = {}
@@ -113,7 +118,7 @@ class KafkaGroupReader:
                 if problem.code() == KafkaError._BAD_COMPRESSION and place is not None:
                     records.append(self._step_over(place, offset or 0))
                 else:
-                    self._act_on(problem, message)
+                    self._act_on(problem, message, place)
             elif place is not None and partition is not None and offset is not None:
                 self._next[place.topic, partition] = offset + 1
                 records.append(RawRecord(place, record_of(message, partition, offset)))
@@ -161,11 +166,24 @@ class KafkaGroupReader:
                 found[place] = max(end - self._next.get((topic, partition), 0), 0)
         return found
 
+    def topic_ids(self) -> Mapping[str, str]:
+        """See `SourceWatch`."""
+        return self._ids.watch({topic for topic, _ in self._held})
+
+    def rejoin(self) -> None:
+        """See `SourceWatch`."""
+        self._closed += self._held.values()
+        self._held.clear()
+        self._opened.clear()
+        if self._is_member:
+            self._consumer.unsubscribe()
+            self._subscribe()
+
     def commit(self, offsets: Sequence[tuple[SourcePartition, int]]) -> None:
         """Store resume offsets. Raises `Retry` when the group moved on or does not answer."""
         if not offsets:
             return
-        places = [TopicPartition(place.topic, place.partition, offset) for place, offset in offsets]
+        places = [TopicPartition(place.topic, place.partition, offset, place.topic_id) for place, offset in offsets]
         try:
             self._consumer.commit(offsets=places, asynchronous=False)
         except KafkaException as error:
@@ -191,18 +209,14 @@ class KafkaGroupReader:
         assert fault is not None
         if fault.disposition is Disposition.RETRY:
             self._fault = None
-            self._closed += self._held.values()
-            self._held.clear()
-            self._opened.clear()
-            self._consumer.unsubscribe()
-            self._subscribe()
+            self.rejoin()
         return fault
 
-    def _id_of(self, topic: str) -> str:
-        known = self._ids.get(topic)
-        if known is None:
-            known = self._ids[topic] = describe(self._settings, topic)[0]
-        return known
+    def _was_recreated(self, place: SourcePartition) -> bool:
+        try:
+            return self._ids.ask(place.topic) != place.topic_id
+        except TopicAbsent:
+            return True
 
     def _step_over(self, place: SourcePartition, offset: int) -> RawRecord:
         """The next record of a batch that cannot be unpacked. offset: where that batch begins."""
@@ -211,9 +225,11 @@ class KafkaGroupReader:
         self._consumer.seek(TopicPartition(place.topic, place.partition, at + 1))
         return RawRecord(place, Record(place.partition, at, None, None, ()), is_unreadable=True)
 
-    def _act_on(self, problem: KafkaError, message: Message) -> None:
+    def _act_on(self, problem: KafkaError, message: Message, place: SourcePartition | None) -> None:
         code = problem.code()
         if code in _OUT_OF_RANGE:
+            if place is None or self._was_recreated(place):
+                return  # Ingest sees the new id in `topic_ids`, or the group takes the deleted topic away.
             raise IntegrityFault(
                 "RETENTION_OVERTOOK",
                 f"topic {message.topic()}, partition {message.partition()} no longer contains ingest's current offset "
@@ -241,10 +257,14 @@ class KafkaGroupReader:
         starts = []
         committed = _committed(consumer, partitions)
         owed = self._owed()  # whoever held these partitions before can only add what lies behind its offsets
+        ids = {topic: self._ids.ask_during_rebalance(topic) for topic in sorted({row.topic for row in partitions})}
         for row in committed:
-            first, _ = consumer.get_watermark_offsets(row, timeout=_CALL_S)
-            place = SourcePartition(row.topic, self._id_of(row.topic), row.partition)
-            stood = _standing(row.offset, first, place.topic_id, row.partition, self._stood)
+            first, end = consumer.get_watermark_offsets(row, timeout=_CALL_S)
+            place = SourcePartition(row.topic, ids[row.topic], row.partition)
+            offset = committed_under(place.topic_id, row.offset, row.metadata)
+            if offset < 0 and place.topic_id == place.topic:
+                self._require_same_topic(place, end)
+            stood = _standing(offset, first, place.topic_id, row.partition, self._stood)
             stood = min(stood, owed.get((place.topic_id, row.partition), stood))
             resume = self._over_gaps(place.topic_id, row.partition, stood)
             if resume < first:
@@ -254,6 +274,17 @@ class KafkaGroupReader:
             self._opened.append((place, resume))
             starts.append(TopicPartition(row.topic, row.partition, resume))
         return starts
+
+    def _require_same_topic(self, place: SourcePartition, end: int) -> None:
+        """Without topic ids, the fold would drop the records of a recreated topic as duplicates."""
+        known = self._stood(place.topic_id, place.partition)
+        if known is not None and known > end:
+            raise IntegrityFault(
+                "TOPIC_RECREATED",
+                f"topic {place.topic}, partition {place.partition} ends at offset {end}, but ingest had read up to "
+                f"{known}, and this cluster has no topic ids; send the events to a topic with a new name, and delete "
+                "this one",
+            )
 
     def _overtaken(self, place: SourcePartition, resume: int, first: int) -> IntegrityFault:
         source = place.topic.removeprefix(self._prefix)
@@ -312,7 +343,8 @@ def progress_of(
         raise UsageError(f"topic {topic} has {counted(count, 'partition')}, so partition {partition} does not exist")
     consumer, _ = open_consumer(settings, group, {**CONSUMER, "group.id": group})  # it asks, and joins no group
     try:
-        committed = _committed(consumer, [TopicPartition(topic, partition)])[0].offset
+        row = _committed(consumer, [TopicPartition(topic, partition)])[0]
+        committed = committed_under(topic_id, row.offset, row.metadata)
         first, _ = consumer.get_watermark_offsets(TopicPartition(topic, partition), timeout=_CALL_S)
     except KafkaException as error:
         raise translate(error, f"topic {topic} at {settings.servers}") from None

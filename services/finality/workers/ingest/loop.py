@@ -26,10 +26,12 @@ from finality.core.interfaces import (
     Clock,
     Delivery,
     GroupReader,
+    Log,
     NoOtherSites,
     OtherSites,
     RecordReader,
     SourcePartition,
+    SourceWatch,
     StepHook,
 )
 from finality.core.log.accept_input import Home
@@ -74,6 +76,7 @@ class Ingest:
 
     choose: the source of a record, by its topic, value and headers (None: nobody knows its shape). keys: what decides
     the input partition, by source topic. roles: None = always active. counts: records, events, rejected, unknown words.
+    watch: reports recreated source topics, which are then read from their start. log: where that is reported.
     """
 
     def __init__(
@@ -87,8 +90,13 @@ class Ingest:
         keys: Mapping[str, PartitionKey] | None = None,
         options: IngestOptions | None = None,
         roles: Roles | None = None,
+        watch: SourceWatch | None = None,
+        log: Log | None = None,
     ) -> None:
         self._reader = reader
+        self._watch = watch
+        self._log = log
+        self._losses = 0  # commands in the control topic that accept lost input
         self._appender = appender
         self._clock = clock
         self._probe = probe
@@ -117,9 +125,11 @@ class Ingest:
         """
         if not self._may_write():
             return 0
+        self._restart_after_loss()
         self._commit()
         read = 0
         if self._work is None:
+            self._restart_recreated()
             packs = self._may_pack()
             batch = self._reader.poll(self._options.batch, self._options.poll_s)
             self._follow_group()
@@ -184,6 +194,35 @@ class Ingest:
             self._commits.drop(place)
         for place, base in self._reader.opened():
             self._sessions[place] = Session(base)
+
+    def _restart_recreated(self) -> None:
+        """Under its old id, the records of a recreated topic would be skipped, or dropped as duplicates (I13)."""
+        if self._watch is None:
+            return
+        ids = self._watch.topic_ids()
+        topics = sorted({row.topic for row in self._sessions if ids.get(row.topic, row.topic_id) != row.topic_id})
+        for topic in topics if self._log is not None else ():
+            assert self._log is not None
+            text = (
+                f"source topic {topic} was deleted and created again, so ingest reads it from its start; send again "
+                "any events that were still unread when it was deleted"
+            )
+            self._log.event("source_recreated", text, "warning", topic=topic)
+        if topics:
+            self._restart_sessions(self._watch)
+
+    def _restart_after_loss(self) -> None:
+        """After lost input, the fold may not know the predecessor that the next record of a session names. Offsets are
+        committed only after the control topic was read, so new sessions repeat all that the fold may have dropped."""
+        losses = 0 if self._roles is None else self._roles.log.input_losses
+        if losses != self._losses and self._sessions and self._watch is not None:
+            self._restart_sessions(self._watch)
+        self._losses = losses
+
+    def _restart_sessions(self, watch: SourceWatch) -> None:
+        self._work = self._next = None
+        watch.rejoin()
+        self._follow_group()
 
     def _may_pack(self) -> bool:
         """Whether many events may go into one record. Once true, it stays so: there is no way back."""
