@@ -69,6 +69,17 @@ class Names(NamedTuple):
         """The topic of tokens, silences and the state of alerts; likewise."""
         return f"{self.namespace}.notes"
 
+    @property
+    def progress(self) -> str:
+        """The topic in which projectors record how far they have published. It has no generations."""
+        return f"{self.namespace}.progress"
+
+    @property
+    def optional(self) -> tuple[str, ...]:
+        """Topics that the first releases did not have. An upgraded site runs without them, or without permission for
+        them, until `finality setup apply` is run."""
+        return (self.progress,)
+
     def raw(self, source: str) -> str:
         """Topic that producers of `source` write to."""
         return f"{self.namespace}.raw.{source}"

@@ -4,7 +4,7 @@ and not met later, half way."""
 from __future__ import annotations
 
 from finality.kafka.setup.create_topics import KafkaSite, require_sizes
-from finality.kafka.setup.rights import missing_rights, refuse_missing, rights_of
+from finality.kafka.setup.rights import missing_rights, refuse_missing, required_rights
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.check_servers import told_limits
 from finality.site.open_site import OpenSite
@@ -25,7 +25,7 @@ _FOR_TAKEOVERS = {"standby": (("input", "WRITE"), ("log", "WRITE")), "ingest": (
 def require_start(site: OpenSite, service: str) -> None:
     """Raise `UsageError` for rights on topics that this login lacks, and for topics that take smaller records than the
     service may write. service: as in the list of rights. What is needed after a takeover only is warned of."""
-    missing = missing_rights(site.kafka, rights_of(service, site.names))
+    missing = missing_rights(site.kafka, required_rights(service, site.names))
     later = {(site.names.topic(kind), operation) for kind, operation in _FOR_TAKEOVERS.get(service, ())}
     to_lead = [right for right in missing if (right.name, right.operation) in later]
     refuse_missing(site.kafka, [right for right in missing if right not in to_lead])

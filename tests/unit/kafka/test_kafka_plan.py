@@ -30,7 +30,17 @@ def plans(brokers: int = 3) -> dict[str, TopicPlan]:
 
 
 def test_each_topic_is_planned_once_with_the_partitions_of_the_genesis() -> None:
-    assert set(plans()) == {"control", "alerts", "notes", "raw.borg", "input", "log", "state", *PLAIN_TOPICS}
+    assert set(plans()) == {
+        "control",
+        "alerts",
+        "notes",
+        "progress",
+        "raw.borg",
+        "input",
+        "log",
+        "state",
+        *PLAIN_TOPICS,
+    }
     assert {name: plan.partitions for name, plan in plans().items() if plan.partitions != 4} == {
         "control": 1,
         "alerts": 1,

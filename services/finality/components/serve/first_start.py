@@ -1,7 +1,8 @@
 """Internal. Creates missing topics when `finality serve` starts, and checks its Kafka permissions.
 
 A new installation, or one whose setup was interrupted, gets all its topics. Once any site has certified an entry, only
-source topics are created: any other missing topic means lost data, and an empty replacement would hide that.
+source topics and optional topics are created: any other missing topic means lost data, and an empty
+replacement would hide that.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.cluster_topics import create_missing
 from finality.kafka.setup.copies import copies_of
-from finality.kafka.setup.rights import missing_rights, refuse_missing, rights_of
+from finality.kafka.setup.rights import missing_rights, refuse_missing, required_rights
 from finality.kafka.setup.topic_plan import topics
 from finality.kafka.setup.whole_namespace import topic_names
 from finality.runtime.service_log import SERVICE_LOG
@@ -49,7 +50,7 @@ def prepare_site(context: Context, name: str, partitions: int, log_time: str) ->
 
 def require_permissions(site: OpenSite, sections: Iterable[str]) -> None:
     """Raise `UsageError` if the Kafka user lacks a permission that one of these sections of the list grants."""
-    wanted = dict.fromkeys(right for section in sections for right in rights_of(section, site.names))
+    wanted = dict.fromkeys(right for section in sections for right in required_rights(section, site.names))
     refuse_missing(site.kafka, list(dict.fromkeys(missing_rights(site.kafka, wanted))))
 
 
@@ -58,7 +59,8 @@ def _has_records(settings: KafkaSettings, topic: str, there: set[str]) -> bool:
 
 
 def _missing(site: OpenSite, there: set[str]) -> list[str]:
-    return [plan.name for plan in topics(site.names, site.genesis.partitions, 1) if plan.name not in there]
+    planned = [plan.name for plan in topics(site.names, site.genesis.partitions, 1)]
+    return [name for name in planned if name not in there and name not in site.names.optional]
 
 
 def _lacks_genesis(site: OpenSite) -> bool:
@@ -93,17 +95,17 @@ def _set_up(context: Context, name: str, missing: list[str], partitions: int, lo
 
 
 def _create_sources(site: OpenSite, there: set[str]) -> None:
-    """A source that was added to the configuration needs its topic. Without permission, the other sources still run."""
-    sources = [name for name in source_names(site.context) if site.names.raw(name) not in there]
-    if not sources:
+    """Create the topics of added sources and of newer releases. Without permission, everything else still runs."""
+    sources = source_names(site.context)
+    wanted = {*map(site.names.raw, sources), *site.names.optional} - there
+    if not wanted:
         return
-    wanted = {site.names.raw(name) for name in sources}
     client = open_admin(site.kafka, "setup")
     try:
         plans = topics(site.names, site.genesis.partitions, copies_of(client, site.kafka, _TIMEOUT_S), sources)
         place = admin.KafkaSite(site.kafka, site.names)
         created = create_missing(client, place, [plan for plan in plans if plan.name in wanted], _TIMEOUT_S)
     except UsageError as error:
-        SERVICE_LOG.event("topics_missing", f"source topics are missing: {error}", "warning")
+        SERVICE_LOG.event("topics_missing", f"topics are missing: {error}", "warning")
         return
-    SERVICE_LOG.event("topics_created", f"created the source topics {', '.join(created)}", count=len(created))
+    SERVICE_LOG.event("topics_created", f"created the topics {', '.join(created)}", count=len(created))

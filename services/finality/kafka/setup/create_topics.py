@@ -142,6 +142,7 @@ def check(site: KafkaSite, sources: Iterable[str] = (), timeout_s: float = _TIME
     record = read_genesis(site.settings, site.names)
     admin = open_admin(site.settings, "setup")
     found = _compare(admin, site, _plans(admin, site, record.genesis.partitions, timeout_s, sources), timeout_s)
+    found = [row for row in found if row.setting != "topic" or row.topic not in site.names.optional]
     name = site.names.topic("input")
     there = describe_topics(admin, site, [name], timeout_s)
     for partition in range(there[name][0] if name in there else 0):

@@ -20,10 +20,10 @@ from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.errors import TopicAbsent
 from finality.kafka.client.watch import ask
 
-__all__ = ["Right", "missing_rights", "refuse_missing", "require_rights", "rights_of", "services"]
+__all__ = ["Right", "missing_rights", "refuse_missing", "require_rights", "required_rights", "rights_of", "services"]
 
 _TIMEOUT_S = 15.0
-_WITHOUT_GENERATION = ("control", "alerts", "notes")
+_WITHOUT_GENERATION = ("control", "alerts", "notes", "progress")
 
 
 class Right(NamedTuple):
@@ -55,6 +55,11 @@ def rights_of(service: str, names: Names) -> list[Right]:
         for operation, listed in operations.items()
         for name in listed
     ]
+
+
+def required_rights(service: str, names: Names) -> list[Right]:
+    """The permissions without which a service does not start."""
+    return [right for right in rights_of(service, names) if right.name not in names.optional]
 
 
 def _name_of(resource: str, name: str, names: Names) -> str:

@@ -42,6 +42,7 @@ _TOPIC_LIMITS = {
     "control": _RAW,
     "alerts": _RAW,
     "notes": _RAW,
+    "progress": _RAW,
     "input": _RAW + 2 * _STEP,
     "log": _RAW + _STEP,
     "state": _RAW + 2 * _STEP,
@@ -106,6 +107,7 @@ def topics(names: Names, partitions: int, copies: int, sources: Iterable[str] = 
     plans = [_plan(names.control, "control", 1, replication)]
     plans.append(_plan(names.alerts, "alerts", 1, replication))
     plans.append(_plan(names.notes, "notes", 1, replication))
+    plans.append(_plan(names.progress, "progress", 1, replication))
     plans += [_plan(names.raw(source), "raw", partitions, replication) for source in sources]
     for kind in ("input", "log", "state", *PLAIN_TOPICS):
         plans.append(_plan(names.topic(kind), kind, partitions, replication))
@@ -114,7 +116,7 @@ def topics(names: Names, partitions: int, copies: int, sources: Iterable[str] = 
 
 def generation_steps(names: Names, partitions: int, copies: int) -> tuple[list[TopicPlan], list[TopicPlan]]:
     """The topics of a later generation, in the two steps that they are made in: `input`, by which it counts, last."""
-    once = (names.control, names.alerts, names.notes)
+    once = (names.control, names.alerts, names.notes, names.progress)
     own = [plan for plan in topics(names, partitions, copies) if plan.name not in once]
     last = names.topic("input")
     return [plan for plan in own if plan.name != last], [plan for plan in own if plan.name == last]
@@ -130,7 +132,7 @@ def _plan(name: str, kind: str, partitions: int, replication: int) -> TopicPlan:
     }
     if replication != CLUSTERS_OWN:
         config[IN_SYNC] = str(_in_sync(replication)[0])
-    if kind == "alerts":
+    if kind in ("alerts", "progress"):
         config["cleanup.policy"] = "compact"
     elif kind in ("state", "notes"):
         config |= {"cleanup.policy": "compact", "min.compaction.lag.ms": "3600000"}
