@@ -73,6 +73,20 @@ groups:
           summary: "fleet {{ $labels.fleet }} at {{ $labels.site }} is not being scaled: the state of its jobs is unknown"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
+      - alert: FinalityTenantLimited
+        expr: sum by (site, tenant) (increase(finality_tenant_limited_events_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "site {{ $labels.site }}: tenant {{ $labels.tenant }} sends more events than its rate limit allows"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityRunsNotJudged
+        expr: sum by (site) (increase(finality_unjudged_slots_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "site {{ $labels.site }}: the validator could not tell whether some expected runs took place"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
       - alert: FinalityDeadLetters
         expr: sum by (site) (increase(finality_dead_letters_total[10m])) > 0
         labels: {severity: warning}

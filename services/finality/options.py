@@ -12,9 +12,11 @@ __all__ = [
     "AlertOptions",
     "ApiOptions",
     "FleetOptions",
+    "IndexOptions",
     "IssuerOptions",
     "ReceiverOptions",
     "SourceOptions",
+    "TenantOptions",
 ]
 
 PAGERDUTY_URL = "https://events.pagerduty.com/v2/enqueue"  # for a receiver that specifies no url
@@ -31,6 +33,18 @@ class SourceOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     zone: str = ""
     partition_by: Literal["job", "root"] = "job"
     topics: tuple[str, ...] = ()
+
+
+class TenantOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The limits of one tenant. None means no limit."""
+
+    events_per_second: Annotated[float, msgspec.Meta(ge=0.1, le=1e9)] | None = None
+
+
+class IndexOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The job index. retention_days: how long it keeps a finished job after the job's last change."""
+
+    retention_days: Annotated[int, msgspec.Meta(ge=1, le=36_500)] = 400
 
 
 class IssuerOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

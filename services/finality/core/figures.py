@@ -93,6 +93,9 @@ FIGURES: Mapping[str, Meaning] = {
     "finality_source_records_total": Meaning("counter", "Records read from the sources"),
     "finality_source_events_total": Meaning("counter", "Events produced from source records"),
     "finality_source_rejected_total": Meaning("counter", "Records that became dead letters"),
+    "finality_tenant_limited_events_total": Meaning(
+        "counter", "Events over a tenant's rate limit, rejected with 429 or stored as dead letters", ("tenant",)
+    ),
     "finality_source_unknown_words_total": Meaning("counter", "Source statuses that the adapter does not recognise"),
     "finality_ingest_seconds": Meaning("histogram", "Time from appending a source record to appending its events"),
     "finality_source_lag_records": Meaning("gauge", "Records of a source topic not yet read", ("topic", "partition")),
@@ -128,6 +131,7 @@ FIGURES: Mapping[str, Meaning] = {
     "finality_waiting_orders": Meaning("gauge", "Action requests that the executor has not finished"),
     "finality_orders_total": Meaning("counter", "Action requests that finished", ("state",)),
     "finality_drifting_jobs": Meaning("gauge", "Open jobs with overdue requirements and no action in progress"),
+    "finality_unjudged_slots_total": Meaning("counter", "Expected runs that were not judged because input was gone"),
     "finality_failing_probes": Meaning("gauge", "Contracts whose liveness probe fails"),
     # scaler
     "finality_fleet_workers": Meaning("gauge", "Desired number of workers in a fleet", ("fleet",)),

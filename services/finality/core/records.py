@@ -15,6 +15,7 @@ import msgspec
 from finality.core.errors import Rejected
 
 __all__ = [
+    "ADMITTED",
     "BLOCK",
     "CAUSE",
     "CHECKPOINT",
@@ -53,6 +54,7 @@ CAUSE = "fn-cause"
 FAULT = "fn-fault-"  # before `detail`, `field`, `found`, `wanted`: what people are told of a rejected record
 FORCED = "fn-forced"  # on the command of a forced takeover: how the old site was stopped
 TRACE = "traceparent"
+ADMITTED = "fn-admitted"  # on a source record that ingest does not count against its tenant's rate limit
 PART = "fn-part"  # `K/N` on the parts of a rejected record that did not fit into one
 RAW = "fn-raw-"  # before the name of each header that a rejected record had in its source topic
 

@@ -180,6 +180,8 @@ class _SourceRecords:
 def _from_letters(group: Sequence[Letter]) -> Record | None:
     """The source record as its letters kept it. Its key is lost; its partition is not."""
     first = group[0]
+    if first.code == "RATE_LIMITED":  # Ingest writes the whole record to each input partition that it was meant for.
+        return Record(first.partition, -1, None, first.value, raw_headers(first.headers))
     if is_event(first.value):
         return None
     value = b"".join([letter.value for letter in sorted(group, key=lambda letter: letter.number)])

@@ -16,12 +16,24 @@ from finality.options import (
     AlertOptions,
     ApiOptions,
     FleetOptions,
+    IndexOptions,
     SourceOptions,
+    TenantOptions,
 )
 
 __all__ = ["Context", "RedisTable", "Site", "nearest"]
 
-_NOT_COMPUTED = ("path", "log_format", "log_level", "api", "alerts", "actions", "fleets")  # by a voter
+_NOT_COMPUTED = (
+    "path",
+    "log_format",
+    "log_level",
+    "api",
+    "alerts",
+    "actions",
+    "fleets",
+    "tenants",
+    "index",
+)  # by a voter
 
 
 class RedisTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, repr_omit_defaults=True):
@@ -73,6 +85,8 @@ class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     alerts: AlertOptions = AlertOptions()
     actions: ActionOptions = ActionOptions()
     fleets: dict[str, FleetOptions] = {}
+    tenants: dict[str, TenantOptions] = {}
+    index: IndexOptions = IndexOptions()
 
     def site(self, name: str) -> Site:
         """A site by name. Raises `UsageError` with the nearest known name."""

@@ -9,6 +9,7 @@ import msgspec
 
 from finality.core.errors import DependencyError
 from finality.core.job_key import partition_of
+from finality.core.records import ADMITTED
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.read_to_end import describe
 from finality.site.open_site import OpenSite
@@ -27,6 +28,7 @@ class OwnEvents:
         self._topic = site.names.raw(_SOURCE)
         self._appender: KafkaAppender | None = None
         self._partitions = 0
+        self._headers = ((ADMITTED, b"own"),) if site.context.tenants else ()
 
     def send(self, events: Sequence[Mapping[str, Any]]) -> None:
         """Return when the brokers have all of them. Raises `DependencyError`: some may have arrived, so send all again,
@@ -38,7 +40,7 @@ class OwnEvents:
             self._appender = KafkaAppender(self._kafka, self._topic, message_timeout_s=_PATIENCE_S)
         for event in events:
             target = partition_of(event["job"].encode(), self._partitions)
-            self._appender.append(target, None, msgspec.json.encode(event), ())
+            self._appender.append(target, None, msgspec.json.encode(event), self._headers)
         unsent = self._appender.flush(_PATIENCE_S)
         errors = [report.error for report in self._appender.poll() if report.error]
         if unsent or errors:

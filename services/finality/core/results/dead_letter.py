@@ -30,6 +30,7 @@ _REMEDIES: Mapping[str, str] = {
     "NO_LEASE": (
         "the sender no longer held the lease; the rest of the event was processed, so there is nothing to repair"
     ),
+    "RATE_LIMITED": "its tenant exceeded events_per_second; the record is valid, so replay it as it is",
     "UNKNOWN_FORMAT": "no source recognises its format; specify the source with --source when you replay it",
 }
 _FINAL = frozenset({"BEYOND_MEMORY", "LEASE_REFUSED", "NO_LEASE"})  # sent again, it changes nothing

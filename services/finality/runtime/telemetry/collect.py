@@ -40,10 +40,14 @@ class ServiceMetrics(Collector):
         self._figures: Callable[[], Iterable[Figure]] = lambda: ()
 
     def watch(self, loop: Loop) -> None:
-        """The service has been built: show its numbers, and whether it has caught up."""
+        """The service has been built: show its numbers, and whether it has caught up.
+
+        A loop that must catch up before it is ready has a method `lacks_readiness`, which returns the reason or "".
+        """
         self._figures = loop.figures
         recovery = loop.recovery if isinstance(loop, Reconciler) else None
-        self._pulse.judge = lambda: next(iter(self._states().values()), "") or (recovery.lacks() if recovery else "")
+        lacks: Callable[[], str] = recovery.lacks if recovery else getattr(loop, "lacks_readiness", str)
+        self._pulse.judge = lambda: next(iter(self._states().values()), "") or lacks()
 
     def collect(self) -> Iterator[Metric]:
         """One family for each name that has a number now."""
