@@ -36,7 +36,7 @@ def build(launch: Launch) -> ApiService:
         outbox = Outbox(clusters, Names.of(context.namespace), shared.active_site().name)
         more = [
             session_routes(gate),
-            issuer_routes(gate, gate.issuer),
+            issuer_routes(gate, gate.issuer, context.api.oidc.callback),
             intake_routes(context, gate, outbox),
             alert_routes(gate, gate.noted.listing),
         ]

@@ -22,13 +22,17 @@ from finality.kafka.client.greet import greet
 from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.kafka.client.reader import CONSUMER
 
-__all__ = ["FollowedNotes", "SharedNotes", "read_notes", "write_notes"]
+__all__ = ["FollowedNotes", "NotesAbsent", "SharedNotes", "read_notes", "write_notes"]
 
 _TIMEOUT_S = 15.0
 _GREETING_S = 4.0
 _CALM_S = 5.0  # after an error, before the next attempt to write
 _LOOK_S = 60.0  # between two looks for what has ended meanwhile, while nobody says anything
 _BATCH = 1_000
+
+
+class NotesAbsent(UsageError):
+    """A site's Kafka responded, and has no notes topic."""
 
 
 def read_notes(sites: Mapping[str, KafkaSettings], names: Names) -> tuple[Notes, dict[str, FinalityError]]:
@@ -74,7 +78,8 @@ def _read_all(notes: Notes, site: str, settings: KafkaSettings, names: Names) ->
         for record in read_to_end(settings, names.notes, 0, upto=end):
             notes.read(site, record.key, record.value)
     except TopicAbsent:
-        raise UsageError(f"topic {names.notes} at {settings.servers} is missing: run 'finality setup apply'") from None
+        text = f"topic {names.notes} at {settings.servers} is missing: run 'finality setup apply'"
+        raise NotesAbsent(text) from None
     return end
 
 

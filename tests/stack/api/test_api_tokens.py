@@ -32,7 +32,8 @@ def test_a_token_counts_at_both_sites_until_it_is_removed(stack1: Stack, tmp_pat
     assert "is missing: run 'finality setup apply'" in refused.err
     command("setup", "apply", "--partitions", "1")
     context = load_context(str(config))
-    gates = [access_of(context, site) for site in context.sites]
+    gates = [access_of(context, site, is_local=True) for site in context.sites]
+    assert all(gate.visitor({"host": "localhost"}, {}) for gate in gates), "anonymous access before the first token"
     text = command("api", "token", "add", "--name", "grafana", "--role", "reader", "--tenant", "acme")
     headers = {"authorization": f"Bearer {text}"}
     until(lambda: all(gate.visitor(headers, {}) for gate in gates), "the token at both sites")
@@ -46,5 +47,8 @@ def test_a_token_counts_at_both_sites_until_it_is_removed(stack1: Stack, tmp_pat
     assert text not in command("api", "token", "list"), "it is shown once"
     command("api", "token", "remove", "grafana")
     until(lambda: not any(gate.visitor(headers, {}) or gate.visitor({}, cookies) for gate in gates), "its end")
+    command("api", "token", "remove", "ci")
+    gates += [access_of(context, site, is_local=True) for site in context.sites]
+    assert [gate.visitor({"host": "localhost"}, {}) for gate in gates] == [None] * 4, "anonymous access stays off"
     for gate in gates:
         gate.close()

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from finality.api.access.lockdown import lock
 from finality.api.access.register import Register
 from finality.api.access.tokens import SESSION, TOKEN, Grade, Made, Token, make
 from finality.core.errors import UsageError
@@ -51,6 +52,7 @@ class Tokens:
         seen = None if ALL in tenants else tuple(sorted(set(tenants)))
         ends = now + lasts_ns if lasts_ns else 0
         token = Token(made.hash, name, role, seen, str(now), str(ends))
+        lock(self._notes, now)
         self._notes.say(note_key(TOKEN, made.id), msgspec.to_builtins(token), now, ends)
         self._shared.write()
         return made
@@ -62,6 +64,7 @@ class Tokens:
         found = [ident for ident, token in register.tokens.items() if name in (ident, token.name)]
         if not found:
             raise UsageError(f"token {name!r} does not exist; run 'finality api token list' to list them")
+        lock(self._notes, time.time_ns())
         for ident in found:
             self._notes.say(note_key(TOKEN, ident), None, time.time_ns())
         for ident, session in register.sessions.items():

@@ -11,7 +11,7 @@ import msgspec
 
 from finality.api.access.code_flow import People
 from finality.api.access.keeper import Keeper
-from finality.api.access.origins import is_foreign, is_loopback
+from finality.api.access.origins import is_direct, is_foreign
 from finality.api.access.register import Guest, visitor_of
 from finality.api.access.tokens import SESSION, Session, make, parts_of
 from finality.api.noted import Noted
@@ -41,14 +41,16 @@ class SignedIn(NamedTuple):
 
 
 class Gate:
-    """An `Access`. is_local: the API listens on this machine only; then whoever is on it may do everything, as long as
-    there is neither a token nor an issuer."""
+    """An `Access`. is_local: the API listens on this machine only; then callers who connect directly may do
+    everything, until the first token or issuer is configured."""
 
     def __init__(self, keeper: Keeper, issuer: Believed | None, clock: Clock, is_local: bool = False) -> None:
         self._keeper = keeper
         self.issuer = issuer
         self._clock = clock
         self._is_local = is_local
+        if issuer is not None:
+            keeper.require_authentication()
 
     @property
     def noted(self) -> Noted:
@@ -57,8 +59,18 @@ class Gate:
 
     @property
     def knows_anybody(self) -> bool:
-        """There is a token or an issuer. An API without either must not listen beyond this machine."""
-        return self.issuer is not None or bool(self._keeper.register.tokens)
+        """A token or an issuer exists or once existed. Until then, the API must not listen beyond this machine."""
+        return self._keeper.is_locked
+
+    @property
+    def advice(self) -> str:
+        """How an unauthenticated caller gets access."""
+        add = "create a token with 'finality api token add'"
+        if not self.knows_anybody and self._keeper.unread_sites:
+            return f"anonymous access is off while another site is unreachable, because it may hold tokens; {add}"
+        if self.issuer is None and not self._keeper.register.tokens:
+            return f"no valid token exists; {add}"
+        return ""
 
     def visitor(self, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Visitor | None:
         """See `Access`. A cookie counts only in requests of our own pages, so that no other page can use it; they need
@@ -140,8 +152,8 @@ class Gate:
         return visitor_of(found[1])
 
     def _anybody(self, headers: Mapping[str, str]) -> Visitor | None:
-        is_open = self._is_local and not self.knows_anybody and is_loopback(headers.get("host", ""))
-        return EVERYBODY if is_open else None
+        is_open = self._is_local and not self._keeper.unread_sites and not self.knows_anybody
+        return EVERYBODY if is_open and is_direct(headers) else None
 
 
 def _password(text: str) -> str:

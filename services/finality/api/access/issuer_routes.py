@@ -33,8 +33,9 @@ class WaysIn(msgspec.Struct):
     issuer: str
 
 
-def issuer_routes(gate: Gate, people: People | None) -> Router:
-    """`/api/v1/sign-in`."""
+def issuer_routes(gate: Gate, people: People | None, callback_url: str = "") -> Router:
+    """`/api/v1/sign-in`. callback_url: as configured; if it uses HTTPS, all cookies are `Secure`."""
+    secure = callback_url.startswith("https:")
 
     @get("/ways", summary="List sign-in methods", sync_to_thread=False, responses=may_answer(), security=ANYBODY)
     def ways() -> WaysIn:
@@ -46,9 +47,8 @@ def issuer_routes(gate: Gate, people: People | None) -> Router:
         """Send the browser to the issuer."""
         attempt = Attempt.new(to)
         place = _known(people).way_there(attempt)
-        return Response(
-            None, status_code=302, headers={"Location": place}, cookies=[_cookie(request, attempt.cookie, _LASTS_S)]
-        )
+        cookie = _cookie(request, attempt.cookie, _LASTS_S, secure)
+        return Response(None, status_code=302, headers={"Location": place}, cookies=[cookie])
 
     @get("/callback", include_in_schema=False, sync_to_thread=True, media_type=MediaType.HTML)
     def callback(
@@ -66,7 +66,7 @@ def issuer_routes(gate: Gate, people: People | None) -> Router:
             raise PermissionDeniedException(
                 "you are authenticated but have no role in Finality; ask an administrator for one"
             )
-        cookies = [*cookies_of(request, found.text, found.lasts_s), _cookie(request, "", 0)]
+        cookies = [*cookies_of(request, found.text, found.lasts_s, secure), _cookie(request, "", 0, secure)]
         return Response(_PAGE.format(to=escape(attempt.to)), media_type=MediaType.HTML, cookies=cookies)
 
     return Router(_ROOT, route_handlers=[ways, begin, callback], tags=["access"])
@@ -78,9 +78,8 @@ def _known(people: People | None) -> People:
     return people
 
 
-def _cookie(request: Request[Any, Any, Any], text: str, age: int) -> Cookie:
+def _cookie(request: Request[Any, Any, Any], text: str, age: int, secure: bool) -> Cookie:
     """It must come along from the issuer's page, so it is `lax`."""
     path = "/api/v1/sign-in"
-    return Cookie(
-        ATTEMPT, value=text, max_age=age, path=path, secure=not is_local(request), httponly=True, samesite="lax"
-    )
+    secure = secure or not is_local(request)
+    return Cookie(ATTEMPT, value=text, max_age=age, path=path, secure=secure, httponly=True, samesite="lax")

@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from finality.api.access.lockdown import is_locked, lock
 from finality.api.access.register import Register
 from finality.api.access.tokens import USE, Use
 from finality.api.noted import Noted
@@ -42,7 +43,8 @@ def repeat(work: Callable[[], None], every_s: float, name: str) -> threading.Eve
 
 
 class Keeper:
-    """register: what counts now. noted: what lies beside the tokens."""
+    """register: what counts now. noted: what lies beside the tokens. is_locked: a token or an issuer exists or once
+    existed. unread_sites: other sites whose notes have not been read yet, and may say so."""
 
     def __init__(self, followed: Followed, clock: Clock) -> None:
         self._followed = followed
@@ -52,6 +54,8 @@ class Keeper:
         self._changes = -1
         self.register = Register({}, {}, {})
         self.noted = Noted()
+        self.is_locked = False
+        self.unread_sites: frozenset[str] = frozenset()
         self._take()
         self._ends: list[threading.Event] = []
         self._is_closed = False
@@ -69,6 +73,12 @@ class Keeper:
         if trouble:
             SERVICE_LOG.begins("notes_not_written", f"cannot write to the notes topic: {trouble}", calm_s=_CALM_S)
         SERVICE_LOG.look()
+
+    def require_authentication(self) -> None:
+        """End anonymous access permanently. The next step writes that to the notes."""
+        with self._lock:
+            lock(self._followed.notes, self._clock.wall_ns())
+            self._take()
 
     def used(self, ident: str) -> None:
         """A token was used; told at most once an hour."""
@@ -104,6 +114,9 @@ class Keeper:
 
     def _take(self) -> None:
         notes = self._followed.notes
+        if is_locked(notes):
+            self.is_locked = True
+            lock(notes, self._clock.wall_ns())
         if notes.changes != self._changes:
             self._changes = notes.changes
             self.register = Register.of(notes, self._clock.wall_ns())

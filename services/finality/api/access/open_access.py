@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from functools import partial
+
 from finality.api.access.gate import Gate
 from finality.api.access.keeper import Keeper, repeat
+from finality.api.access.lockdown import is_locked
 from finality.clock import SystemClock
+from finality.core.errors import DependencyError, UsageError
 from finality.core.names import Names
 from finality.core.notes import Followed
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.notes_topic import FollowedNotes
+from finality.kafka.notes_topic import FollowedNotes, NotesAbsent, read_notes
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context
 
@@ -16,6 +21,7 @@ __all__ = ["access_of"]
 
 _STEP_S = 0.2
 _RENEW_S = 1.0
+_ASK_S = 5.0
 _CALM_S = 60.0
 
 
@@ -30,6 +36,11 @@ def access_of(context: Context, site: str, *, is_local: bool = False, notes: Fol
     keeper = Keeper(notes or FollowedNotes(clusters, Names.of(context.namespace), site), SystemClock())
     keeper.ends_with(repeat(keeper.step, _STEP_S, "notes"))
     if not context.api.oidc.issuer:
+        if is_local and len(clusters) > 1:
+            keeper.unread_sites = frozenset(clusters) - {site}
+            ask = partial(_ask_other_sites, keeper, clusters, Names.of(context.namespace))
+            ask()
+            keeper.ends_with(repeat(ask, _ASK_S, "other sites"))
         return Gate(keeper, None, SystemClock(), is_local)
     from finality.api.access.issuer import Issuer  # its library is only needed here
 
@@ -43,3 +54,18 @@ def access_of(context: Context, site: str, *, is_local: bool = False, notes: Fol
     renew()
     keeper.ends_with(repeat(renew, _RENEW_S, "issuer"))
     return Gate(keeper, issuer, SystemClock(), is_local)
+
+
+def _ask_other_sites(keeper: Keeper, clusters: Mapping[str, KafkaSettings], names: Names) -> None:
+    """Read each other site's notes once. This site may have been unreachable when the first token was created."""
+    for site in sorted(keeper.unread_sites):
+        if keeper.is_locked:
+            return
+        try:
+            if is_locked(read_notes({site: clusters[site]}, names)[0]):
+                keeper.require_authentication()
+        except NotesAbsent:
+            pass  # A site that is not set up holds no tokens.
+        except (DependencyError, UsageError):
+            continue
+        keeper.unread_sites -= {site}

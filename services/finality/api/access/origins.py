@@ -13,7 +13,10 @@ from collections.abc import Mapping
 from ipaddress import ip_address
 from urllib.parse import urlsplit
 
-__all__ = ["is_foreign", "is_loopback"]
+__all__ = ["is_direct", "is_foreign", "is_loopback"]
+
+_PROXY_HEADERS = frozenset({"forwarded", "via", "x-real-ip", "x-client-ip", "true-client-ip", "cf-connecting-ip"})
+_PROXY_PREFIXES = ("x-forwarded-", "x-original-", "x-envoy-")
 
 
 def is_foreign(headers: Mapping[str, str]) -> bool:
@@ -24,6 +27,17 @@ def is_foreign(headers: Mapping[str, str]) -> bool:
     if relation:
         return bool(origin) or headers.get("sec-fetch-mode") != "navigate"
     return bool(origin) and origin.partition("://")[2].lower() != headers.get("host", "").lower()
+
+
+def is_direct(headers: Mapping[str, str]) -> bool:
+    """The request is addressed to this machine and shows no sign of a proxy.
+
+    A proxy may add no header of its own, so the server adds `Via` when the connection reveals one (`proxies.py`).
+    """
+    if any(name in _PROXY_HEADERS or name.startswith(_PROXY_PREFIXES) for name in headers):
+        return False
+    origin = headers.get("origin", "")
+    return is_loopback(headers.get("host", "")) and (not origin or is_loopback(origin.partition("://")[2]))
 
 
 def is_loopback(host: str) -> bool:

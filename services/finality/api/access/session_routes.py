@@ -12,7 +12,7 @@ from litestar.openapi.datastructures import ResponseSpec
 from litestar.params import JSONBody
 
 from finality.api.access.gate import COOKIE, Gate
-from finality.api.access.origins import is_foreign, is_loopback
+from finality.api.access.origins import is_direct, is_foreign
 from finality.api.http.methods import with_options
 from finality.api.http.problems import may_answer
 from finality.api.http.ways_in import ANYBODY
@@ -81,13 +81,14 @@ def _me(visitor: Visitor) -> Me:
 
 
 def is_local(request: Request[Any, Any, Any]) -> bool:
-    """It was asked for as a server on the browser's own machine."""
-    return is_loopback(request.headers.get("host", ""))
+    """The browser is on this machine and uses plain HTTP without a proxy, so it might not return a `Secure` cookie."""
+    is_encrypted = request.scope["scheme"] == "https" or request.headers.get("origin", "").startswith("https:")
+    return is_direct(request.headers) and not is_encrypted
 
 
-def cookies_of(request: Request[Any, Any, Any], text: str, age: int) -> list[Cookie]:
-    """The session's, and the one for our pages. Not by plain HTTP, except on this machine."""
-    secure = not is_local(request)
+def cookies_of(request: Request[Any, Any, Any], text: str, age: int, secure: bool = False) -> list[Cookie]:
+    """The session's, and the one for our pages. Not by plain HTTP, except on this machine and without `secure`."""
+    secure = secure or not is_local(request)
     return [
         Cookie(COOKIE, value=text, max_age=age, secure=secure, httponly=True, samesite="strict"),
         Cookie(SIGNED_IN, value="1" if text else "", max_age=age, secure=secure, httponly=False, samesite="strict"),

@@ -65,6 +65,11 @@ def _of_ours(request: Request[Any, Any, Any], error: FinalityError) -> Response[
     return _of_any(request, error)
 
 
+def _of_nesting(request: Request[Any, Any, Any], error: RecursionError) -> Response[bytes]:
+    """Every JSON parser in use reports excessive nesting this way, and no handler is recursive by itself."""
+    return problem(400, "the JSON in this request is nested too deeply; send a flatter document")
+
+
 def _of_any(request: Request[Any, Any, Any], error: Exception) -> Response[bytes]:
     """A fault of ours: told to whoever runs the service, not to who asks."""
     text = f"{request.method} {request.scope.get('path_template', '')}: {type(error).__name__}: {error}"
@@ -75,5 +80,6 @@ def _of_any(request: Request[Any, Any, Any], error: Exception) -> Response[bytes
 HANDLERS: dict[int | type[Exception], Any] = {
     HTTPException: _of_http,
     FinalityError: _of_ours,
+    RecursionError: _of_nesting,
     Exception: _of_any,
 }

@@ -10,6 +10,7 @@ from typing import Any
 
 import uvicorn
 
+from finality.api.access.proxies import MarkProxied
 from finality.core.errors import UsageError
 from finality.runtime.certificates import check_certificate
 from finality.runtime.log_lines import LibraryLines
@@ -37,7 +38,7 @@ class Server:
         said.setLevel(logging.WARNING)
         self._server = uvicorn.Server(
             uvicorn.Config(
-                app,
+                MarkProxied(app),
                 log_config=None,
                 access_log=False,
                 server_header=False,

@@ -32,9 +32,9 @@ def doorkeeper(access: Access) -> Callable[[Connection, BaseRouteHandler], None]
         if not rate.takes(f"visitor {visitor.name}" if visitor is not None else f"address {address}"):
             raise TooManyRequestsException("rate limit exceeded; send fewer requests", headers={"Retry-After": "1"})
         if visitor is None:
+            advice = getattr(access, "advice", "") or "sign in, or send a token as 'Authorization: Bearer TOKEN'"
             raise NotAuthorizedException(
-                "authentication is required; sign in, or send a token as 'Authorization: Bearer TOKEN'",
-                headers={"WWW-Authenticate": "Bearer"},
+                f"authentication is required; {advice}", headers={"WWW-Authenticate": "Bearer"}
             )
         connection.scope["state"][VISITOR] = visitor
         connection.scope["state"][_COUNTS] = partial(_counts, access, connection, visitor)

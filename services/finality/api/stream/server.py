@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 import grpc
 import msgspec
 
+from finality.api.access.proxies import VIA, is_service_account, owner_of
 from finality.api.documents import Job
 from finality.api.http.limits import STREAMS
 from finality.api.http.live import Changes, news_of
@@ -62,6 +63,8 @@ class StreamServer(GrpcServer):
     async def _visitor(self, context: Any) -> tuple[Visitor, Mapping[str, str]]:
         headers = {str(name): value for name, value in context.invocation_metadata() if isinstance(value, str)}
         headers["host"] = "localhost"  # no web page speaks gRPC: there is no foreign one to keep away
+        if "authorization" not in headers and await asyncio.to_thread(self._is_proxy, context.peer()):
+            headers["via"] = VIA
         try:
             found = self._access.visitor(headers, {})
         except FinalityError as error:
@@ -72,6 +75,10 @@ class StreamServer(GrpcServer):
             )
         assert found is not None
         return found, headers
+
+    def _is_proxy(self, peer: str) -> bool:
+        port = peer.rpartition(":")[2]
+        return port.isdecimal() and is_service_account(owner_of(int(port), self.address.port))
 
     async def _get_job(self, request: Any, context: Any) -> Any:
         visitor, _ = await self._visitor(context)

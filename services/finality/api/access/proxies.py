@@ -1,0 +1,75 @@
+"""Internal. Recognises a reverse proxy on this machine that adds no forwarding header.
+
+A plain nginx `proxy_pass` replaces `Host` with the upstream's loopback address and adds nothing that names the client.
+Two things still reveal it. By default, most versions speak HTTP/1.0 to the upstream, which no current client does. And
+its workers run under a service account, which Linux reports as the owner of the connection's other end.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from finality.api.access.origins import is_direct
+
+__all__ = ["VIA", "MarkProxied", "is_service_account", "owner_of"]
+
+VIA = "1.1 unidentified-proxy"
+_TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
+_FIRST_PERSON = 1_000  # UID_MIN of login.defs
+_NOBODY = range(60_001, 65_536)  # `nobody`, and the dynamic users of systemd
+_REMEMBERED = 1_000  # connections
+
+
+def owner_of(client_port: int, server_port: int) -> int | None:
+    """The user ID that owns the client's end of a loopback connection, or None if the system does not tell."""
+    client, server = f":{client_port:04X}", f":{server_port:04X}"
+    for table in _TABLES:
+        try:
+            lines = table.read_text("ascii").splitlines()
+        except OSError:
+            continue
+        for fields in (line.split() for line in lines if client in line):
+            if fields[1].endswith(client) and fields[2].endswith(server):
+                return int(fields[7]) if fields[9] != "0" else _NOBODY.start  # A closed socket has no inode or owner.
+    return None
+
+
+def is_service_account(user: int | None) -> bool:
+    """Whether a user ID belongs to another service, and not to a person, to root or to this process."""
+    return user is not None and user not in (0, os.geteuid()) and (user < _FIRST_PERSON or user in _NOBODY)
+
+
+class MarkProxied:
+    """ASGI middleware that adds a `Via` header to requests that came through such a proxy."""
+
+    def __init__(self, app: Any, owner: Callable[[int, int], int | None] = owner_of) -> None:
+        self._app = app
+        self._owner = owner
+        self._known: dict[int, tuple[object, bool]] = {}
+
+    async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
+        """Pass the request on."""
+        if scope["type"] == "http" and self._is_proxied(scope):
+            scope = {**scope, "headers": [*scope["headers"], (b"via", VIA.encode())]}
+        await self._app(scope, receive, send)
+
+    def _is_proxied(self, scope: Any) -> bool:
+        if scope["http_version"] == "1.0":
+            return True
+        headers = {name.decode("latin-1"): value.decode("latin-1") for name, value in scope["headers"]}
+        client, server = scope.get("client"), scope.get("server")
+        if not is_direct(headers) or not client or not server:
+            return True
+        tokens = [value.partition(b" ")[2] for name, value in scope["headers"] if name == b"authorization"]
+        if tokens and all(tokens) and not scope["path"].endswith("/session"):
+            return False  # The answer would change neither the caller's access nor a cookie.
+        # A lookup takes milliseconds. The server passes the same address object with each request of a connection, and
+        # keeping that object here prevents another one from getting its ID.
+        if id(client) not in self._known:
+            if len(self._known) >= _REMEMBERED:
+                self._known.clear()
+            self._known[id(client)] = (client, is_service_account(self._owner(client[1], server[1])))
+        return self._known[id(client)][1]
