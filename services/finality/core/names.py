@@ -75,10 +75,18 @@ class Names(NamedTuple):
         return f"{self.namespace}.progress"
 
     @property
+    def snapshots(self) -> str:
+        """The topic of this generation that keeps older states, from which `finality verify` recomputes."""
+        return self.topic("snapshots")
+
+    @property
     def optional(self) -> tuple[str, ...]:
         """Topics that the first releases did not have. An upgraded site runs without them, or without permission for
         them, until `finality setup apply` is run."""
-        return (self.progress,)
+        return (
+            self.snapshots,
+            self.progress,
+        )
 
     def raw(self, source: str) -> str:
         """Topic that producers of `source` write to."""

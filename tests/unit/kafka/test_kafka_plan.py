@@ -39,6 +39,7 @@ def test_each_topic_is_planned_once_with_the_partitions_of_the_genesis() -> None
         "input",
         "log",
         "state",
+        "snapshots",
         *PLAIN_TOPICS,
     }
     assert {name: plan.partitions for name, plan in plans().items() if plan.partitions != 4} == {

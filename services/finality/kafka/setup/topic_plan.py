@@ -46,13 +46,14 @@ _TOPIC_LIMITS = {
     "input": _RAW + 2 * _STEP,
     "log": _RAW + _STEP,
     "state": _RAW + 2 * _STEP,
+    "snapshots": _RAW,
     "deltas": _RAW + 2 * _STEP,
     "commands": _RAW + 2 * _STEP,
     "outcomes": _RAW + 2 * _STEP,
     "dead-letters": _RAW + 3 * _STEP,
 }
 _DAY_MS = 86_400_000
-_RETENTION_MS = {"input": 7 * _DAY_MS, "log": 400 * _DAY_MS, "control": -1}
+_RETENTION_MS = {"input": 7 * _DAY_MS, "snapshots": 8 * _DAY_MS, "log": 400 * _DAY_MS, "control": -1}
 _PLAIN_RETENTION_MS = 7 * _DAY_MS
 _AT_LEAST = ("retention.ms", "min.compaction.lag.ms", "max.message.bytes")
 _EXACT = ("cleanup.policy", "retention.bytes", "unclean.leader.election.enable", "message.timestamp.type")
@@ -109,7 +110,7 @@ def topics(names: Names, partitions: int, copies: int, sources: Iterable[str] = 
     plans.append(_plan(names.notes, "notes", 1, replication))
     plans.append(_plan(names.progress, "progress", 1, replication))
     plans += [_plan(names.raw(source), "raw", partitions, replication) for source in sources]
-    for kind in ("input", "log", "state", *PLAIN_TOPICS):
+    for kind in ("input", "log", "state", "snapshots", *PLAIN_TOPICS):
         plans.append(_plan(names.topic(kind), kind, partitions, replication))
     return plans
 
@@ -139,6 +140,8 @@ def _plan(name: str, kind: str, partitions: int, replication: int) -> TopicPlan:
     else:
         retention = _RETENTION_MS.get(kind, _PLAIN_RETENTION_MS)
         config |= {"cleanup.policy": "delete", "retention.ms": str(retention)}
+    if kind == "snapshots":
+        config["segment.ms"] = str(_DAY_MS)  # Kafka deletes whole segments, which otherwise span up to a week.
     return TopicPlan(name, partitions, replication, config, kind == "raw")
 
 

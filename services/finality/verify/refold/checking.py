@@ -8,14 +8,14 @@ of other values. Records that acceptance ignores for other reasons (deposed or d
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
+from finality.verify.refold.accepting import Log
 from finality.verify.refold.partition import Refold
 
-__all__ = ["check_partition"]
+__all__ = ["check_partition", "damage_in", "difference_of"]
 
-_DAMAGE = ("UNREADABLE", "CHAIN", "POSITION", "ORDER", "CUT", "ENTRY_SIZE", "EMPTY", "CONTROL")
 Headers = Sequence[tuple[str, bytes | None]]
 
 
@@ -29,28 +29,18 @@ def check_partition(
     behind: entries of the own fold that no block covers yet. repeats: input records that the fold dropped as repeats.
     difference: None, or index, position, ordinal, class (INPUT, FOLD, LOG), certified and computed entry as text.
     """
-    blocks, leaders = 0, 0
-    suspect: bytes | None = None
     for value, headers in log:
-        before = refold.log.index
-        reason = refold.feed_log(value, headers)
-        if reason is None:
-            moved = refold.log.index != before
-            blocks += moved
-            leaders += not moved
-            suspect = None if moved else suspect
-        elif reason in _DAMAGE and suspect is None:
-            suspect = value if value is not None else b""
+        refold.feed_log(value, headers)
     for key, value, headers in inputs:
         refold.feed_input(key, value, headers)
-    difference = _difference(refold)
-    if difference is None and suspect is not None:
-        difference = _damage(refold, suspect)
+    difference = difference_of(refold)
+    if difference is None and refold.walk.damaged is not None:
+        difference = damage_in(refold.walk.damaged, refold.log, refold.computed)
     return {
         "ok": difference is None,
         "entries": refold.log.index,
-        "blocks": blocks,
-        "leaders": leaders,
+        "blocks": refold.walk.blocks,
+        "leaders": refold.walk.leaders,
         "ignored": dict(sorted(refold.refused.items())),
         "behind": max(0, refold.index - refold.log.index),
         "repeats": refold.repeats,
@@ -59,7 +49,8 @@ def check_partition(
     }
 
 
-def _difference(refold: Refold) -> dict[str, Any] | None:
+def difference_of(refold: Refold) -> dict[str, Any] | None:
+    """The first certified entry that the input does not produce. The whole input must have been fed."""
     verdict = refold.verdict()
     if verdict is not None:
         return {
@@ -82,12 +73,12 @@ def _difference(refold: Refold) -> dict[str, Any] | None:
     return None
 
 
-def _damage(refold: Refold, value: bytes) -> dict[str, Any]:
+def damage_in(value: bytes, log: Log, computed: Callable[[int], bytes | None]) -> dict[str, Any]:
     """The first entry of a damaged block that is not what the input says; the block's first one if none can be told."""
-    index = refold.log.index + 1
-    place: dict[str, Any] = {"index": index, "position": refold.log.position, "ordinal": 0, "class": "LOG"}
+    index = log.index + 1
+    place: dict[str, Any] = {"index": index, "position": log.position, "ordinal": 0, "class": "LOG"}
     for number, (position, ordinal, certified) in enumerate(_entries(value), start=index):
-        own = refold.computed(number)
+        own = computed(number)
         if own is None or own != certified:
             return {
                 **place,
@@ -97,7 +88,7 @@ def _damage(refold: Refold, value: bytes) -> dict[str, Any]:
                 "certified": certified.decode(errors="replace"),
                 "computed": (own or b"").decode(errors="replace"),
             }
-    return {**place, "certified": "", "computed": (refold.computed(index) or b"").decode(errors="replace")}
+    return {**place, "certified": "", "computed": (computed(index) or b"").decode(errors="replace")}
 
 
 def _entries(value: bytes) -> list[tuple[int, int, bytes]]:

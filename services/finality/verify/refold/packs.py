@@ -23,7 +23,8 @@ def events_of(value: bytes, headers: Headers) -> list[tuple[bytes, bytes]] | Non
     steps = named["fn-steps"].split(b" ") if named.get("fn-steps") else []
     if match is None or len(steps) + 1 != len(lines):
         return None
-    if "fn-traces" in named and named["fn-traces"].count(b" ") + 1 != len(lines):
+    traces = next((content for name, content in headers if name == "fn-traces"), None)  # Null counts as absent.
+    if traces is not None and traces.count(b" ") + 1 != len(lines):
         return None
     found = [(lines[0], mark)]
     offset, ordinal = int(match["offset"]), int(match["ordinal"])

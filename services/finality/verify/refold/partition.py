@@ -8,13 +8,15 @@ from __future__ import annotations
 
 import json
 from collections import Counter, OrderedDict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import takewhile
 from typing import Any
 
-from finality.verify.refold.accepting import Input, Log, LogRow, accept_log, accept_record, copy_position
+from finality.verify.refold.accepting import Input, Log, LogRow, accept_record
 from finality.verify.refold.folding import Folding
+from finality.verify.refold.log_walk import LogWalk
+from finality.verify.refold.restoring import restored
 from finality.verify.refold.writing import chain_start, extend_chain, stream_of
 
 __all__ = ["Refold", "Verdict"]
@@ -51,11 +53,11 @@ class Refold:
         self.home = (site, generation)
         self.stream = stream_of(genesis_value, partition)
         self.input = Input()
-        self.log = Log.begin(genesis, self.stream)
+        self.walk = LogWalk(Log.begin(genesis, self.stream), self.home)
         self.index = 0
         self.chain = chain_start(self.stream)
-        self.refused: Counter[str] = Counter()
-        self.log_records = 0
+        self.refused: Counter[str] = self.walk.refused
+        self.first = 1  # the first index that is recomputed
         self._genesis = genesis_value
         self._fold = Folding(genesis)
         self._own: dict[int, dict[str, Any]] = {}  # rows that no accepted block covers yet
@@ -63,6 +65,27 @@ class Refold:
         self._certified: OrderedDict[int, tuple[LogRow, int, int, str]] = OrderedDict()  # with their block's end
         self._input_chains = OrderedDict({0: self.input.chain.hex()})  # from the last compared position on
         self._verdict: Verdict | None = None
+
+    def resume(self, items: Iterable[bytes], index: int, chain: bytes, after: Input) -> None:
+        """Start from a snapshot instead of the genesis: its state items, the index and chain value of its last entry,
+        and the input that was accepted by then. Raises ValueError for a malformed item."""
+        self._fold = restored(json.loads(self._genesis), items, index)
+        self.index, self.chain, self.input, self.first = index, chain, after, index + 1
+        self._input_chains = OrderedDict({after.position: after.chain.hex()})
+
+    def follow(self, walk: LogWalk) -> None:
+        """Compare with a log that the caller walks, and whose entries it passes to `take`."""
+        self.walk, self.refused = walk, walk.refused
+
+    @property
+    def log(self) -> Log:
+        """The accepted certified log so far."""
+        return self.walk.log
+
+    @property
+    def log_records(self) -> int:
+        """How many records of the certified log were accepted."""
+        return self.walk.records or 0
 
     # -- input log ----------------------------------------------------------------------------
 
@@ -112,24 +135,18 @@ class Refold:
 
     def feed_log(self, value: bytes | None, headers: Headers) -> str | None:
         """Take the next record of the certified log: None when it counts, else the reason why not."""
-        copies = [content for name, content in headers if name == "fn-copy"]
-        reason: str | None = None
-        if any(copy_position(content) != self.log_records + 1 for content in copies):
-            reason = "COPY_OUT_OF_TURN"
-        else:
-            answer = accept_log(value, self.log, self.home, bool(copies))
-            if isinstance(answer, str):
-                reason = answer
-        if reason is not None:
-            self.refused["log." + reason] += 1
-            return reason
-        assert not isinstance(answer, str)
-        self.log, rows = answer
-        self.log_records += 1
-        for row in rows:
-            self._certified[row.index] = (row, self.log.index, self.log.position, self.log.input_chain.hex())
-        self._compare()
+        rows = self.walk.feed(value, headers)
+        if isinstance(rows, str):
+            return rows
+        self.take(rows)
         return None
+
+    def take(self, rows: Sequence[LogRow]) -> None:
+        """Compare the entries of the block that was accepted last."""
+        for row in rows:
+            if row.index >= self.first:
+                self._certified[row.index] = (row, self.log.index, self.log.position, self.log.input_chain.hex())
+        self._compare()
 
     # -- comparing ----------------------------------------------------------------------------
 

@@ -1,0 +1,82 @@
+"""Internal. A snapshot: the whole state of a partition at one digest entry, as one gzip file.
+
+The first line is the commit record of the checkpoint that it was taken from (`state_topic.py`), which includes the
+header item. Every further line is one state item. The `snapshots` topic and the archive store the same bytes.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Iterable, Iterator
+from hashlib import sha256
+from itertools import chain
+from typing import NamedTuple
+
+from finality.core.hashing import DIGEST_BITS, item_sum
+from finality.core.quorum.state_topic import CommitRecord, decode_commit, encode_commit
+
+__all__ = ["Snapshot", "Unreadable", "read_snapshot", "snapshot_of"]
+
+_GZIP = 31  # zlib's `wbits` for the gzip container
+_CHUNK = 16_384  # compressed bytes that are expanded at a time, to at most 17 MB
+_MAX_LINE = 64 * 2**20
+
+
+class Snapshot(NamedTuple):
+    """marker: where the state belongs in both logs. data: the gzip file. origin: where it was read, for messages."""
+
+    marker: CommitRecord
+    data: bytes
+    origin: str = ""
+
+    def items(self) -> Iterator[bytes]:
+        """Every state item, the header first. Raises `ValueError` if the file is damaged."""
+        lines = _lines(self.data)
+        next(lines)
+        return chain((self.marker.header,), lines)
+
+    def matches_digest(self) -> bool:
+        """Whether the items add up to the digest in the commit record."""
+        total = sum(map(item_sum, self.items())) % 2**DIGEST_BITS
+        return sha256(total.to_bytes(DIGEST_BITS // 8, "big")).hexdigest() == self.marker.digest
+
+
+class Unreadable(NamedTuple):
+    """A stored snapshot that is damaged."""
+
+    origin: str
+    reason: str
+
+
+def snapshot_of(marker: CommitRecord, items: Iterable[bytes], origin: str = "") -> Snapshot:
+    """The snapshot of a checkpoint. `items` excludes the header item."""
+    packer = zlib.compressobj(1, wbits=_GZIP)
+    data = bytearray()
+    for line in chain((encode_commit(marker),), items):
+        data += packer.compress(line + b"\n")
+    return Snapshot(marker, bytes(data + packer.flush()), origin)
+
+
+def read_snapshot(data: bytes, origin: str) -> Snapshot | Unreadable:
+    """The snapshot in a file. Only its commit record is checked here."""
+    try:
+        marker = decode_commit(next(_lines(data), b""))
+    except ValueError as error:
+        return Unreadable(origin, str(error))
+    if marker is None or marker.tip is None:
+        return Unreadable(origin, "its commit record was changed")
+    return Snapshot(marker, data, origin)
+
+
+def _lines(data: bytes) -> Iterator[bytes]:
+    unpacker, rest = zlib.decompressobj(_GZIP), b""
+    for at in range(0, len(data), _CHUNK):
+        try:
+            *lines, rest = (rest + unpacker.decompress(data[at : at + _CHUNK])).split(b"\n")
+        except zlib.error:
+            raise ValueError("it cannot be decompressed") from None
+        if len(rest) > _MAX_LINE:
+            raise ValueError("an item is longer than 64 MiB")
+        yield from lines
+    if rest or not unpacker.eof:
+        raise ValueError("it is truncated")

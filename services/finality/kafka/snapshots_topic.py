@@ -1,0 +1,128 @@
+"""Internal. Writes and reads the `snapshots` topic, which keeps older states than the compacted `state` topic does.
+
+A snapshot is split into records with the key `HASH NUMBER COUNT`, where HASH is the SHA-256 of the whole snapshot. The
+last part is written only after all others were acknowledged, so a writer that is killed leaves parts that never count.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from hashlib import sha256
+
+from finality.core.errors import DependencyError, UsageError
+from finality.core.names import Names
+from finality.core.quorum.snapshot import Snapshot, Unreadable, read_snapshot, snapshot_of
+from finality.core.quorum.state_topic import Contents, decode_commit
+from finality.core.records import Record
+from finality.kafka.client.appender import KafkaAppender
+from finality.kafka.client.connection import KafkaSettings
+from finality.kafka.client.read_to_end import describe, end_offsets, last_records, read_to_end
+from finality.kafka.setup.topic_plan import write_limit
+
+__all__ = [
+    "last_snapshot_at",
+    "read_checkpoint",
+    "snapshots_in",
+    "stored_snapshots",
+    "why_unavailable",
+    "write_snapshot",
+]
+
+_PART = 900_000  # bytes
+_KEY = re.compile(rb"([0-9a-f]{64}) ([0-9]{1,6}) ([0-9]{1,6})")
+_PATIENCE_S = 60.0
+_REREADS = 5
+
+
+def why_unavailable(settings: KafkaSettings, names: Names) -> str:
+    """Why this user cannot use the topic, as on a site that an earlier release set up. Empty if it can."""
+    try:
+        describe(settings, names.snapshots)
+    except UsageError:
+        return f"the topic {names.snapshots} is missing or not permitted; run 'finality setup apply'"
+    return ""
+
+
+def read_checkpoint(settings: KafkaSettings, names: Names, partition: int) -> Snapshot | Unreadable | None:
+    """The checkpoint in the `state` topic as a snapshot, or None if there is none yet."""
+    topic, contents, read = names.topic("state"), Contents(), 0
+    origin = f"the checkpoint in {topic}"
+    found: Snapshot | Unreadable | None = None
+    for _ in range(_REREADS):  # Compaction may have removed a value whose replacement lies beyond the end read so far.
+        end = end_offsets(settings, topic, (partition,), "read_committed")[partition]
+        if end <= read:
+            break
+        for record in read_to_end(settings, topic, partition, read or "beginning", "read_committed", upto=end):
+            contents.read(record.key, record.value)
+        read, found = end, _snapshot_in(contents, origin)
+        if isinstance(found, Snapshot):
+            break
+    return found
+
+
+def _snapshot_in(contents: Contents, origin: str) -> Snapshot | Unreadable | None:
+    if contents.marker is None:
+        return None
+    marker = decode_commit(contents.marker)
+    if marker is None or marker.tip is None:
+        return Unreadable(origin, "its commit record was changed")
+    try:
+        snapshot = snapshot_of(marker, contents.items(), origin)
+    except ValueError as error:
+        return Unreadable(origin, str(error))
+    return snapshot if snapshot.matches_digest() else Unreadable(origin, "its items do not match its digest")
+
+
+def write_snapshot(settings: KafkaSettings, names: Names, partition: int, snapshot: Snapshot) -> None:
+    """Append a snapshot. Raises `DependencyError` unless all of it was acknowledged."""
+    data, name = snapshot.data, sha256(snapshot.data).hexdigest()
+    starts = range(0, len(data), _PART)
+    appender = KafkaAppender(settings, names.snapshots, max_bytes=write_limit("snapshots"), message_timeout_s=30)
+    try:
+        for number, at in enumerate(starts):
+            appender.append(partition, f"{name} {number} {len(starts)}".encode(), data[at : at + _PART], ())
+            unanswered = appender.flush(_PATIENCE_S)
+            error = next((report.error for report in appender.poll() if report.error), "")
+            if unanswered or error:
+                raise DependencyError(f"topic {names.snapshots} did not accept a record ({error or 'no response'})")
+    finally:
+        appender.close()
+
+
+def last_snapshot_at(settings: KafkaSettings, names: Names, partition: int) -> int:
+    """When the newest snapshot was completed, in ms since 1970. 0 if the partition does not end with a complete one."""
+    for record in last_records(settings, names.snapshots, partition, 1):
+        key = _KEY.fullmatch(record.key or b"")
+        if key is not None and int(key[2]) + 1 == int(key[3]):
+            return record.timestamp
+    return 0
+
+
+def stored_snapshots(settings: KafkaSettings, names: Names, partition: int) -> Iterator[Snapshot | Unreadable]:
+    """The snapshots in the topic, oldest first. There are none if the topic is unavailable."""
+    if not why_unavailable(settings, names):
+        yield from snapshots_in(read_to_end(settings, names.snapshots, partition), names.snapshots)
+
+
+def snapshots_in(records: Iterable[Record], topic: str) -> Iterator[Snapshot | Unreadable]:
+    """The snapshots in the retained records of a partition. One whose first parts have expired is left out."""
+    pending: dict[bytes, dict[int, bytes]] = {}
+    may_be_cut: bool | None = None
+    for record in records:
+        may_be_cut = record.offset > 0 if may_be_cut is None else may_be_cut
+        origin = f"the snapshot that ends at offset {record.offset} of {topic}"
+        key = _KEY.fullmatch(record.key or b"")
+        if key is None or int(key[2]) >= int(key[3]):
+            yield Unreadable(origin, "its key is malformed")
+            continue
+        parts = pending.setdefault(key[1], {})
+        parts[int(key[2])] = record.value or b""
+        if int(key[2]) + 1 < int(key[3]):
+            continue
+        data = b"".join([part for _, part in sorted(parts.items())])
+        if sha256(data).hexdigest().encode() == key[1]:
+            yield read_snapshot(data, origin)
+        elif not may_be_cut or 0 in parts:
+            yield Unreadable(origin, "its bytes do not match the hash in its key")
+        may_be_cut = may_be_cut and 0 not in parts

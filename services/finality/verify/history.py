@@ -1,0 +1,231 @@
+"""Internal. Verifies one partition from whatever is still stored of it, in Kafka or in an archive.
+
+Every stored block is checked by the acceptance rules: its hash chain, its quorum and its signatures. Every snapshot is
+compared with its digest entry. Entries are recomputed from the genesis if the input is complete, and otherwise from the
+oldest snapshot that the stored input continues. The result says which entries got which check.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import chain, islice
+from typing import Any, NamedTuple
+
+from finality.core.log.accept_input import Home
+from finality.core.quorum.snapshot import Snapshot, Unreadable
+from finality.core.records import Record
+from finality.verify.refold import Refold
+from finality.verify.refold.accepting import Input, Log, LogRow, Rule, rules_of
+from finality.verify.refold.checking import damage_in, difference_of
+from finality.verify.refold.log_walk import HEAD_WINDOW, LogWalk, walk_from_head
+from finality.verify.refold.writing import stream_of
+from finality.verify.snapshot_claims import Claims, snapshot_fault
+
+__all__ = ["Run", "Stored", "verify_history"]
+
+
+class Run(NamedTuple):
+    """Records at consecutive offsets from `first`. read: yields them from an offset on. end: the offset at which a
+    known gap follows, or None for the last run."""
+
+    first: int
+    read: Callable[[int], Iterable[Record]]
+    end: int | None = None
+
+    def continues(self, offset: int) -> bool:
+        """Whether the run has everything from this offset to its own end."""
+        return self.first <= offset and (self.end is None or offset < self.end)
+
+
+class Stored(NamedTuple):
+    """What is stored of a partition. snapshots: oldest first; they are read before the logs. commands: the values of
+    the control topic, which name the voters of the past."""
+
+    log: Sequence[Run]
+    input: Sequence[Run]
+    snapshots: Iterable[Snapshot | Unreadable] = ()
+    commands: Sequence[bytes] = ()
+
+
+def verify_history(genesis: bytes, partition: int, home: Home, stored: Stored) -> dict[str, Any]:
+    """The verdict as a document. `schemas/cli/verify.json` defines its fields."""
+    return _Verification(genesis, partition, home, stored).run()
+
+
+class _Recomputation:
+    """The second implementation at work on one run of the input."""
+
+    def __init__(self, refold: Refold, run: Run, offset: int) -> None:
+        self.refold = refold
+        self.run = run
+        self._records = iter(run.read(offset))
+
+    def take(self, rows: Sequence[LogRow]) -> None:
+        """Compare an accepted block. The input is read only as far as needed, which bounds the memory."""
+        refold = self.refold
+        if refold.verdict() is None:
+            refold.take(rows)
+            self.read_input(refold.log.position)
+
+    def read_input(self, upto: float) -> None:
+        """Feed the input up to a position, or to its end."""
+        while self.refold.input.position < upto and (record := next(self._records, None)) is not None:
+            self.refold.feed_input(record.key, record.value, record.headers)
+
+
+class _Verification:
+    def __init__(self, genesis: bytes, partition: int, home: Home, stored: Stored) -> None:
+        self._genesis, self._partition, self._home, self._stored = genesis, partition, home, stored
+        self._stream = stream_of(genesis, partition)
+        self._claims = Claims(self._stream)
+        self._differences: list[dict[str, Any]] = []
+        self._walks: list[LogWalk] = []
+        self._recomputed: list[tuple[int, int]] = []
+        self._behind = self._repeats = 0
+
+    def run(self) -> dict[str, Any]:
+        starts = self._read_snapshots()
+        for number, run in enumerate(self._stored.log):
+            own = [starts[key] for key in sorted(starts) if key[0] == number]
+            walk, records = self._open(run)
+            if walk is not None:
+                self._walks.append(walk)
+                self._read_log(walk, records, own, is_last=run.end is None)
+        return self._document()
+
+    def _read_snapshots(self) -> dict[tuple[int, int], tuple[Snapshot, Run]]:
+        """Note what each snapshot claims. Returns the oldest one for each pair of a log run and an input run."""
+        starts: dict[tuple[int, int], tuple[Snapshot, Run]] = {}
+        for snapshot in self._stored.snapshots:
+            if not self._claims.add(snapshot) or isinstance(snapshot, Unreadable):
+                continue
+            marker = snapshot.marker
+            for at_log, log in enumerate(self._stored.log):
+                for at_input, run in enumerate(self._stored.input):
+                    is_usable = log.continues(marker.block_offset) and run.continues(marker.offset + 1)
+                    known = starts.get((at_log, at_input))
+                    is_oldest = known is None or marker.index < known[0].marker.index
+                    if is_usable and is_oldest and (log.first or run.first):
+                        starts[at_log, at_input] = (snapshot, run)
+        return starts
+
+    def _open(self, run: Run) -> tuple[LogWalk | None, Iterator[Record]]:
+        records, genesis = iter(run.read(run.first)), json.loads(self._genesis)
+        if not run.first:
+            return LogWalk(Log.begin(genesis, self._stream), self._home), records
+        window = list(islice(records, HEAD_WINDOW))
+        voter_sets = [*self._claims.voter_sets, *_voter_sets(self._stored.commands), rules_of(genesis["sites"])]
+        head = [(record.value, record.headers) for record in window]
+        walk, skipped, damaged = walk_from_head(head, self._stream, self._home, voter_sets)
+        if damaged is not None:
+            before = walk.log if walk is not None else Log.begin(genesis, self._stream)
+            place = {"index": before.index, "detail": f"a record near offset {run.first} of the log is damaged"}
+            self._differences.append(damage_in(damaged, before, lambda index: None) | place)
+        return walk, chain(window[skipped:], records)
+
+    def _read_log(
+        self, walk: LogWalk, records: Iterable[Record], starts: list[tuple[Snapshot, Run]], *, is_last: bool
+    ) -> None:
+        current: _Recomputation | None = None
+        first_input = next(iter(self._stored.input), None)
+        if walk.records == 0 and first_input is not None and not first_input.first:
+            current = _Recomputation(self._refold(walk), first_input, 0)
+        for record in records:
+            rows = walk.feed(record.value, record.headers)
+            if isinstance(rows, str) or not rows:
+                continue
+            if self._claims.compare(rows):
+                walk.alternatives = []
+            while starts and starts[0][0].marker.index <= walk.log.index:
+                self._finish(current, is_last=False)
+                current = self._resume(walk, *starts.pop(0))
+            if current is not None:
+                current.take(rows)
+        self._finish(current, is_last=is_last)
+        if walk.damaged is not None:
+            computed = current.refold.computed if current is not None else lambda index: None
+            self._differences.append(damage_in(walk.damaged, walk.log, computed))
+        elif is_last:
+            self._claims.require_reached(walk.log)
+
+    def _refold(self, walk: LogWalk) -> Refold:
+        refold = Refold(self._genesis, self._partition, *self._home)
+        refold.follow(walk)
+        return refold
+
+    def _resume(self, walk: LogWalk, snapshot: Snapshot, run: Run) -> _Recomputation | None:
+        marker, refold = snapshot.marker, self._refold(walk)
+        if not self._claims.is_certified(marker):
+            return None
+        after = Input(marker.after.position, marker.after.chain, marker.after.epoch, marker.after.active)
+        try:
+            refold.resume(snapshot.items(), marker.index, marker.chain, after)
+        except ValueError as error:
+            self._differences.append(snapshot_fault(snapshot.origin, str(error), marker))
+            return None
+        return _Recomputation(refold, run, marker.offset + 1)
+
+    def _finish(self, work: _Recomputation | None, *, is_last: bool) -> None:
+        if work is None:
+            return
+        refold, is_open = work.refold, is_last and work.run.end is None
+        if is_open and refold.verdict() is None:
+            work.read_input(float("inf"))
+            self._behind = max(0, refold.index - refold.log.index)
+        if (is_open or refold.verdict() is not None) and (difference := difference_of(refold)) is not None:
+            self._differences.append(difference)
+        last = min(refold.compared, refold.index)
+        if last >= refold.first:
+            self._recomputed.append((refold.first, last))
+        self._repeats += refold.repeats
+
+    def _document(self) -> dict[str, Any]:
+        walks = self._walks
+        differences = [*self._claims.faults, *self._differences]
+        entries = walks[-1].log.index if walks else self._claims.last_index
+        ranges = [row for walk in walks for row in _ranges(walk.first, walk.log.index, self._recomputed)]
+        counts = {"recomputed": 0, "chain": 0}
+        for row in ranges:
+            counts[row["check"]] += row["last"] - row["first"] + 1
+        return {
+            "ok": not differences,
+            "entries": entries,
+            "blocks": sum(walk.blocks for walk in walks),
+            "leaders": sum(walk.leaders for walk in walks),
+            "ignored": dict(sorted(sum((walk.refused for walk in walks), Counter[str]()).items())),
+            "behind": self._behind,
+            "repeats": self._repeats,
+            "chain": walks[-1].log.chain.hex() if walks else "",
+            "difference": min(differences, key=lambda row: row["index"], default=None),
+            "recomputed": counts["recomputed"],
+            "chain_only": counts["chain"],
+            "expired": entries - sum(counts.values()),
+            "ranges": ranges,
+            "snapshots": self._claims.certified,
+        }
+
+
+def _ranges(first: int, last: int, recomputed: Sequence[tuple[int, int]]) -> Iterator[dict[str, Any]]:
+    """Split the entries that a walk accepted by the check that they got."""
+    for low, high in recomputed:
+        if first <= low <= last:
+            if first < low:
+                yield {"first": first, "last": low - 1, "check": "chain"}
+            yield {"first": low, "last": high, "check": "recomputed"}
+            first = high + 1
+    if first <= last:
+        yield {"first": first, "last": last, "check": "chain"}
+
+
+def _voter_sets(commands: Sequence[bytes]) -> list[tuple[Rule, ...]]:
+    """The voters that commands have asked for, newest first."""
+    found = []
+    for value in reversed(commands):
+        if b'"voters"' in value and (command := json.loads(value)).get("op") == "voters":
+            try:
+                found.append(rules_of(command.get("sites", [])))
+            except ValueError:
+                continue  # The fold rejected it too.
+    return found

@@ -1,0 +1,180 @@
+"""Internal. Loads a state snapshot into the second implementation, following section 10 of the specification.
+
+This implementation derives a job's evidence from all of its events, which a snapshot does not contain. A restored job
+therefore gets a few made-up observations that produce exactly the evidence in its state item.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from finality.verify.refold.events import ENDED, read_event, step_of, time_of
+from finality.verify.refold.evidence import Evidence, Observation
+from finality.verify.refold.folding import Folding
+from finality.verify.refold.jobs import DELETED, MANY, Job
+from finality.verify.refold.owed.contracts import Contract, compiled
+from finality.verify.refold.reading import document_of
+
+__all__ = ["restored"]
+
+_BLANK = read_event(b'{"job":"t/s/i/k/1"}')
+
+
+def restored(genesis: dict[str, Any], items: Iterable[bytes], index: int) -> Folding:
+    """The fold whose state consists of `items`, in any order. `index` is that of its last entry.
+
+    Raises `ValueError` if an item is malformed.
+    """
+    fold = Folding(genesis)
+    fold.index = index
+    try:
+        jobs, contracts = [], []
+        for item in items:
+            key, _, body = item.partition(b"\0")
+            if key.startswith(b"j/"):
+                jobs.append(item)
+            elif key.startswith(b"c/"):
+                contracts.append(json.loads(body))
+            else:
+                _load_item(fold, key.decode(), json.loads(body))
+        for is_newest, document in contracts:  # The header, which has the fold version, is loaded by now.
+            contract = compiled(document_of(document.encode()), fold.fold_version)
+            fold.control.versions[contract.tenant, contract.name, contract.version] = contract
+            if is_newest:
+                fold.control.newest[contract.tenant, contract.name] = contract
+        for job in sorted([_load_job(fold, item) for item in jobs], key=lambda job: job.final):
+            if job.final:
+                fold.finished[job.key] = job
+            else:
+                _reopen(fold, job)
+    except (LookupError, TypeError, AttributeError, RecursionError) as error:
+        raise ValueError(f"a state item is malformed ({type(error).__name__})") from None
+    return fold
+
+
+def _load_item(fold: Folding, key: str, row: list[Any]) -> None:
+    kind, _, rest = key.partition("/")
+    if kind == "h":
+        _load_header(fold, row)
+    elif kind == "m":
+        topic, _, partition = rest.rpartition("/")
+        fold.marks[topic, int(partition)] = (int(row[0]), row[1])
+    elif kind == "s":
+        if row[0]:
+            fold.source_times[rest] = int(row[0])
+        if row[1]:
+            fold.horizons[rest] = int(row[1])
+    elif kind == "b":
+        fold.breakers[key] = (row[0], int(row[1]))
+    else:
+        raise ValueError(f"the state item {key[:40]!r} has an unknown kind")
+
+
+def _load_header(fold: Folding, row: list[Any]) -> None:
+    control = fold.control
+    fold.position, fold.log_time = row[0], int(row[1])
+    control.turn = (row[2], row[3])
+    control.epoch, control.active, control.fold_version = row[4:7]
+    control.sites = [dict(zip(("site", "voters", "quorum", "keys"), site, strict=False)) for site in row[7]]
+    control.namespace = row[8]
+    for root, timer in row[9]:
+        fold.cascades[root] = int(timer)
+        _restart_timer(fold, root, "cascade", int(timer))
+
+
+def _restart_timer(fold: Folding, key: str, what: str, value: int) -> None:
+    if value < 0:
+        fold.start(key, what, -value)
+    elif value > 0:
+        fold.alarm(key, what, value)
+
+
+def _reopen(fold: Folding, job: Job) -> None:
+    fold.open_jobs[job.key] = job
+    for what, value in job.timers.items():
+        if what != "deadline" or not 0 < value <= fold.log_time:  # A deadline in the past has already fired.
+            _restart_timer(fold, job.key, what, value)
+    if job.root:
+        fold.life.families.setdefault(job.root, set()).add(job.key)
+
+
+def _load_job(fold: Folding, item: bytes) -> Job:
+    key, _, body = item.decode().partition("\0")
+    row, tenant = json.loads(body), key.split("/")[1]
+    contract = fold.control.versions.get((tenant, row[1], row[2])) or fold.default_of(tenant)
+    job = _RestoredJob(key[2:], contract, item, row)
+    job.signature = row[14]
+    job.flags = {1 << bit for bit in range(row[15].bit_length()) if row[15] >> bit & 1} - {DELETED, MANY}
+    job.timers |= {"deadline": int(row[12]), "settle": int(row[13])}
+    if (rare := row[16]) is not None:
+        job.rare = True
+        job.labels = dict(rare[4])
+        job.name, job.parent, job.root = rare[5:8]
+        job.held = [(int(revision), event) for revision, event in rare[8]]
+        job.revisions, job.holder = (rare[10][0], int(rare[10][1])), rare[11]
+        job.budgets, job.command, job.breaker = dict(rare[13]), rare[14], rare[16]
+        job.timers |= {"hold": int(rare[9]), "lease": int(rare[12]), "command": int(rare[15])}
+    return job
+
+
+class _RestoredJob(Job):
+    """A job whose earlier events are known only through its state item."""
+
+    def __init__(self, key: str, contract: Contract, item: bytes, row: list[Any]) -> None:
+        super().__init__(key, contract)
+        self.final = row[0]
+        self.latest = time_of(row[11])
+        self._item = item
+        self._was_bounded = bool(row[15] & MANY)
+        self._evidence = None
+        self._stone = item if self.final else b""
+
+    @property
+    def evidence(self) -> Evidence:
+        """The evidence of the state item, joined with that of all later events."""
+        found = super().evidence
+        found.bounded = found.bounded or self._was_bounded
+        return found
+
+    def pack(self) -> None:
+        """See `Job.pack`. Without later events there is nothing to keep beside the item."""
+        has_events = bool(self._known or self._packed)
+        super().pack()
+        if not has_events:
+            self._packed = b""
+
+    def _unpack(self) -> None:
+        if not self._seen:
+            self._seen = list(_observations(json.loads(self._item.partition(b"\0")[2])))
+        super()._unpack()
+
+
+def _observations(row: list[Any]) -> Iterator[Observation]:
+    """Observations from which exactly the evidence in a job's item follows."""
+    yield _observed(created=time_of(row[10]), at=time_of(row[11]), deleted=bool(row[15] & DELETED))
+    shown = [[step_of(row[4]), *row[4:7]]] if row[4] else []
+    for claim in row[7] or shown:
+        yield _observed(order=_order(row[3]), claim=tuple(claim), end=time_of(row[9]) if claim[1] in ENDED else None)
+    for start in row[8]:
+        yield _observed(start=int(start))
+    if (rare := row[16]) is None:
+        return
+    for attempt, start in rare[0]:
+        yield _observed(attempt=attempt, start=time_of(start))
+    for name, order, value, has_rivals in rare[1]:
+        for text in (value, "") if has_rivals else (value,):  # The rival's value is lost, but it was the smaller one.
+            yield _observed(order=_order(order), metrics={name: text})
+    slot = time_of(rare[17]) if len(rare) > 17 else None
+    yield _observed(conditions=dict.fromkeys(rare[2], True), parts=rare[3], slot=slot)
+
+
+def _observed(**facts: Any) -> Observation:
+    observation = Observation(_BLANK, False, 1)
+    vars(observation).update(facts)
+    return observation
+
+
+def _order(stored: list[Any]) -> tuple[int, int, int]:
+    return stored[0], stored[1], int(stored[2])
