@@ -87,6 +87,21 @@ groups:
           summary: "site {{ $labels.site }}: the validator could not tell whether some expected runs took place"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
+      - alert: FinalityArchiveOld
+        expr: min(finality_archive_age_seconds) > 21600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the archive has not been brought up to date for {{ $value | humanizeDuration }}"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityArchiveGap
+        expr: time() - max(finality_archive_last_gap_timestamp_seconds) < 86400
+        labels: {severity: critical}
+        annotations:
+          summary: "retention deleted records before they were archived"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
       - alert: FinalityDeadLetters
         expr: sum by (site) (increase(finality_dead_letters_total[10m])) > 0
         labels: {severity: warning}

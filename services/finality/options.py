@@ -11,10 +11,12 @@ __all__ = [
     "ActionOptions",
     "AlertOptions",
     "ApiOptions",
+    "ArchiveOptions",
     "FleetOptions",
     "IndexOptions",
     "IssuerOptions",
     "ReceiverOptions",
+    "SnapshotOptions",
     "SourceOptions",
     "TenantOptions",
 ]
@@ -45,6 +47,25 @@ class IndexOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The job index. retention_days: how long it keeps a finished job after the job's last change."""
 
     retention_days: Annotated[int, msgspec.Meta(ge=1, le=36_500)] = 400
+
+
+class SnapshotOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """State snapshots for `finality verify`. interval: the time between two snapshots of a partition."""
+
+    interval: str = "1d"
+
+
+class ArchiveOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The archive. location: a folder or `s3://BUCKET/PREFIX`; "" turns it off. interval: the time between two writes.
+    The other settings apply to a bucket, and default to those of the AWS SDK."""
+
+    location: str = ""
+    interval: str = "5m"
+    endpoint: str = ""
+    region: str = ""
+    access_key_id: str = ""
+    secret_access_key: str = ""
+    ca_file: str = ""
 
 
 class IssuerOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

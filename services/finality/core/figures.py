@@ -151,6 +151,14 @@ FIGURES: Mapping[str, Meaning] = {
     "finality_copy_age_seconds": Meaning(
         "gauge", "Replication lag in seconds: the span of data that a failover now would leave behind", _PARTITION
     ),
+    # archive
+    "finality_archive_age_seconds": Meaning(
+        "gauge", "Time since the archive last held everything that the active site had"
+    ),
+    "finality_archive_written_bytes_total": Meaning("counter", "Bytes written to the archive"),
+    "finality_archive_last_gap_timestamp_seconds": Meaning(
+        "gauge", "Time at which the newest gap in the archive was found; 0 if there is none"
+    ),
     # learner
     "finality_compared_entries_total": Meaning("counter", "Entries compared with those of the quorum", ("result",)),
 }

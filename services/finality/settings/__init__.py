@@ -163,6 +163,7 @@ def _placed(context: Context, folder: Path) -> Context:
     return replace(
         context,
         alerts=replace(resolved(context.alerts, "ca_file"), receivers=receivers),
+        archive=resolved(context.archive, "ca_file"),
         actions=resolved(context.actions, "ca_file"),
         api=replace(context.api, oidc=resolved(context.api.oidc, "ca_file")),
     )

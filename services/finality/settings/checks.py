@@ -45,6 +45,7 @@ def check_context(context: Context) -> None:
     _check_alerts(context)
     _check_outbound(context)
     _check_fleets(context)
+    _check_archive(context)
     for name, site in context.sites.items():
         if not is_namespace(name):
             raise UsageError(f"{context.path}: site {name!r} may contain only a-z, 0-9, '.' and '-'")
@@ -59,6 +60,20 @@ def check_context(context: Context) -> None:
 def is_protected(address: str) -> bool:
     """An address of HTTP where nobody can listen or speak in between: by TLS, or on this machine."""
     return _PROTECTED.match(address) is not None
+
+
+def _check_archive(context: Context) -> None:
+    archive = context.archive
+    for name, interval in (("snapshots", context.snapshots.interval), ("archive", archive.interval)):
+        try:
+            if parse_duration(interval) < 10**9:
+                raise ValueError("is too short; use 1s or more")
+        except ValueError as error:
+            raise UsageError(f"{context.path}: {name}.interval {interval!r} {error}") from None
+    if archive.endpoint and _parts(archive.endpoint) is None:
+        raise UsageError(f"{context.path}: archive.endpoint is not a valid URL, such as https://s3.example.com")
+    if bool(archive.access_key_id) != bool(archive.secret_access_key):
+        raise UsageError(f"{context.path}: set both archive.access_key_id and archive.secret_access_key, or neither")
 
 
 def _check_api(context: Context) -> None:

@@ -15,8 +15,10 @@ from finality.options import (
     ActionOptions,
     AlertOptions,
     ApiOptions,
+    ArchiveOptions,
     FleetOptions,
     IndexOptions,
+    SnapshotOptions,
     SourceOptions,
     TenantOptions,
 )
@@ -24,6 +26,8 @@ from finality.options import (
 __all__ = ["Context", "RedisTable", "Site", "nearest"]
 
 _NOT_COMPUTED = (
+    "archive",
+    "snapshots",
     "path",
     "log_format",
     "log_level",
@@ -87,6 +91,8 @@ class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     fleets: dict[str, FleetOptions] = {}
     tenants: dict[str, TenantOptions] = {}
     index: IndexOptions = IndexOptions()
+    snapshots: SnapshotOptions = SnapshotOptions()
+    archive: ArchiveOptions = ArchiveOptions()
 
     def site(self, name: str) -> Site:
         """A site by name. Raises `UsageError` with the nearest known name."""

@@ -46,6 +46,7 @@ THREADS = {
     "services/finality/kafka/source_lag.py": "asking for the names of all topics blocks, and a leader must not wait",
     "services/finality/kafka/client/watch.py": "the type of the admin client's answers; nothing is started",
     "services/finality/runtime/service_log.py": "a lock only: Kafka's client speaks from threads of its own",
+    "services/finality/runtime/snapshot_keeper.py": "copying a whole state must not hold up the reconciler",
     "services/finality/runtime/serve_grpc.py": "the server answers while the loop waits for Kafka",
     "services/finality/runtime/telemetry/serve_pages.py": "answers about a loop must come while that loop hangs",
     "services/finality/alerting/postman.py": "a receiver of alerts may take its time, and nothing else waits for it",

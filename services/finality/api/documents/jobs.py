@@ -110,9 +110,17 @@ class HistoryEntry(msgspec.Struct, kw_only=True):
 
 
 class Verdict(msgspec.Struct, kw_only=True):
-    """What a second implementation makes of a job's partition. difference: the first entry that is not the same."""
+    """The result of verifying a job's partition. difference: the first entry that is not the same. Of its entries,
+    `recomputed` were recomputed from their input, `chain_only` were checked only by hash chain and quorum because their
+    input has expired, and `expired` are no longer in the log. ranges: the indices that got each check. note: why less
+    than usual was recomputed."""
 
     ok: bool
     partition: int
     entries: int
     difference: dict[str, Any] | None
+    recomputed: int = 0
+    chain_only: int = 0
+    expired: int = 0
+    ranges: list[dict[str, Any]] = []
+    note: str = ""

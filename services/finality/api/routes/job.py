@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from threading import Lock
 from typing import Annotated, Any
 
+import msgspec
 from litestar import Request, get, post
 from litestar.exceptions import NotFoundException, TooManyRequestsException
 from litestar.handlers import HTTPRouteHandler
@@ -97,7 +98,7 @@ def job_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         sync_to_thread=True,
     )
     def verify(request: Ask, key: Key) -> Verdict:
-        """Recomputes the job's partition from its input with independent code, and compares the results."""
+        """Checks the retained log of the job's partition, and recomputes it as far as its input is retained."""
         _, row = visible_job(given, visitor_of(request), key)
         if not folding.acquire(blocking=False):
             raise TooManyRequestsException("another partition is being verified; retry later", headers=_WAIT)
@@ -105,7 +106,6 @@ def job_routes(given: Given) -> Sequence[HTTPRouteHandler]:
             found = given.verify(row.partition)
         finally:
             folding.release()
-        difference = found["difference"]
-        return Verdict(ok=found["ok"], partition=row.partition, entries=found["entries"], difference=difference)
+        return msgspec.convert({**found, "partition": row.partition}, Verdict)
 
     return [contract_state, history, orders, verify]
