@@ -122,7 +122,12 @@ MUTANTS = (
         "        if True:\n            self._fill(",
         "retention,crash",
     ),
-    Mutant("finished jobs leave no horizon", "core/jobs/state.py", "self.horizons[source] = job.latest", "pass"),
+    Mutant(
+        "finished jobs leave no horizon",
+        "core/jobs/ageing/forgetting.py",
+        "date == NO_TIME or date > finished + _DAY",
+        "True",
+    ),
     Mutant(
         "a deadline begins at the old log time",
         "core/jobs/timers.py",

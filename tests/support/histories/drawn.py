@@ -22,7 +22,7 @@ from finality.core.contracts.contract import compile_contract
 from finality.core.log.accept_input import Home
 from finality.core.log.genesis import FOLD_VERSIONS, Genesis, Parameters, Voters, encode_genesis
 from finality.core.log.packs import STEPS, TRACES
-from finality.core.records import CAUSE, COMMAND, EVENT, GENESIS, KIND, PACK, REJECTED, SOURCE, TICK, Record
+from finality.core.records import CAUSE, CHECKPOINT, COMMAND, EVENT, GENESIS, KIND, PACK, REJECTED, SOURCE, TICK, Record
 from support.histories.contracts import THEMES, Shape, Theme, contract_of
 
 HOME = Home("primary", 1)
@@ -36,6 +36,7 @@ JOBS = (
 )
 CONTRACTS = ("one", "two", "three")
 COMMAND_IDS = ("-", "+", "", "0" * 32)
+_LEAP, _DAY = 300 * 10**9, 86_400 * 10**9
 
 seeds = st.integers(0, 2**32 - 1)
 
@@ -92,7 +93,7 @@ def genesis_of(rng: Random, shape: Shape) -> bytes:
             log_time=str(rng.choice((0, 3, 3_599_999_999_990))),
             nonce="n",
             parameters=parameters,
-            partitions=1,
+            partitions=rng.choice((1, 1, 3)),
             site="primary",
             sites=sites,
             fold_version=rng.choice(FOLD_VERSIONS),
@@ -110,6 +111,7 @@ class _Writer:
         self.coordinates = coordinates
         self.place = (1, 0)
         self.now = 0
+        self.era = 0
         self.sent: dict[int, int] = {}
         self.orders: list[tuple[str, str, str]] = []  # contract, version, action of each compensation
 
@@ -125,11 +127,26 @@ class _Writer:
         if dice < 0.1:
             job = rng.choice((self.favourite, self.favourite, rng.choice(JOBS), ""))
             return self._numbered({"job": job, "op": rng.choice(("quarantine", "release"))})
-        if self.shape.malformed and dice < 0.15:
+        if dice < 0.125:
+            return self._of_version_3(rng)
+        if self.shape.malformed and dice < 0.17:
             return self._malformed(rng)
         if dice > 1 - self.theme.ticks:
             return _record(TICK, json.dumps({"at": self._tick(rng)}).encode())
         return self._pack(rng) if rng.random() < 0.25 else self._event(rng)
+
+    def _of_version_3(self, rng: Random) -> Record:
+        """The switch to version 3, or a record that earlier versions do not know."""
+        dice = rng.random()
+        if dice < 0.3:
+            return self._numbered({"fold": 3, "op": "fold"})
+        if dice < 0.6:
+            jobs = [self.favourite, *rng.choices((*JOBS, "", "é"), k=3)]
+            return self._numbered({"job": "\n".join(jobs[rng.randrange(2) :]), "op": "close"})
+        if dice < 0.9:
+            tenant = rng.choice(("default", "default", "default", "other", "a%2Fb", "a/b", "", "é"))
+            return self._numbered({"op": "limit", "tenant": tenant, "upto": rng.choice((0, 1, 1, 2, 4, -1, 2**53))})
+        return _record(CHECKPOINT, b"")
 
     def _tick(self, rng: Random) -> str:
         if rng.random() < 0.1:
@@ -139,6 +156,8 @@ class _Writer:
 
     def _event(self, rng: Random) -> Record:
         event = event_of(rng, self.shape, self.favourite, self.theme)
+        if "at" in event and not self.shape.timeless:
+            event["at"] = str(int(event["at"]) + self._shift(rng))
         if "answers" in event and self.orders and rng.random() < 0.8:
             event["answers"]["command"] = self._command_id(rng, event["job"])
         value = json.dumps(event).encode()
@@ -146,6 +165,12 @@ class _Writer:
         if self.coordinates:
             headers.append((SOURCE, self._source(rng)))
         return Record(0, 0, b"k" if rng.random() < 0.5 else None, value, tuple(headers))
+
+    def _shift(self, rng: Random) -> int:
+        """What is added to an event's time: mostly nothing, sometimes a jump around a border of version 3."""
+        if rng.random() < 0.03:
+            self.era += rng.choice((40, _LEAP - 15, 2 * _LEAP))
+        return self.era + (rng.choice((_LEAP - 15, _DAY - 15, 4 * 10**18, -(10**18))) if rng.random() < 0.1 else 0)
 
     def _pack(self, rng: Random) -> Record:
         """Some events in one record; now and then one that no fold can take, a repeat, or headers that do not fit."""
@@ -233,6 +258,7 @@ class _Writer:
                 {"quorum": quorum, "site": "primary", "voters": voters},
                 {"quorum": 1, "site": rng.choice(("dr", "dr", "mars")), "voters": ["d1"]},
             ]
+            sites = sites[:: rng.choice((1, 1, -1))]
             return self._numbered({"op": "voters", "sites": sites[: rng.choice((2, 2, 1))]})
         choices = (
             *(

@@ -14,11 +14,12 @@ from collections.abc import Callable
 import msgspec
 
 from finality.core.contracts.contract import ContractError, compile_contract
+from finality.core.jobs.ageing.forgetting import switch_to_log_time
 from finality.core.jobs.entries import ControlEntry, Entry
 from finality.core.jobs.job import Job
 from finality.core.jobs.state import State
 from finality.core.log.accept_input import EpochCommand, Home, read_epoch_command
-from finality.core.log.commands import MAX_DEPTH, CommandRecord, decode_command, is_gap
+from finality.core.log.commands import MAX_DEPTH, CommandRecord, decode_command, is_gap, is_limit
 from finality.core.log.genesis import FOLD_VERSIONS, Voters
 from finality.core.names import is_namespace
 
@@ -28,14 +29,20 @@ _MARKS = 100  # source marks of one entry; the longest take 60 kB
 
 
 class Control:
-    """Folds commands into the state. dispute: quarantines a job, or releases it; an error code or ""."""
+    """Folds commands into the state. dispute: quarantines a job, or releases it; an error code or "". close:
+    closes jobs, and returns how many."""
 
     def __init__(
-        self, state: State, emit: Callable[[Entry, Job | None], None], dispute: Callable[[str, bool], str]
+        self,
+        state: State,
+        emit: Callable[[Entry, Job | None], None],
+        dispute: Callable[[str, bool], str],
+        close: Callable[[list[str]], int] | None = None,
     ) -> None:
         self._state = state
         self._emit = emit
         self._dispute = dispute
+        self._close = close
 
     def fold(self, value: bytes) -> None:
         """Take a command record if it is the next one."""
@@ -81,7 +88,7 @@ class Control:
             else:
                 entry.error = "NO_SUCH_CONTRACT"
         elif command.op == "voters":
-            entry.error = _check_voters(command.sites, state.sites)
+            entry.error = _check_voters(command.sites, state)
             if not entry.error:
                 state.sites = command.sites
                 entry.sites = tuple([msgspec.to_builtins(row) for row in command.sites])
@@ -92,6 +99,8 @@ class Control:
             elif command.fold < state.fold_version:
                 entry.error = "FOLD_VERSION_PASSED"  # there may be records that the lower one does not read
             else:
+                if state.fold_version < 3 <= command.fold:
+                    switch_to_log_time(state)
                 state.fold_version = command.fold
         elif command.op == "namespace":
             if is_namespace(command.namespace):
@@ -107,9 +116,25 @@ class Control:
                 entry.since, entry.upto = command.since, command.upto
             else:
                 entry.error = "BAD_GAP"
-        else:
+        elif state.fold_version < 3 or not self._apply_version_3(command, entry):
             entry.error = "UNKNOWN_OPERATION"
         return entry
+
+    def _apply_version_3(self, command: CommandRecord, entry: ControlEntry) -> bool:
+        """Apply an operation that version 3 added. Return False if it is not one of them."""
+        state = self._state
+        if command.op == "close" and self._close is not None:
+            entry.closed = self._close(command.job.split("\n"))
+        elif command.op == "limit":
+            if is_limit(command):
+                state.touch_item("l/" + command.tenant)
+                state.tenants.set(command.tenant, command.upto, state.jobs)
+                entry.tenant, entry.upto = command.tenant, command.upto
+            else:
+                entry.error = "BAD_LIMIT"
+        else:
+            return False
+        return True
 
     def _apply_contract(self, command: CommandRecord, entry: ControlEntry) -> None:
         state = self._state
@@ -126,8 +151,10 @@ class Control:
         state.add_contract(contract)
 
 
-def _check_voters(sites: tuple[Voters, ...], known: tuple[Voters, ...]) -> str:
-    if [row.site for row in sites] != [row.site for row in known]:
+def _check_voters(sites: tuple[Voters, ...], state: State) -> str:
+    names = [row.site for row in sites]
+    may_differ = state.fold_version >= 3 and names == sorted(set(names)) and state.active.site in names
+    if not may_differ and names != [row.site for row in state.sites]:
         return "SITES_DIFFER"
     for row in sites:
         distinct = len(set(row.voters))

@@ -59,7 +59,7 @@ def order(state: State, job: Job, contract: Contract, outcome: str, emit: Callab
                 str(compensation.expires),
                 extra.command,
                 job.key,
-                str(state.log_time),
+                str(state.real_time),
             ),
             job,
         )
@@ -122,7 +122,7 @@ def _breaker_key(contract: Contract, compensation: Compensation) -> str:
 
 def _is_open(state: State, contract: Contract, compensation: Compensation) -> bool:
     failures, until = state.breakers.get(_breaker_key(contract, compensation), (0, 0))
-    return failures >= compensation.breaker and state.log_time < until
+    return failures >= compensation.breaker and state.real_time < until
 
 
 def _fail(state: State, contract: Contract, compensation: Compensation | None) -> None:
@@ -130,5 +130,5 @@ def _fail(state: State, contract: Contract, compensation: Compensation | None) -
         return
     key = _breaker_key(contract, compensation)
     failures = state.breakers.get(key, (0, 0))[0] + 1
-    until = state.log_time + compensation.expires if failures >= compensation.breaker else 0
+    until = state.real_time + compensation.expires if failures >= compensation.breaker else 0
     state.set_breaker(key, failures, until)

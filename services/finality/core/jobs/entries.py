@@ -48,11 +48,12 @@ class ControlEntry(msgspec.Struct, omit_defaults=True, tag="control", tag_field=
     """A command that was folded. error: a code when it changed nothing. name, version: of a contract. sources: source
     marks at an epoch change, so that the new site's ingest knows where to go on; many of them stand in several entries,
     all but the last with the op `sources`. topic, partition, since, upto: of a closed gap, offsets
-    since <= x < upto."""
+    since <= x < upto. tenant, upto: of a limit on open jobs. closed: how many jobs a `close` command closed here."""
 
     epoch: int
     number: int
     op: str
+    closed: int = 0
     error: str = ""
     fold: int = 0
     generation: int = 0
@@ -124,6 +125,17 @@ class OutcomeEntry(msgspec.Struct, omit_defaults=True, gc=False):
     start: str = ""
     time: str = ""
     word: str = ""
+
+    @property
+    def verdict(self) -> tuple[object, ...]:
+        """The outcome and its reasons."""
+        return (self.outcome, self.phase, self.reason, self.delta)
+
+    @property
+    def statement(self) -> tuple[object, ...]:
+        """Everything that late evidence can change."""
+        times = (self.attempts, self.created, self.end, self.start, self.parts, self.stages)
+        return (*self.verdict, self.actual, self.marks, self.word, times)
 
 
 class DigestEntry(msgspec.Struct, tag="digest", tag_field="kind"):

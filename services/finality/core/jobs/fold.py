@@ -22,6 +22,10 @@ import msgspec
 
 from finality.core.errors import Rejected
 from finality.core.event import MAX_EVENT_BYTES, Event, check_event, decode_event, is_time
+from finality.core.jobs.ageing.closing import close_jobs, pass_milestone
+from finality.core.jobs.ageing.event_clock import follow_event, in_own_time
+from finality.core.jobs.ageing.forgetting import date_of_event
+from finality.core.jobs.ageing.timeline import LEAP
 from finality.core.jobs.apply_commands import Control
 from finality.core.jobs.entries import (
     RANKS,
@@ -47,6 +51,7 @@ from finality.core.log.genesis import Genesis
 from finality.core.log.packs import Pack, read_pack
 from finality.core.records import (
     CAUSE,
+    CHECKPOINT,
     COMMAND,
     EVENT,
     PACK,
@@ -61,7 +66,6 @@ from finality.core.records import (
 __all__ = ["Fold", "Made"]
 
 _HOUR = 3_600_000_000_000
-_LEAP = 300_000_000_000  # a source's time mark runs at most this far ahead of ticks
 
 
 class _Tick(msgspec.Struct, forbid_unknown_fields=True):
@@ -83,16 +87,18 @@ class Fold:
         self.digest: DigestEntry | None = None  # the last one
         self._out: list[tuple[int, Entry, Job | None]] = []
         self.reconciler = JobRules(self.state, self._emit, self.counts)
-        self.control = Control(self.state, self._emit, partial(dispute, self.reconciler))
+        self.control = Control(
+            self.state, self._emit, partial(dispute, self.reconciler), partial(close_jobs, self.reconciler)
+        )
         self._events_mode = genesis.parameters.log_time == "events"
         self._digest_every = genesis.parameters.digest_every
-        self._usual = UsualEvents(self.state, self.reconciler, self._collect, None if self._events_mode else _LEAP)
+        self._usual = UsualEvents(self.state, self.reconciler, self._collect, None if self._events_mode else LEAP)
 
     def step(self, position: int, kind: bytes, key: bytes | None, value: bytes | None, headers: Headers) -> list[Made]:
         """Fold the accepted record at `position` (genesis, position 1, is folded by the constructor)."""
         state = self.state
         state.position = position
-        new_hour = False
+        wants_digest = False
         made: list[Made] = []
         if kind == EVENT:
             if self._is_new(headers) and not self._usual.fold((value or b"",), 0, made):
@@ -100,15 +106,17 @@ class Fold:
         elif kind == PACK and state.fold_version > 1:
             return self._fold_pack(position, value, headers)
         elif kind == TICK:
-            new_hour = self._fold_tick(value or b"")
+            wants_digest = self._fold_tick(value or b"")
         elif kind == COMMAND:
             self.control.fold(value or b"")
         elif kind == REJECTED:
             if self._is_new(headers):
                 self._reject(position, value or b"", _cause(headers))
+        elif kind == CHECKPOINT and state.fold_version >= 3:
+            wants_digest = True
         else:
             self.counts["unknown_kind"] += 1
-        if new_hour or position % self._digest_every == 0:
+        if wants_digest or position % self._digest_every == 0:
             self._digest(position)
         return [*made, *self._collect(len(made))] if self._out else made
 
@@ -204,30 +212,43 @@ class Fold:
             self._reject(position, value, "BAD_EVENT")
             return
         at = int(event.at) if event.at else NO_TIME
-        if self._events_mode and at > self.state.log_time:
-            self._advance(at)
-        code = self._to_job(position, event, at, value)
+        if at != NO_TIME and self._follow(event.job, at):
+            code = in_own_time(self.reconciler, event.job, at, partial(self._to_job, position, event, at, value))
+        else:
+            code = self._to_job(position, event, at, value)
         if code:
             self._reject(position, value, code, event.job)
 
+    def _follow(self, key: str, at: int) -> bool:
+        """Move the clocks that follow events. Return True if `at` counts as the time for the event's own job only."""
+        state = self.state
+        if state.fold_version >= 3:
+            return self._events_mode and follow_event(state, key, at, self._advance)
+        if self._events_mode and at > state.log_time:
+            self._advance(at)
+        source = key.rsplit("/", 2)[0]
+        time = at if self._events_mode else min(at, state.log_time + LEAP)
+        if time > state.source_times.get(source, NO_TIME):
+            state.set_source_time(source, time)
+        return False
+
     def _to_job(self, position: int, event: Event, at: int, value: bytes) -> str:
         state = self.state
-        source = event.job.rsplit("/", 2)[0]
-        mark = state.source_times.get(source, NO_TIME)
-        if at > mark:
-            cap = at if self._events_mode else min(at, state.log_time + _LEAP)
-            if cap > mark:
-                state.set_source_time(source, cap)
         job = state.jobs.get(event.job)
         if job is not None:
             return self.reconciler.observe(job, event, at)
         if event.job in state.tombstones or state.finishing(event.job) is not None:
             return self.reconciler.observe_late(event, at)
-        horizon = state.horizons.get(source, NO_TIME)
-        if horizon != NO_TIME and at <= horizon:
+        horizon = state.horizons.get(event.job.rsplit("/", 2)[0])
+        if horizon is not None and (
+            at <= horizon if state.fold_version < 3 else NO_TIME != date_of_event(event) <= horizon
+        ):
             entry = BeyondMemoryEntry(str(horizon), event.job, len(value), position, sha256(value).hexdigest())
             self._emit(entry, None)
             return ""
+        if state.tenants.is_full(event.job):
+            state.tenants.rejected[event.job.partition("/")[0]] += 1
+            return "TENANT_LIMIT"
         return self.reconciler.open(event, at)
 
     def _fold_tick(self, value: bytes) -> bool:
@@ -256,6 +277,8 @@ class Fold:
             self.reconciler.arm()
         while (row := timers.pop_due(log_time)) is not None:
             self.reconciler.fire(*row)
+        if state.fold_version >= 3 and log_time >= state.timeline.due:
+            pass_milestone(self.reconciler)
 
     def _reject(self, position: int, value: bytes, code: str, job: str = "") -> None:
         self._emit(RejectedEntry(code, len(value), position, sha256(value).hexdigest(), job), None)

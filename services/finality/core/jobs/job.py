@@ -63,6 +63,8 @@ LEASE_LOST = 8  # a holder's job lease ran out
 DELETED = 16  # removed at its source
 MANY = 32  # a bound was met
 QUARANTINED = 64  # its evidence is in dispute: nothing is concluded from it until it is released
+CLOSED = 128  # an operator closed it
+STALE = 256  # it was closed because it had been silent for too long
 
 
 class Extra:
@@ -132,6 +134,7 @@ class Job(msgspec.Struct, eq=False, gc=False):
     flags: int = 0
     final: int = 0
     extra: Extra | None = None
+    silent_since: int = 0  # the log time of the first milestone after its last event; 0 until then
 
     def merge(self, event: Event, at: int, phase_counts: bool = True, version: int = 1) -> bool:
         """Join an event into the evidence; `at`: its occurred time as a number. True when the greatest order key moved.

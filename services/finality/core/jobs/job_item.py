@@ -24,7 +24,7 @@ def _number(value: str) -> int:
 def export_job(job: Job) -> list[Any]:
     """The job as one state item, without its key: a list in a fixed order, times and 64-bit numbers as text."""
     order, starts = job.order, job.starts
-    return [
+    row: list[Any] = [
         job.final,
         job.contract.name,
         job.contract.version,
@@ -43,6 +43,9 @@ def export_job(job: Job) -> list[Any]:
         job.flags,
         export_extra(job.extra or _NO_EXTRA, job.numbered) if job.extra or job.numbered else None,
     ]
+    if job.silent_since:
+        row.append(f"{job.silent_since}")
+    return row
 
 
 _NO_EXTRA = Extra()
@@ -97,6 +100,8 @@ def import_job(key: str, row: list[Any], contract: Contract) -> Job:
         job.numbered = {attempt: _number(start) for attempt, start in row[16][0]} or None
         if row[16][1:] != _NO_MORE or not job.numbered:
             job.extra = _import_extra(row[16])
+    if len(row) > 17:
+        job.silent_since = int(row[17])
     return job
 
 

@@ -18,6 +18,7 @@ The life of a job, as a table (`LIFE`) from which the documents draw it:
 | compensating | newer evidence | open or settling |
 | compensating | answer failed or command expired | compensating, or final when the budget is used |
 | open, settling, compensating | its root ended | final (CANCELLED) |
+| open, settling, compensating | closed by command, or stale | final |
 | open, settling, compensating | quarantined by command | quarantined |
 | quarantined | released by command | open, settling, compensating or final |
 | final | late evidence | final, with an amendment when it changes what was said (I12) |
@@ -77,13 +78,14 @@ class JobRules:
         if contract.deadline:
             job.deadline = state.timers.start(state.log_time, job.key, DEADLINE, contract.deadline)
         code = self._take(job, contract, event, at)
-        if contract.cascade and job.key in state.jobs and self._root_is_finished(job):
+        if contract.cascade and job.key in state.jobs and job.extra is not None and state.has_ended(job.extra.root):
             self._finish(job, contract, CASCADED)
         return code
 
     def observe(self, job: Job, event: Event, at: int) -> str:
         """A further event of an open job. Returns a rejection code or ""."""
         self.state.touch(job)
+        job.silent_since = 0
         contract = job.contract
         if contract.follow_latest:
             contract = self._follow(job, contract)
@@ -103,9 +105,8 @@ class JobRules:
         after = self.outcome(job, contract, "amendment")
         if not pending:
             state.rebury(job)
-        said = _said(before)
-        if _said(after) != said:
-            after.cls = "outcome" if _verdict(after) != _verdict(before) else "evidence"
+        if after.statement != before.statement:
+            after.cls = "outcome" if after.verdict != before.verdict else "evidence"
             self._emit(after, job)
         return ""
 
@@ -195,11 +196,16 @@ class JobRules:
                 return
         self._finish(job, contract, flag)
 
+    def close(self, job: Job, flag: int) -> None:
+        """End an open job at once, with the flag CLOSED or STALE."""
+        self.state.touch(job)
+        self._finish(job, job.contract, flag)
+
     def _finish(self, job: Job, contract: Contract, flag: int) -> None:
         state = self.state
         job.flags |= flag
         job.deadline = self._overdue(job) if job.flags & EXPIRED else 0
-        job.settle = 0
+        job.settle = job.silent_since = 0
         if job.extra is not None:
             extra = job.extra
             extra.hold = extra.lease = extra.command_timer = 0
@@ -210,10 +216,10 @@ class JobRules:
                 self._leave_family(job)
         job.signature = ""
         entry = self.outcome(job, contract, "outcome")
-        entry.time = str(state.log_time)
+        entry.time = str(state.real_time)
         self._emit(entry, job)
         state.finish(job)
-        if job.key not in state.children:
+        if job.key not in state.children or not state.has_ended(job.key):
             return
         self._ended_roots.append(job.key)
         if len(self._ended_roots) == 1:  # the outermost: a family may be as deep as it is long, so nothing recurs
@@ -269,7 +275,7 @@ class JobRules:
             lack.marks,
             job.phase,
             lack.stages,
-            str(self.state.log_time),
+            str(self.state.real_time),
         )
         self._emit(entry, job)
 
@@ -307,10 +313,6 @@ class JobRules:
             if not siblings:
                 del self.state.children[job.extra.root]
 
-    def _root_is_finished(self, job: Job) -> bool:
-        root = job.extra.root if job.extra else ""
-        return bool(root) and (root in self.state.tombstones or self.state.finishing(root) is not None)
-
     def cascade(self, root: str) -> None:
         """Finish the open children of a root that ended, in the order of their keys, at most 1,000 in one step; the
         rest follows with the next moment of log time."""
@@ -323,7 +325,7 @@ class JobRules:
                 state.touch(child)
                 self._finish(child, child.contract, CASCADED)
         if len(children) > MAX_CASCADE:
-            state.cascades[root] = state.timers.start(state.log_time, root, CASCADE, 1)
+            state.cascades[root] = state.timers.start(state.real_time, root, CASCADE, 1)
 
     # -- time ---------------------------------------------------------------------------------
 
@@ -384,13 +386,3 @@ class JobRules:
                 compensate.timed_out(state, job, contract)
                 if len(extra.command) <= 1:
                     self.conclude(job, contract, 0)
-
-
-def _said(entry: OutcomeEntry) -> tuple[object, ...]:
-    """What an outcome says, apart from when it was said."""
-    times = (entry.attempts, entry.created, entry.end, entry.start, entry.parts, entry.stages)
-    return (*_verdict(entry), entry.actual, entry.marks, entry.word, times)
-
-
-def _verdict(entry: OutcomeEntry) -> tuple[object, ...]:
-    return (entry.outcome, entry.phase, entry.reason, entry.delta)

@@ -9,7 +9,18 @@ from __future__ import annotations
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.evaluate import Evidence, evaluate
 from finality.core.event import ENDED
-from finality.core.jobs.job import CASCADED, EXPIRED, LEASE_LOST, MANY, NO_TIME, PASSED_GAP, QUARANTINED, Job
+from finality.core.jobs.job import (
+    CASCADED,
+    CLOSED,
+    EXPIRED,
+    LEASE_LOST,
+    MANY,
+    NO_TIME,
+    PASSED_GAP,
+    QUARANTINED,
+    STALE,
+    Job,
+)
 
 __all__ = ["OUTCOMES", "evidence_of", "judge", "marks_of", "outcome_of", "reached_stages"]
 
@@ -80,6 +91,10 @@ def marks_of(job: Job) -> tuple[str, ...]:
         marks.append("BOUND_MET")
     if flags & QUARANTINED:
         marks.append("QUARANTINED")
+    if flags & CLOSED:
+        marks.append("CLOSED")
+    if flags & STALE:
+        marks.append("STALE")
     return tuple(marks)
 
 
@@ -94,6 +109,8 @@ def outcome_of(job: Job, contract: Contract, delta: dict[str, str], flags: int) 
         return "UNPROVEN"
     if flags & EXPIRED and not _in_time(job, contract):
         return "EXPIRED"
+    if flags & (CLOSED | STALE) and contract.deadline and not _in_time(job, contract):
+        return "UNPROVEN" if NO_TIME in (job.end, job.begun) else "EXPIRED"
     if job.phase == "CANCELLED" and contract.target_phase != "CANCELLED" and "phase" in delta:
         return "CANCELLED" if delta["phase"] == "UNMET" else "UNPROVEN"
     if not delta:

@@ -31,7 +31,7 @@ def dispute(reconciler: JobRules, key: str, begins: bool) -> str:
         if extra is not None:
             extra.command = ""
             extra.command_timer = 0
-    elif extra is not None and extra.root in state.tombstones:
+    elif extra is not None and state.has_ended(extra.root):
         reconciler.cascade(extra.root)
         return ""
     reconciler.settle(job, job.contract, moved=False)

@@ -1,13 +1,6 @@
 """The fold's whole state as keyed items, and the digest over them.
 
-| item key | content |
-| --- | --- |
-| `h` | header: position, log time, control number, epoch, active home, fold version, voters, namespace |
-| `j/<job key>` | a job, open or finished (its first field, the index of its outcome, tells) |
-| `c/<tenant>/<name>/<version>` | a contract version: [latest?, document] |
-| `m/<topic>/<partition>` | source mark: [offset, ordinal] |
-| `s/<source prefix>` | source times: [event-time mark, horizon] |
-| `b/<tenant>/<contract>/<action>` | circuit breaker: [failures in a row, open until] |
+The items are listed in docs/FOLD-ENCODING.md, and those that fold version 3 adds in docs/FOLD-VERSIONS.md.
 
 An item is `key NUL canonical JSON`. The digest is the sum, modulo 2^2048, of SHAKE-128 over every item: it needs no
 order, and a changed item costs one subtraction and one addition. Items are hashed only at digest positions; until then
@@ -26,8 +19,12 @@ import msgspec
 
 from finality.core.contracts.contract import Contract, compile_contract, default_contract
 from finality.core.hashing import DIGEST_BITS, encode, item_sum
+from finality.core.jobs.ageing.forgetting import forget_by_log_time, forget_by_source_time
+from finality.core.jobs.ageing.tenant_limits import TenantLimits
+from finality.core.jobs.ageing.timeline import Timeline
 from finality.core.jobs.finished_jobs import FinishedJobs
-from finality.core.jobs.job import NO_TIME, QUARANTINED, Job
+from finality.core.jobs.header_item import export_header, import_header
+from finality.core.jobs.job import CLOSED, NO_TIME, QUARANTINED, STALE, Job
 from finality.core.jobs.job_item import export_job, import_job, text
 from finality.core.jobs.sorted_runs import MANY, SortedRuns
 from finality.core.jobs.timers import CASCADE, COMMAND, DEADLINE, HOLD, LEASE, SETTLE, Timers
@@ -62,6 +59,7 @@ class State:
         self.position = 1
         self.index = 0
         self.log_time = int(genesis.log_time)
+        self.ahead = 0  # how far `log_time` is set ahead while one job has its own time (`ageing/event_clock.py`)
         self.control_epoch = 1
         self.control_number = 0
         self.epoch = 1
@@ -82,6 +80,8 @@ class State:
         self.cascades: dict[str, int] = {}  # root -> timer of a cascade that did not fit into one step
         self.settle = int(parameters.settle)
         self.memory = int(parameters.memory)
+        self.timeline = Timeline(self.memory)
+        self.tenants = TenantLimits(genesis.partitions)
         self._defaults: dict[str, Contract] = {}
         self._finals: dict[str, Job] = {}
         self._old: dict[str, bytes | None] = {}  # item key -> its bytes at the last digest
@@ -90,6 +90,11 @@ class State:
         self._count = 0
         self.header = b""  # the header item as the last digest saw it
         self.changed: Changes | None = None  # since when somebody asked for it, as the last digest saw it
+
+    @property
+    def real_time(self) -> int:
+        """Log time as the partition has it, even while one job runs ahead."""
+        return self.log_time - self.ahead
 
     # -- jobs ---------------------------------------------------------------------------------
 
@@ -103,6 +108,8 @@ class State:
         """A new open job."""
         self.jobs[job.key] = job
         self._old.setdefault("j/" + job.key, None)
+        if self.tenants.limits:
+            self.tenants.count(job.key, 1)
 
     def is_quarantined(self, key: str) -> bool:
         """True for an open job whose evidence is in dispute."""
@@ -112,16 +119,24 @@ class State:
     def finish(self, job: Job) -> None:
         """An open job's outcome is in this step's entries; it becomes a tombstone when those have their indices."""
         self._finals[job.key] = job
-        self.jobs.pop(job.key, None)
+        if self.jobs.pop(job.key, None) is not None and self.tenants.limits:
+            self.tenants.count(job.key, -1)
 
     def bury_at_once(self, job: Job) -> None:
         """As `finish` and `bury`, for a job that knows the index of its outcome."""
         del self.jobs[job.key]
+        if self.tenants.limits:
+            self.tenants.count(job.key, -1)
         self.tombstones.put(job.key, encode(export_job(job)))
 
     def finishing(self, key: str) -> Job | None:
         """A job that finished within the step at hand."""
         return self._finals.get(key)
+
+    def has_ended(self, root: str) -> bool:
+        """Whether a job is final in a way that ends its children. Closing it does not."""
+        job = self._finals.get(root) or self.revive(root)
+        return job is not None and not job.flags & (CLOSED | STALE)
 
     def bury(self) -> None:
         """Turn the jobs that finished in this step into tombstones."""
@@ -141,20 +156,11 @@ class State:
         self.tombstones[job.key] = encode(export_job(job))
 
     def forget(self) -> None:
-        """Drop tombstones that are older than the memory by their source's time mark, or too many, oldest first."""
-        over = len(self.tombstones) - self.parameters.max_finished
-        gone: list[str] = []
-        for key in self.tombstones:
-            job = self._unpack(key, self.tombstones[key])
-            source = key.rsplit("/", 2)[0]
-            mark = self.source_times.get(source, NO_TIME)
-            old = job.latest != NO_TIME and job.latest + self.memory < mark
-            if not old and len(gone) >= over:
-                break
-            gone.append(key)
-            if job.latest > self.horizons.get(source, NO_TIME):
-                self._touch_item("s/" + source)
-                self.horizons[source] = job.latest
+        """Drop the tombstones that are too old or too many, by the rules of the fold version."""
+        (forget_by_log_time if self.fold_version >= 3 else forget_by_source_time)(self)
+
+    def drop_tombstones(self, gone: Iterable[str]) -> None:
+        """Remove finished jobs."""
         for key in gone:
             self._old.setdefault("j/" + key, self._stone_bytes(key))
             del self.tombstones[key]
@@ -165,19 +171,19 @@ class State:
         """A source's record was folded."""
         if place not in self._moved:
             self._moved.add(place)
-            self._touch_item(f"m/{place[0]}/{place[1]}")
+            self.touch_item(f"m/{place[0]}/{place[1]}")
         self.marks[place] = at
 
     def set_source_time(self, source: str, time: int) -> None:
         """A source's event-time mark moved."""
         if source not in self._moved:
             self._moved.add(source)
-            self._touch_item("s/" + source)
+            self.touch_item("s/" + source)
         self.source_times[source] = time
 
     def set_breaker(self, key: str, failures: int, until: int) -> None:
         """A circuit breaker counted or opened."""
-        self._touch_item(key)
+        self.touch_item(key)
         self.breakers[key] = (failures, until)
 
     def add_contract(self, contract: Contract) -> None:
@@ -185,8 +191,8 @@ class State:
         names = self.latest.setdefault(contract.tenant, {})
         before = names.get(contract.name)
         if before is not None:
-            self._touch_item(_contract_key(before))
-        self._touch_item(_contract_key(contract))
+            self.touch_item(_contract_key(before))
+        self.touch_item(_contract_key(contract))
         names[contract.name] = contract
         self.contracts[contract.tenant, contract.name, contract.version] = contract
 
@@ -194,7 +200,7 @@ class State:
         """No new job is selected by this contract; those that are pinned to it keep it."""
         names = self.latest.get(tenant, {})
         if name in names:
-            self._touch_item(_contract_key(names[name]))  # while its item still says that it is the newest
+            self.touch_item(_contract_key(names[name]))  # while its item still says that it is the newest
             del names[name]
 
     def _unpack(self, key: str, packed: bytes) -> Job:
@@ -214,26 +220,13 @@ class State:
 
     # -- items and digest ---------------------------------------------------------------------
 
-    def _touch_item(self, key: str) -> None:
+    def touch_item(self, key: str) -> None:
+        """An item is about to change."""
         if key not in self._old:
             self._old[key] = self._item(key)
 
     def _stone_bytes(self, key: str) -> bytes:
         return b"j/%b\0%b" % (key.encode(), self.tombstones[key])
-
-    def _header(self) -> list[Any]:
-        return [
-            self.position,
-            str(self.log_time),
-            self.control_epoch,
-            self.control_number,
-            self.epoch,
-            [self.active.site, self.active.generation],
-            self.fold_version,
-            [[row.site, list(row.voters), row.quorum, *([list(row.keys)] if row.keys else [])] for row in self.sites],
-            self.namespace,
-            [[root, str(timer)] for root, timer in sorted(self.cascades.items())],
-        ]
 
     def _item(self, key: str) -> bytes | None:
         """The current bytes of an item, None when there is none."""
@@ -246,7 +239,11 @@ class State:
                 return None
         value: list[Any] | None = None
         if kind == "h":
-            value = self._header()
+            return export_header(self)
+        if kind == "t":
+            value = self.timeline.row()
+        elif kind == "l":
+            value = [self.tenants.limits[rest]] if rest in self.tenants.limits else None
         elif kind == "m":
             topic, _, partition = rest.rpartition("/")
             mark = self.marks.get((topic, int(partition)))
@@ -267,7 +264,7 @@ class State:
 
     def digest(self) -> tuple[str, int]:
         """SHA-256 of the sum over all items, as hex, and how many items there are."""
-        header = self.header = b"h\0" + encode(self._header())
+        header = self.header = export_header(self)
         changed, position = self.changed, self.position
         gone = [old for old in self._old.values() if old is not None]
         come = []
@@ -296,7 +293,7 @@ class State:
 
     def items(self) -> Iterator[bytes]:
         """Every item, for an export; tombstones in order of finality."""
-        yield b"h\0" + encode(self._header())
+        yield export_header(self)
         for key in self.keys():
             item = self._item(key)
             if item is not None:
@@ -308,7 +305,11 @@ class State:
         yield from [f"c/{'/'.join(place)}" for place in self.contracts]
         yield from [f"m/{topic}/{partition}" for topic, partition in self.marks]
         yield from ["s/" + source for source in self.source_times.keys() | self.horizons.keys()]
-        yield from list(self.breakers)
+        yield from [
+            *self.breakers,
+            *(["t"] if self.timeline.row() else []),
+            *["l/" + name for name in self.tenants.limits],
+        ]
         for key in self.tombstones:
             yield "j/" + key
         for key in list(self.jobs):
@@ -344,6 +345,7 @@ class State:
             row = _rows.decode(body)
             job = state.jobs[job_key] = import_job(job_key, row, state._pinned(job_key, row))
             state._restore_timers(job)
+            state.tenants.count(job_key, 1)
         for root, timer in state.cascades.items():
             state.timers.restore(root, CASCADE, timer)
         state.timers.rebuilt()
@@ -353,7 +355,11 @@ class State:
         row = _rows.decode(body)
         kind, _, rest = key.partition("/")
         if kind == "h":
-            self._restore_header(row)
+            import_header(self, row)
+        elif kind == "t":
+            self.timeline.restore(row)
+        elif kind == "l":
+            self.tenants.set(rest, row[0], ())
         elif kind == "m":
             topic, _, partition = rest.rpartition("/")
             self.marks[topic, int(partition)] = Coordinate(int(row[0]), row[1])
@@ -370,16 +376,6 @@ class State:
                 self.latest.setdefault(contract.tenant, {})[contract.name] = contract
         else:
             raise ValueError(f"state item {key[:40]!r} is of no known kind")
-
-    def _restore_header(self, row: list[Any]) -> None:
-        self.position = row[0]
-        self.log_time = int(row[1])
-        self.control_epoch, self.control_number, self.epoch = row[2:5]
-        self.active = Home(*row[5])
-        self.fold_version = row[6]
-        self.sites = tuple([Voters(rule[2], rule[0], tuple(rule[1]), *map(tuple, rule[3:])) for rule in row[7]])
-        self.namespace = row[8]
-        self.cascades = {root: int(timer) for root, timer in row[9]}
 
     def _restore_timers(self, job: Job) -> None:
         timers = self.timers

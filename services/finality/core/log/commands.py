@@ -10,7 +10,7 @@ from finality.core.hashing import MAX_INT
 from finality.core.log.accept_input import MAX_COMMAND, read_epoch_command
 from finality.core.log.genesis import Voters
 
-__all__ = ["MAX_DEPTH", "CommandRecord", "decode_command", "is_gap"]
+__all__ = ["MAX_DEPTH", "CommandRecord", "decode_command", "is_gap", "is_limit"]
 
 MAX_DEPTH = 64
 
@@ -18,6 +18,7 @@ MAX_DEPTH = 64
 _TOPIC_ID = re.compile(r"[!-~]{1,249}")
 
 
+_TENANT = re.compile(r"[ -.0-~]{1,504}")
 _BRACKETS = re.compile(rb'"(?:[^"\\]|\\.)*"|[\[\]{}]')
 
 
@@ -26,6 +27,7 @@ class CommandRecord(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkn
 
     contract: document · contract-delete: tenant, name · voters: sites · fold: fold · epoch: site, generation (number 0)
     · namespace: namespace · quarantine, release: job · gap: topic, partition, since, upto
+    · from fold version 3 on: close: job (keys separated by line feeds) · limit: tenant, upto (0 = no limit)
     if_version: a contract is changed only if this is its newest version ("" = must be new).
     """
 
@@ -76,6 +78,11 @@ def is_gap(command: CommandRecord) -> bool:
         and 0 <= command.partition < 10**9
         and 0 <= command.since < command.upto <= MAX_INT
     )
+
+
+def is_limit(command: CommandRecord) -> bool:
+    """A limit names a tenant as job keys spell it, and a number of open jobs."""
+    return _TENANT.fullmatch(command.tenant) is not None and 0 <= command.upto <= MAX_INT
 
 
 def _is_deep(value: bytes) -> bool:

@@ -14,9 +14,10 @@ __all__ = ["LARGEST", "Control", "epoch_command", "has_sound_keys", "voters_row"
 LARGEST = 2**53 - 1
 DEEPEST = 64
 LONGEST = 32_768  # of a command that is no contract
-VERSIONS = (1, 2)  # of the fold
+VERSIONS = (1, 2, 3)  # of the fold
 MARKS = 100  # source marks in one entry
 _KEY = re.compile(r"[0-9a-f]{64}")
+_TENANT = re.compile(r"[ -.0-~]{1,504}")
 _NAMESPACE = re.compile(r"[a-z0-9][a-z0-9.-]{0,62}")
 
 
@@ -89,6 +90,7 @@ class Control:
         self.fold_version: int = genesis["fold_version"]
         self.sites: list[dict[str, Any]] = genesis["sites"]
         self.namespace = ""
+        self.limits: dict[str, int] = {}  # open jobs of a tenant, in all partitions together
         self.newest: dict[tuple[str, str], Contract] = {}
         self.versions: dict[tuple[str, str, str], Contract] = {}
 
@@ -159,10 +161,25 @@ class Control:
             return {"job": command["job"]} if command["job"] else {}  # the jobs say whether it could be done
         if op == "gap":
             return _gap(command["topic"], command["partition"], command["since"], command["upto"])
+        if op == "close" and self.fold_version >= 3:
+            return {"close": command["job"].split("\n")}  # the fold replaces this by how many it closed
+        if op == "limit" and self.fold_version >= 3:
+            return self._limit(command["tenant"], command["upto"])
         return {"error": "UNKNOWN_OPERATION"}
 
+    def _limit(self, tenant: str, upto: int) -> dict[str, Any]:
+        if not _TENANT.fullmatch(tenant) or not 0 <= upto <= LARGEST:
+            return {"error": "BAD_LIMIT"}
+        if not upto:
+            self.limits.pop(tenant, None)
+            return {"tenant": tenant}
+        self.limits[tenant] = upto
+        return {"tenant": tenant, "upto": upto}
+
     def _voters(self, sites: list[dict[str, Any]]) -> dict[str, Any]:
-        if [row["site"] for row in sites] != [row["site"] for row in self.sites]:
+        names = [row["site"] for row in sites]
+        may_differ = self.fold_version >= 3 and names == sorted(set(names)) and self.active[0] in names
+        if names != [row["site"] for row in self.sites] and not may_differ:
             return {"error": "SITES_DIFFER"}
         for row in sites:
             count = len(set(row["voters"]))
@@ -196,8 +213,8 @@ class Control:
         return [*self.turn, self.epoch, self.active, self.fold_version, sites, self.namespace]
 
     def items(self) -> list[bytes]:
-        """One item for each contract version."""
-        found = []
+        """One item for each contract version and each limit."""
+        found = [f"l/{tenant}\0".encode() + canonical([limit]) for tenant, limit in self.limits.items()]
         for (tenant, name, version), contract in self.versions.items():
             is_newest = self.newest.get((tenant, name)) is contract
             row = [int(is_newest), contract.bytes.decode()]

@@ -10,9 +10,10 @@ import re
 from hashlib import sha256
 from typing import Any
 
+from finality.verify.refold.ageing import AHEAD, Ageing, date_of_event, source_of
 from finality.verify.refold.control import Control
 from finality.verify.refold.events import UNKNOWN_TIME, Refused, is_long, read_event
-from finality.verify.refold.jobs import Job
+from finality.verify.refold.jobs import CLOSED, DISPUTED, STALE, Job
 from finality.verify.refold.life import Life
 from finality.verify.refold.owed.contracts import Contract, built_in
 from finality.verify.refold.packs import events_of
@@ -22,7 +23,6 @@ from finality.verify.refold.writing import canonical, digest_of
 __all__ = ["Folding"]
 
 HOUR = 3600 * 10**9
-AHEAD = 300 * 10**9  # a source's time counts at most this far ahead of the ticks
 KINDS = ("rejected", "control", "delta", "command", "outcome", "amendment", "digest", "beyond-memory")
 TIMERS = ("deadline", "settle", "hold", "lease", "command", "cascade")  # equal times: in this order
 Headers = list[tuple[str, bytes | None]]
@@ -43,18 +43,21 @@ class Folding:
         self.max_finished: int = parameters["max_finished"]
         self.memory = int(parameters["memory"])
         self.settle = int(parameters["settle"])
+        self.partitions: int = genesis["partitions"]
         self.position = 1
         self.index = 0
         self.log_time = int(genesis["log_time"])
+        self.ahead = 0
         self.open_jobs: dict[str, Job] = {}
         self.finished: dict[str, Job] = {}  # in order of finality
         self.marks: dict[tuple[str, int], tuple[int, int]] = {}
-        self.source_times: dict[str, int] = {}
+        self.source_times: dict[str, int] = {}  # from version 3 on: the last use
         self.horizons: dict[str, int] = {}
         self.breakers: dict[str, tuple[int, int]] = {}
         self.cascades: dict[str, int] = {}
         self.control = Control(genesis)
         self.life = Life(self)
+        self.ageing = Ageing(self)
         self._heap: list[tuple[int, str, int]] = []
         self._waiting: set[str] = set()
         self._said: list[tuple[int, dict[str, Any], Job | None]] = []
@@ -124,17 +127,33 @@ class Folding:
         elif kind == b"tick":
             self._tick(value)
         elif kind == b"command":
-            for entry in self.control.fold(value, self.marks):
-                refusal = ""
-                if entry["op"] == "quarantine":
-                    refusal = self.life.set_aside(entry.get("job", ""))
-                elif entry["op"] == "release":
-                    refusal = self.life.take_back(entry.get("job", ""))
-                self.say("control", {**entry, "error": refusal} if refusal else entry, None)
+            self._command(value)
         struck = kind == b"tick" and self.log_time // HOUR > hour
+        struck = struck or (kind == b"checkpoint" and self.fold_version >= 3)
         if struck or position % self.digest_every == 0:
             self.say("digest", {"kind": "digest", "position": position}, None)
         return self._entries()
+
+    def _command(self, value: bytes) -> None:
+        before = self.fold_version
+        for entry in self.control.fold(value, self.marks):
+            found: dict[str, Any] = {}
+            if entry["op"] == "quarantine":
+                found["error"] = self.life.set_aside(entry.get("job", ""))
+            elif entry["op"] == "release":
+                found["error"] = self.life.take_back(entry.get("job", ""))
+            elif "close" in entry:
+                found["closed"] = sum(self._close(key) for key in entry.pop("close"))
+            self.say("control", entry | {name: item for name, item in found.items() if item}, None)
+        if before < 3 <= self.fold_version:
+            self.ageing.begin()
+
+    def _close(self, key: str) -> bool:
+        job = self.open_jobs.get(key)
+        if job is None or job.evidence.ended or job.held or DISPUTED in job.flags:
+            return False
+        self.life.close(job, CLOSED)
+        return True
 
     def _pack_of_events(self, value: bytes, headers: Headers) -> list[bytes]:
         """The entries of each event in turn, and a digest where one is due."""
@@ -180,13 +199,52 @@ class Folding:
             self._reject(value, str(refusal))
             return
         at = int(event["at"]) if event["at"] else None
-        if not self.ticks and at is not None and at > self.log_time:
-            self._advance(at)
-        key = event["job"]
-        source = "/".join(key.split("/")[:3])
-        if at is not None:
-            counted = min(at, self.log_time + AHEAD) if self.ticks else at
+        real = None
+        if at is not None and self.fold_version < 3:
+            if not self.ticks and at > self.log_time:
+                self._advance(at)
+            source, counted = source_of(event["job"]), min(at, self.log_time + AHEAD) if self.ticks else at
             self.source_times[source] = max(counted, self.source_times.get(source, counted))
+        elif at is not None and not self.ticks and self._stays_ahead(event["job"], at):
+            real = self.log_time
+            self._run_ahead(event["job"], at)
+        self._to_job(event, at, value)
+        if real is not None:
+            self.log_time, self.ahead = real, 0
+
+    def _stays_ahead(self, key: str, at: int) -> bool:
+        """Move log time for an event of version 3. True if the event is still far ahead afterwards."""
+        lead = self.ageing.lead
+        if at - self.log_time > AHEAD and lead is not None and lead[0] != key:
+            self._advance(min(lead[1], at))
+        if at - self.log_time > AHEAD:
+            self.ageing.lead = (key, at)
+            return True
+        self.ageing.lead = None
+        if at > self.log_time:
+            self._advance(at)
+        return False
+
+    def _run_ahead(self, key: str, at: int) -> None:
+        real, self.log_time, self.ahead = self.log_time, at, at - self.log_time
+        timers = self.open_jobs[key].timers if key in self.open_jobs else {}
+        for due, kind in sorted((due, TIMERS.index(what)) for what, due in timers.items() if max(real, 0) < due <= at):
+            if key in self.open_jobs and self.open_jobs[key].timers[TIMERS[kind]] == due:
+                self.life.due(self.open_jobs[key], TIMERS[kind])
+
+    def _is_forgotten(self, event: dict[str, Any], at: int | None) -> bool:
+        horizon = self.horizons.get(source_of(event["job"]))
+        date = at if self.fold_version < 3 else date_of_event(event)
+        return horizon is not None and (self.fold_version < 3 if date is None else date <= horizon)
+
+    def _is_at_limit(self, tenant: str) -> bool:
+        if tenant not in self.control.limits:
+            return False
+        count = sum(key.split("/")[0] == tenant for key in self.open_jobs)
+        return count * self.partitions >= self.control.limits[tenant]
+
+    def _to_job(self, event: dict[str, Any], at: int | None, value: bytes) -> None:
+        key = event["job"]
         code = ""
         if key in self.open_jobs:
             code = self.life.next(self.open_jobs[key], event)
@@ -194,9 +252,11 @@ class Folding:
             job = self.finished[key]
             self._fresh.append(job)
             self.life.late(job, event)
-        elif source in self.horizons and (at is None or at <= self.horizons[source]):
-            entry = {"horizon": str(self.horizons[source]), "job": key, "kind": "beyond-memory"}
+        elif self._is_forgotten(event, at):
+            entry = {"horizon": str(self.horizons[source_of(key)]), "job": key, "kind": "beyond-memory"}
             self.say("beyond-memory", {**entry, **self._what(value)}, None)
+        elif self._is_at_limit(key.split("/")[0]):
+            code = "TENANT_LIMIT"
         else:
             code = self.life.first(event)
         if code:
@@ -229,6 +289,9 @@ class Folding:
                     self.life.cascade(key)
             elif key in self.open_jobs and self.open_jobs[key].timers[what] == due:
                 self.life.due(self.open_jobs[key], what)
+        if self.fold_version >= 3:
+            for job in self.ageing.advanced():
+                self.life.close(job, STALE)
 
     def _arm(self, key: str, what: str, value: int) -> int:
         heapq.heappush(self._heap, (self.log_time - value, key, TIMERS.index(what)))
@@ -268,8 +331,11 @@ class Folding:
         self._fresh = []
 
     def _forget(self) -> None:
+        if self.fold_version >= 3:
+            self.ageing.forget()
+            return
         for key, job in list(self.finished.items()):
-            source = "/".join(key.split("/")[:3])
+            source = source_of(key)
             latest = job.latest
             old = latest is not None and latest + self.memory < self.source_times.get(source, UNKNOWN_TIME)
             if not old and len(self.finished) <= self.max_finished:
@@ -284,6 +350,8 @@ class Folding:
         """Every item of the state."""
         found = [b"h\0" + canonical([self.position, str(self.log_time), *self.control.header(), self._open_cascades()])]
         found += self.control.items()
+        if any(self.ageing.row()):
+            found.append(_item("t", self.ageing.row()))
         found += [_item(f"m/{topic}/{partition}", [str(at[0]), at[1]]) for (topic, partition), at in self.marks.items()]
         for source in {*self.source_times, *self.horizons}:
             times = [self.source_times.get(source), self.horizons.get(source)]

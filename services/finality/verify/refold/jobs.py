@@ -16,9 +16,10 @@ from finality.verify.refold.evidence import Evidence, Observation
 from finality.verify.refold.owed.contracts import Contract
 from finality.verify.refold.writing import canonical
 
-__all__ = ["CASCADED", "DELETED", "DISPUTED", "EXPIRED", "LEASE_LOST", "MANY", "PASSED_GAP", "Job"]
+__all__ = ["CASCADED", "CLOSED", "DELETED", "DISPUTED", "EXPIRED", "LEASE_LOST", "MANY", "PASSED_GAP", "STALE", "Job"]
 
 EXPIRED, CASCADED, PASSED_GAP, LEASE_LOST, DELETED, MANY, DISPUTED = 1, 2, 4, 8, 16, 32, 64
+CLOSED, STALE = 128, 256
 
 
 class Job:
@@ -40,11 +41,13 @@ class Job:
         self.budgets: dict[str, int] = {}
         self.command = ""  # id; "-" before the next one, "+" when that wait is over
         self.breaker = ""
+        self.silent_since = 0
         self._seen: list[Observation] = []
         self._known: set[tuple[str, bool, int]] = set()
         self._evidence: Evidence | None = Evidence([])
         self._packed = b""
         self.latest: int | None = None  # greatest occurred time when it was packed
+        self.date: int | None = None  # the same, or else its end, start or creation
         self._stone = b""  # the state item while it is packed
 
     @property
@@ -72,7 +75,9 @@ class Job:
         """Keep what was observed as compressed text: a finished job is rarely asked again."""
         if self._stone:
             return
-        self.latest, self._stone = self.evidence.latest, self.item()
+        seen = self.evidence
+        self.date = next((time for time in (seen.latest, seen.end, seen.start, seen.created) if time is not None), None)
+        self.latest, self._stone = seen.latest, self.item()
         rows = [f"{text}{int(phase_counts)}{version:03}" for text, phase_counts, version in self._known]
         self._packed = zlib.compress("\n".join(sorted(rows)).encode(), 1)
         self._seen, self._known, self._evidence = [], set(), None
@@ -87,6 +92,11 @@ class Job:
             self._packed = b""
 
     @property
+    def was_closed(self) -> bool:
+        """Whether the job became final because an operator or its silence closed it."""
+        return CLOSED in self.flags or STALE in self.flags
+
+    @property
     def marks(self) -> list[str]:
         """What stands beside an outcome or delta."""
         names = {
@@ -97,6 +107,8 @@ class Job:
             "LEASE_LOST": LEASE_LOST in self.flags,
             "BOUND_MET": self.evidence.bounded,
             "QUARANTINED": DISPUTED in self.flags,
+            "CLOSED": CLOSED in self.flags,
+            "STALE": STALE in self.flags,
         }
         return [name for name, holds in names.items() if holds]
 
@@ -124,6 +136,7 @@ class Job:
             self.signature,
             flags,
             self._rare_part(seen) if self.rare or seen.rare else None,
+            *([str(self.silent_since)] if self.silent_since else []),
         ]
         return b"j/" + self.key.encode() + b"\0" + canonical(row)
 

@@ -12,7 +12,7 @@ from finality.verify.refold.events import contents_of, read_event
 from finality.verify.refold.jobs import CASCADED, DISPUTED, EXPIRED, LEASE_LOST, PASSED_GAP, Job
 from finality.verify.refold.orders import Orders
 from finality.verify.refold.owed.contracts import Contract, most_specific
-from finality.verify.refold.owed.judging import Judgement, judge, late_judgement
+from finality.verify.refold.owed.judging import Judgement, judge, late_judgement, outcome_of
 from finality.verify.refold.world import World
 
 __all__ = ["FAMILY", "Life"]
@@ -45,13 +45,13 @@ class Life:
         if contract.deadline:
             job.timers["deadline"] = self.world.start(key, "deadline", contract.deadline)
         code = self._take(job, event)
-        root_ended = bool(job.root) and job.root in self.world.finished
-        if contract.cascade and key in self.world.open_jobs and root_ended:
+        if contract.cascade and key in self.world.open_jobs and self._has_ended(job.root):
             self._finish(job, CASCADED)
         return code
 
     def next(self, job: Job, event: dict[str, Any]) -> str:
         """A further event of an open job."""
+        job.silent_since = 0
         if job.contract.follows:
             job.contract = self.world.contract_of(job.contract.tenant, job.contract.name) or job.contract
         return self._take(job, event)
@@ -175,7 +175,7 @@ class Life:
             return self._not_open(key)
         if DISPUTED in job.flags:
             job.flags.remove(DISPUTED)
-            if job.root and job.root in self.world.finished:
+            if self._has_ended(job.root):
                 self.cascade(job.root)
             else:
                 self.decide(job, False)
@@ -230,6 +230,10 @@ class Life:
         else:
             self._finish(job, flag)
 
+    def close(self, job: Job, flag: int) -> None:
+        """End a job at once, as CLOSED or STALE."""
+        self._finish(job, flag)
+
     def _finish(self, job: Job, flag: int = 0) -> None:
         if flag:
             job.flags.add(flag)
@@ -240,14 +244,14 @@ class Life:
             job.flags.add(PASSED_GAP)
             self._release(job, len(job.held))
         self._leave_family(job)
-        job.signature = ""
-        self.world.say("outcome", {**self._outcome(job), "time": str(self.world.log_time)}, job)
+        job.signature, job.silent_since = "", 0
+        self.world.say("outcome", {**self._outcome(job), "time": str(self.world.log_time - self.world.ahead)}, job)
         del self.world.open_jobs[job.key]
         self.world.finished[job.key] = job
         self._ended_roots.append(job.key)
         if len(self._ended_roots) == 1:  # the outermost one goes through all that end because of it
             for root in self._ended_roots:
-                if root in self.families:
+                if root in self.families and self._has_ended(root):
                     self.cascade(root)
             self._ended_roots = []
 
@@ -257,7 +261,7 @@ class Life:
     def _outcome(self, job: Job, flag: int = 0) -> dict[str, Any]:
         seen, contract = job.evidence, job.contract
         judgement = self._judge(job)
-        outcome = self._word(job, judgement.delta, job.flags | {flag})
+        outcome = outcome_of(job, judgement.delta, job.flags | {flag})
         expected = contract.expected
         if outcome == "EXPIRED":
             expected, judgement = late_judgement(contract, seen, judgement, job.timers["deadline"])
@@ -284,25 +288,6 @@ class Life:
         }
         return {**entry, **{name: value for name, value in rest.items() if value}}
 
-    def _word(self, job: Job, delta: dict[str, str], flags: set[int]) -> str:
-        seen, contract = job.evidence, job.contract
-        contradictory = contract.strict and bool(seen.rivals)
-        if not seen.ended:
-            if CASCADED in flags:
-                return "CANCELLED"
-            return "EXPIRED" if EXPIRED in flags and not contradictory else "UNPROVEN"
-        if contradictory:
-            return "UNPROVEN"
-        if EXPIRED in flags:
-            limit, end, begun = contract.deadline, seen.end, seen.begun
-            if limit is None or end is None or begun is None or end - begun > limit:
-                return "EXPIRED"
-        if seen.phase == "CANCELLED" != contract.target and "phase" in delta:
-            return "CANCELLED" if delta["phase"] == "UNMET" else "UNPROVEN"
-        if not delta:
-            return "SATISFIED"
-        return "VIOLATED" if "UNMET" in delta.values() else "UNPROVEN"
-
     def _say_delta(self, job: Job) -> None:
         seen, contract = job.evidence, job.contract
         late = 0 if seen.ended else self._lateness(job)
@@ -321,7 +306,7 @@ class Life:
             "expected": expected,
             "job": job.key,
             "kind": "delta",
-            "time": str(self.world.log_time),
+            "time": str(self.world.log_time - self.world.ahead),
         }
         rest = {"marks": job.marks, "phase": seen.phase, "stages": judgement.stages}
         self.world.say("delta", {**entry, **{name: value for name, value in rest.items() if value}}, job)
@@ -335,6 +320,9 @@ class Life:
         if job.contract.cascade and root and root != job.key:
             job.root, job.parent = root, event["parent"]
             self.families.setdefault(root, set()).add(job.key)
+
+    def _has_ended(self, root: str) -> bool:
+        return root in self.world.finished and not self.world.finished[root].was_closed
 
     def _leave_family(self, job: Job) -> None:
         members = self.families.get(job.root, set())
@@ -355,7 +343,7 @@ class Life:
             if key in self.world.open_jobs:
                 self._finish(self.world.open_jobs[key], CASCADED)
         if len(children) > FAMILY:
-            self.world.cascades[root] = self.world.start(root, "cascade", 1)
+            self.world.cascades[root] = self.world.start(root, "cascade", 1 - self.world.ahead)
 
     # -- time ---------------------------------------------------------------------------------
 

@@ -29,7 +29,7 @@ class Orders:
             if rule["on"] != outcome or given >= rule["budget"]:
                 continue
             failures, until = world.breakers.get(_breaker(contract, action), (0, 0))
-            if failures >= rule["breaker"] and world.log_time < until:
+            if failures >= rule["breaker"] and world.log_time - world.ahead < until:
                 job.breaker = action
                 continue
             if given and not waited:
@@ -51,7 +51,7 @@ class Orders:
                 "id": job.command,
                 "job": job.key,
                 "kind": "command",
-                "time": str(world.log_time),
+                "time": str(world.log_time - world.ahead),
             }
             world.say("command", entry, job)
             return True
@@ -84,7 +84,8 @@ class Orders:
         if rule is not None:
             key = _breaker(job.contract, rule["action"])
             failures = self.world.breakers.get(key, (0, 0))[0] + 1
-            until = self.world.log_time + rule["expires"] if failures >= rule["breaker"] else 0
+            now = self.world.log_time - self.world.ahead
+            until = now + rule["expires"] if failures >= rule["breaker"] else 0
             self.world.breakers[key] = (failures, until)
 
 

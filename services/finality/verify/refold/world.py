@@ -13,7 +13,14 @@ __all__ = ["World"]
 class World(Protocol):
     """The partition around a job."""
 
+    ticks: bool
+    index: int
     log_time: int
+    ahead: int  # how far `log_time` is ahead of the real log time, while one job has its own
+    memory: int
+    max_finished: int
+    source_times: dict[str, int]
+    horizons: dict[str, int]
     hold_max: int
     hold_for: int
     open_jobs: dict[str, Job]

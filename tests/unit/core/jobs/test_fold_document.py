@@ -13,6 +13,7 @@ from finality.core.log import accept_input as inputlog
 from support.fold_document import DOCUMENT, current, quoted_json
 
 TEXT = DOCUMENT.read_text()
+VERSIONS = DOCUMENT.with_name("FOLD-VERSIONS.md").read_text()
 
 
 def test_the_made_parts_are_current() -> None:
@@ -33,4 +34,4 @@ def test_every_field_phase_and_reason_is_named() -> None:
         source = Path(str(module.__file__)).read_text()
         names |= set(re.findall(pattern + r'"([A-Z_]{4,})"', source))
     assert names > {"NO_GENESIS", "QUORUM", "BAD_CONTRACT"}
-    assert {name for name in names if not re.search(rf"\b{name}\b", TEXT)} == set()
+    assert {name for name in names if not re.search(rf"\b{name}\b", TEXT + VERSIONS)} == set()

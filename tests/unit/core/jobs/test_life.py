@@ -166,6 +166,13 @@ def released() -> None:
     assert part.outcomes() == ["outcome SATISFIED"]
 
 
+def closed() -> None:
+    part = Partition(AT_ONCE, fold=3)
+    part.event("RUNNING", at=2)
+    part.command(op="close", job=JOB)
+    assert part.outcomes() == ["outcome UNPROVEN"]
+
+
 ROWS: dict[tuple[str, str, str], Callable[[], None]] = {
     ("—", "first event", "open"): opened,
     ("open", "ended phase, settle none", "final"): final_at_once,
@@ -183,6 +190,7 @@ ROWS: dict[tuple[str, str, str], Callable[[], None]] = {
     ): not_helped,
     ("open, settling, compensating", "its root ended", "final (CANCELLED)"): cascaded,
     ("open, settling, compensating", "quarantined by command", "quarantined"): quarantined,
+    ("open, settling, compensating", "closed by command, or stale", "final"): closed,
     ("quarantined", "released by command", "open, settling, compensating or final"): released,
     ("final", "late evidence", "final, with an amendment when it changes what was said (I12)"): amended,
 }

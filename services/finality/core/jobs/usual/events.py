@@ -17,6 +17,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED, MAX_EVENT_BYTES, fault_of, phase_rank
 from finality.core.hashing import encode
 from finality.core.job_key import is_job_key
+from finality.core.jobs.ageing.timeline import LEAP
 from finality.core.jobs.entries import DeltaEntry, Made
 from finality.core.jobs.job import ENDED_PLACE, NO_TIME, Job, OrderKey
 from finality.core.jobs.job_rules import JobRules
@@ -128,24 +129,34 @@ class UsualEvents:
         prefix = key.rpartition("/")[0]
         group = self._groups.get(prefix) or self._group_of(prefix, key)
         leap, log_time = self._leap, state.log_time
-        if group is None or (leap is None and at > log_time and state.timers.is_due(at)):
+        if group is None or (leap is None and not self._is_quiet_until(at)):
             return None
         job = state.jobs.get(key)
         if job is not None:
             if job.extra is not None or job.flags or job.rivals or job.order == order or not job.contract.is_simple:
                 return None
             state.touch(job)
+            job.silent_since = 0
         elif group.contract is None or not self._is_new(key, group.source, at):
             return None
-        if leap is None:
-            if at > log_time:
-                state.log_time = log_time = at
-            time = at
-        else:
-            time = at if at < log_time + leap else log_time + leap
-        if time > state.source_times.get(group.source, NO_TIME):
-            state.set_source_time(group.source, time)
+        if leap is None and at > log_time:
+            state.log_time = at
+        if state.fold_version < 3:
+            time = at if leap is None or at < log_time + leap else log_time + leap
+            if time > state.source_times.get(group.source, NO_TIME):
+                state.set_source_time(group.source, time)
         return _join(job or self._open(key, group.contract), event, at, order)
+
+    def _is_quiet_until(self, at: int) -> bool:
+        """In events mode: whether log time can follow an event without anything else happening."""
+        state = self._state
+        if state.timeline.lead is not None:
+            return False
+        if at <= state.log_time:
+            return True
+        if state.fold_version >= 3 and (at > state.log_time + LEAP or at >= state.timeline.due):
+            return False
+        return not state.timers.is_due(at)
 
     def _open(self, key: str, contract: Contract | None) -> Job:
         assert contract is not None
@@ -156,8 +167,10 @@ class UsualEvents:
         return job
 
     def _is_new(self, key: str, source: str, at: int) -> bool:
-        """A sound key that was never heard of, and that cannot have been forgotten."""
+        """A sound key that was never heard of, that cannot have been forgotten, and whose tenant has room."""
         state = self._state
+        if state.tenants.limits and state.tenants.is_full(key):
+            return False
         horizon = state.horizons.get(source, NO_TIME) if state.horizons else NO_TIME
         return key not in state.tombstones and (horizon == NO_TIME or at > horizon) and is_job_key(key)
 

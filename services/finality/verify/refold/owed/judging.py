@@ -6,10 +6,11 @@ from typing import Any, NamedTuple
 
 from finality.core.cel import Facts
 from finality.verify.refold.evidence import Evidence
+from finality.verify.refold.jobs import CASCADED, EXPIRED, Job
 from finality.verify.refold.owed.contracts import Contract
 from finality.verify.refold.owed.quantities import short_time
 
-__all__ = ["Judgement", "judge", "late_judgement"]
+__all__ = ["Judgement", "judge", "late_judgement", "outcome_of"]
 
 _PREDICATE = {
     "true": ("true", ""),
@@ -66,6 +67,29 @@ def late_judgement(contract: Contract, seen: Evidence, found: Judgement, late: i
     actual = {**found.actual, "deadline": short_time(took)}
     delta = dict(sorted({**found.delta, "deadline": "UNMET"}.items()))
     return {**contract.expected, "deadline": "<= " + short_time(limit)}, Judgement(actual, delta, found.stages)
+
+
+def outcome_of(job: Job, delta: dict[str, str], flags: set[int]) -> str:
+    """The outcome of a job with these verdicts and flags."""
+    seen, contract = job.evidence, job.contract
+    contradictory = contract.strict and bool(seen.rivals)
+    if not seen.ended:
+        if CASCADED in flags:
+            return "CANCELLED"
+        return "EXPIRED" if EXPIRED in flags and not contradictory else "UNPROVEN"
+    if contradictory:
+        return "UNPROVEN"
+    limit = contract.deadline
+    took = None if seen.end is None or seen.begun is None else seen.end - seen.begun
+    if EXPIRED in flags and (limit is None or took is None or took > limit):
+        return "EXPIRED"
+    if job.was_closed and limit and (took is None or took > limit):
+        return "UNPROVEN" if took is None else "EXPIRED"
+    if seen.phase == "CANCELLED" != contract.target and "phase" in delta:
+        return "CANCELLED" if delta["phase"] == "UNMET" else "UNPROVEN"
+    if not delta:
+        return "SATISFIED"
+    return "VIOLATED" if "UNMET" in delta.values() else "UNPROVEN"
 
 
 def _phase(contract: Contract, seen: Evidence) -> tuple[str, str]:

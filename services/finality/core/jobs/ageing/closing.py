@@ -1,0 +1,50 @@
+"""Internal. Closes open jobs for which no ending is expected any more (fold version 3).
+
+Closing never guesses. The outcome is UNPROVEN as long as no ending is known, a mark tells who closed the job, and an
+ending that arrives later amends the outcome.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from finality.core.event import ENDED
+from finality.core.jobs.job import CLOSED, QUARANTINED, STALE
+from finality.core.jobs.job_rules import JobRules
+
+__all__ = ["close_jobs", "pass_milestone"]
+
+
+def pass_milestone(rules: JobRules) -> None:
+    """Set a milestone, note which jobs are silent, and close those that have been silent for too long."""
+    state = rules.state
+    now = state.log_time
+    state.touch_item("t")
+    state.timeline.add(state.index, now)
+    old_before = now - state.memory
+    stale = []
+    for job in state.jobs.values():
+        if not job.silent_since:
+            state.touch(job)
+            job.silent_since = now
+        elif job.silent_since < old_before and not job.flags & QUARANTINED:
+            contract = job.contract
+            if job.silent_since + (contract.deadline or 0) + (contract.settle or 0) < old_before:
+                stale.append(job.key)
+    for key in sorted(stale):
+        rules.close(state.jobs[key], STALE)
+
+
+def close_jobs(rules: JobRules, keys: Iterable[str]) -> int:
+    """Close jobs for an operator, and return how many were closed.
+
+    A job whose ending is known, or may be among its held events, is left to get its real outcome.
+    """
+    closed = 0
+    for key in keys:
+        job = rules.state.jobs.get(key)
+        if job is None or job.phase in ENDED or job.flags & QUARANTINED or (job.extra is not None and job.extra.held):
+            continue
+        rules.close(job, CLOSED)
+        closed += 1
+    return closed

@@ -1,0 +1,119 @@
+"""Internal. Which finished jobs the fold forgets, and the horizons that they leave behind.
+
+Versions 1 and 2 measure a job's age by its own time against its source's. Version 3 measures it in log time (see
+`timeline.py`), and uses the job's own time only for the horizon, and only if that time is plausible.
+"""
+
+from __future__ import annotations
+
+from heapq import nsmallest
+from typing import TYPE_CHECKING
+
+from finality.core.event import Event
+from finality.core.jobs.ageing.timeline import LEAP
+from finality.core.jobs.job import NO_TIME, Job
+
+if TYPE_CHECKING:
+    from finality.core.jobs.state import State
+
+__all__ = ["MAX_SOURCES", "date_of_event", "forget_by_log_time", "forget_by_source_time", "switch_to_log_time"]
+
+MAX_SOURCES = 10_000
+_SOURCE_MEMORIES = 12  # an unused horizon lasts about as long as the certified log does by default
+_DAY = 86_400_000_000_000  # covers a source that writes local time as UTC
+_MOST_KEPT = 1_000  # tombstones of earlier versions that one digest passes over
+
+
+def date_of_event(event: Event) -> int:
+    """The time that version 3 compares with a horizon, or NO_TIME."""
+    date = event.at or event.end or event.start or event.created
+    return int(date) if date else NO_TIME
+
+
+def _date_of_job(job: Job) -> int:
+    if job.latest != NO_TIME:
+        return job.latest
+    return next((time for time in (job.end, job.start) if time != NO_TIME), job.created)
+
+
+def forget_by_source_time(state: State) -> None:
+    """Versions 1 and 2: drop tombstones from the oldest on, while they are old by their source's time or too many."""
+    over = len(state.tombstones) - state.parameters.max_finished
+    gone: list[str] = []
+    for key in state.tombstones:
+        job = state.revive(key)
+        assert job is not None
+        source = key.rsplit("/", 2)[0]
+        old = job.latest != NO_TIME and job.latest + state.memory < state.source_times.get(source, NO_TIME)
+        if not old and len(gone) >= over:
+            break
+        gone.append(key)
+        if job.latest > state.horizons.get(source, NO_TIME):
+            state.touch_item("s/" + source)
+            state.horizons[source] = job.latest
+    state.drop_tombstones(gone)
+
+
+def forget_by_log_time(state: State) -> None:
+    """Version 3: drop the tombstones that are old in log time or too many, and then the sources that are."""
+    timeline = state.timeline
+    over = len(state.tombstones) - state.parameters.max_finished
+    old_before = state.log_time - state.memory
+    last_inherited = timeline.switch[0] if timeline.switch else 0
+    gone: list[str] = []
+    kept = 0
+    for key in state.tombstones:
+        job = state.revive(key)
+        assert job is not None
+        date, finished = _date_of_job(job), timeline.time_of(job.final)
+        if len(gone) >= over and (finished is None or finished >= old_before):
+            if job.final > last_inherited:
+                break
+            if date == NO_TIME or date >= old_before:
+                kept += 1
+                if kept == _MOST_KEPT:
+                    break
+                continue
+        gone.append(key)
+        _raise_horizon(state, key.rsplit("/", 2)[0], date, state.log_time if finished is None else finished)
+    state.drop_tombstones(gone)
+    _forget_sources(state)
+
+
+def _raise_horizon(state: State, source: str, date: int, finished: int) -> None:
+    switch = state.timeline.switch
+    if date == NO_TIME or date > finished + _DAY:
+        return
+    if switch is not None and date == switch[1] and not state.timers.ticks:
+        return  # this job's time may be the absurd one that an earlier version took for log time
+    state.set_source_time(source, state.log_time)
+    state.horizons[source] = max(min(date, finished + LEAP), state.horizons.get(source, NO_TIME))
+
+
+def _forget_sources(state: State) -> None:
+    uses = state.source_times
+    unused_before = state.log_time - _SOURCE_MEMORIES * state.memory
+    count = max(sum(use < unused_before for use in uses.values()), len(uses) - MAX_SOURCES)
+    for _, source in nsmallest(count, zip(uses.values(), uses, strict=True)):
+        _drop_source(state, source)
+
+
+def _drop_source(state: State, source: str) -> None:
+    state.touch_item("s/" + source)
+    state.source_times.pop(source, None)
+    state.horizons.pop(source, None)
+
+
+def switch_to_log_time(state: State) -> None:
+    """Start version 3 on the state of an earlier version, and repair horizons that lie in the future."""
+    now = state.log_time
+    state.touch_item("t")
+    state.timeline.switch = (state.index, now)
+    for source in state.source_times.keys() | state.horizons.keys():
+        horizon = state.horizons.get(source)
+        if horizon is None or (horizon >= now and not state.timers.ticks):
+            _drop_source(state, source)
+            continue
+        state.set_source_time(source, now)
+        if horizon > now:
+            state.horizons[source] = now - state.memory
