@@ -19,7 +19,7 @@ from finality.cli.progress import Bar
 from finality.cli.site_option import chosen_site
 from finality.cli.sources import Zone, source_names
 from finality.core.contracts.contract import Contract, Fault
-from finality.core.errors import DependencyError, UsageError
+from finality.core.errors import DependencyError, FinalityError, UsageError
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.plurals import counted
 from finality.runtime.notes import note
@@ -31,6 +31,7 @@ from finality.site.contracts import (
     differences,
     load_all,
     read_all,
+    removal_of,
     remove_contract,
 )
 from finality.site.open_site import OpenSite
@@ -104,33 +105,44 @@ def _row(path: Path, contract: Contract | None, faults: list[Fault]) -> dict[str
 def apply(ctx: typer.Context, files: Files, site: ControlSite = "", wait: Wait = 30, as_json: AsJson = False) -> None:
     """Apply contracts and wait until every partition has processed them.
 
-    Exits with 3 if a partition does not process them in time.
+    Unchanged contracts are skipped. Exits with 3 if a partition does not process them in time; they stay queued.
 
     Example: finality contracts apply nightly.yaml
     """
     contracts = load_all(files)  # a fault of any file is told before anything is asked
     handle = chosen_site(ctx, site)
+    known = applied_contracts(handle)
+    before = {key: applied.contract.version for key, applied in known.items()}
+    done: list[tuple[Contract, tuple[int, int]]] = []
+    try:
+        for contract in contracts:
+            done.append(apply_contract(handle, contract, lambda fault: note(fault.render()), known))
+    except FinalityError:
+        for contract, place in done:
+            note(f"{contract.name} {contract.version}: stored as command {place[1]}")
+        raise
+    last = max(place for _, place in done)
+    folded = sorted(await_command(handle, last, wait))  # Partitions process commands in order.
     rows: list[dict[str, Any]] = []
-    for contract in contracts:
-        _, place = apply_contract(handle, contract, lambda fault: note(fault.render()))
-        folded = sorted(await_command(handle, place, wait))
+    for contract, place in done:
         rows.append({"name": contract.name, "version": contract.version, "number": place[1], "partitions": folded})
         if not as_json:
-            _note_folded(f"{contract.name} {contract.version}", place[1], len(folded), handle)
+            same = " is unchanged" if before.get((contract.tenant, contract.name)) == contract.version else ""
+            _note_folded(f"{contract.name} {contract.version}{same}", place[1], len(folded), handle)
     if as_json:
         show_json({"applied": rows})
-    if wait and any(len(row["partitions"]) < handle.genesis.partitions for row in rows):
-        raise _not_everywhere(wait, "so earlier events are evaluated without it", "apply")
+    if wait and len(folded) < handle.genesis.partitions:
+        raise _not_everywhere(wait, "so earlier events are evaluated without it")
 
 
 def _note_folded(what: str, number: int, folded: int, handle: OpenSite) -> None:
     note(f"{what}: command {number}, processed by {folded} of {counted(handle.genesis.partitions, 'partition')}")
 
 
-def _not_everywhere(wait: float, result: str, verb: str) -> DependencyError:
+def _not_everywhere(wait: float, result: str) -> DependencyError:
     return DependencyError(
-        f"not all partitions processed the command within {wait:g} s, {result}; check that a reconciler is running, "
-        f"and {verb} it again"
+        f"not all partitions processed the command within {wait:g} s, {result}; it is stored and takes effect when "
+        "they reach it. Check 'finality site status', or repeat this command to keep waiting"
     )
 
 
@@ -264,18 +276,25 @@ def remove(
 
     New jobs are evaluated without it. Open jobs keep the version that they started with.
 
+    The removal is stored at once, even if a partition is stalled. Exits with 3 if a partition does not process it in
+    time; repeat the command to keep waiting.
+
     Example: finality contracts remove nightly
     """
     handle = chosen_site(ctx, site)
-    _applied(handle, tenant, name)
-    place = remove_contract(handle, tenant, name)
+    place = removal_of(handle, tenant, name)
+    if place is None:
+        _applied(handle, tenant, name)
+        place = remove_contract(handle, tenant, name)
+    if not as_json:
+        note(f"the removal of {name} is stored as command {place[1]}; partitions apply it after their earlier input")
     folded = sorted(await_command(handle, place, wait))
     if as_json:
         show_json({"removed": {"tenant": tenant, "name": name, "number": place[1], "partitions": folded}})
     else:
         _note_folded(f"{name} removed", place[1], len(folded), handle)
     if wait and len(folded) < handle.genesis.partitions:
-        raise _not_everywhere(wait, "so earlier events are still evaluated against it", "remove")
+        raise _not_everywhere(wait, "so earlier events are still evaluated against it")
 
 
 @app.command("dry-run")

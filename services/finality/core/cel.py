@@ -18,7 +18,11 @@ makes it MISSING, without evaluation; contradictory evidence makes it CONFLICT; 
 for a metric that may be missing. Anything that the evaluation gives but the booleans is ERROR. Division is only by a
 literal other than zero, since doubles know infinity and NaN.
 
-Measured with cel-expr-python 0.1.3 (Google's C++ runtime); the pin is part of the fold version.
+**Patterns are compiled once.** The library's `matches` compiles its pattern at every evaluation, which can take a tenth
+of a second. An expression is therefore checked as written, and then evaluated with a cached pattern of the same engine,
+RE2. `tests/property/test_cel_patterns.py` compares the two, including their Unicode tables.
+
+Measured with cel-expr-python 0.1.3 (Google's C++ runtime); its pin and that of RE2 are part of the fold version.
 """
 
 from __future__ import annotations
@@ -26,14 +30,17 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from difflib import get_close_matches
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from cel_expr_python import cel
 
-__all__ = ["MAX_SOURCE", "Facts", "Predicate", "compile_predicate"]
+__all__ = ["MAX_SOURCE", "Facts", "Predicate", "compile_predicate", "compiled_pattern", "searches_of"]
 
 MAX_SOURCE = 1024  # characters
 MAX_TOKENS = 256
+_PATTERNS = 1_024  # compiled patterns that are kept
+_CACHED = "matchesCompiled"  # replaces `matches` in the expression that is evaluated; users cannot call it
 
 _TEXTS = ("name", "phase", "reason", "word")
 _NUMBERS = ("attempts", "latency_ms", "parts", "retries", "run_time_ms")
@@ -243,7 +250,7 @@ def _fused(match: re.Match[str], source: str) -> bool:
     return match.lastgroup == "word" and following in ('"', "'")
 
 
-def _environment(names: frozenset[str]) -> Any:
+def _environment(names: frozenset[str], has_patterns: bool = False) -> Any:
     kinds = cel.Type
     variables: dict[str, Any] = dict.fromkeys(_TEXTS, kinds.STRING)
     variables.update(dict.fromkeys(_NUMBERS, kinds.DOUBLE))
@@ -251,7 +258,11 @@ def _environment(names: frozenset[str]) -> Any:
     variables["fenced"] = kinds.BOOL
     variables["labels"] = kinds.Map(kinds.STRING, kinds.STRING)
     variables["metrics"] = kinds.Map(kinds.STRING, kinds.DOUBLE)
-    return cel.NewEnv(variables=variables)
+    if not has_patterns:
+        return cel.NewEnv(variables=variables)
+    overload = cel.Overload(_CACHED, return_type=kinds.BOOL, parameters=[kinds.STRING, kinds.STRING], is_member=True)
+    functions = [cel.FunctionDecl(_CACHED, [overload])]
+    return cel.NewEnv(variables=variables, functions=functions, function_impls={_CACHED: _matches})
 
 
 def compile_predicate(source: str) -> Predicate:
@@ -262,28 +273,80 @@ def compile_predicate(source: str) -> Predicate:
         raise ValueError("is empty; write a condition such as 'rows_out > 0'")
     scan = _Scan(source)
     try:
-        environment = _environment(scan.top)
+        environment = _environment(scan.top, bool(scan.patterns))
     except Exception as error:
         raise ValueError(_one_line(error)) from None
     for pattern in scan.patterns:
-        _check_pattern(environment, pattern)
-    doubled, origin = scan.doubled()
+        _check_pattern(pattern)
+    text, origin = scan.doubled()
     try:
-        expression = environment.compile(doubled)
+        expression = environment.compile(text)
     except Exception as error:
         try:
+            text = source
             expression = environment.compile(source)
         except Exception:
             raise ValueError(_one_line(error, origin)) from None
     if expression.return_type() != cel.Type.BOOL:
         kind = expression.return_type().name().lower()
         raise ValueError(f"returns {kind}, not true or false; compare it with something")
+    if scan.patterns and all(compiled_pattern(_text_of(literal)) is not None for literal in scan.patterns):
+        expression = environment.compile(_with_cached_patterns(text))
     return Predicate(source, expression, scan)
 
 
-def _check_pattern(environment: Any, pattern: str) -> None:
+def searches_of(source: str) -> list[tuple[str, int]]:
+    """The patterns of an expression, without compiling them. Each has an upper bound on the number of texts that are
+    joined into the one that it searches. The list is empty for an expression that cannot be read."""
     try:
-        value = environment.compile(f"''.matches({pattern})").eval(data={})
+        scan = _Scan(source[: MAX_SOURCE + 1])
+        sums = sum(token.text == "+" for token in scan.tokens)
+        calls = [at for at, token in enumerate(scan.tokens) if token.text == "matches"]
+        joined = any(scan.tokens[at - 2].text in (")", "]") for at in calls if at >= 2)
+        return [(_text_of(literal), 1 + sums if joined else 1) for literal in scan.patterns]
+    except (ValueError, RuntimeError):
+        return []
+
+
+@lru_cache(_PATTERNS)
+def compiled_pattern(pattern: str) -> Any:
+    """The compiled pattern, or None if RE2 rejects it."""
+    import re2  # Most installations have no patterns, and start faster without it.
+
+    options = re2.Options()
+    options.log_errors = False
+    options.never_capture = True
+    try:
+        return re2.compile(pattern.encode(), options)
+    except re2.error:
+        return None
+
+
+def _matches(text: str, pattern: str) -> bool:
+    """Whether a valid pattern matches any part of the text."""
+    return compiled_pattern(pattern).search(text.encode()) is not None
+
+
+def _with_cached_patterns(text: str) -> str:
+    def renamed(token: re.Match[str]) -> str:
+        if token[0] != "matches":
+            return token[0]
+        following = (one[0] for one in _TOKEN.finditer(text, token.end()) if one.lastgroup != "space")
+        return _CACHED if next(following, "") == "(" else token[0]
+
+    return _TOKEN.sub(renamed, text)
+
+
+@lru_cache(4_096)
+def _text_of(literal: str) -> str:
+    """The value of a string literal."""
+    return str(cel.NewEnv().compile(literal).eval(data={}).value())
+
+
+@lru_cache(4_096)
+def _check_pattern(pattern: str) -> None:
+    try:
+        value = cel.NewEnv().compile(f"''.matches({pattern})").eval(data={})
         sound = value.type() == cel.Type.BOOL
     except Exception:
         sound = False

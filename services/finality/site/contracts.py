@@ -5,6 +5,7 @@ from __future__ import annotations
 import codecs
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from difflib import get_close_matches
+from functools import lru_cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -15,10 +16,10 @@ from finality.core.contracts.contract import Contract, Fault, compile_contract
 from finality.core.contracts.read_yaml import MAX_FILE, load_contract, load_contracts
 from finality.core.errors import DependencyError, UsageError
 from finality.core.log.commands import CommandRecord
-from finality.kafka.send_command import read_control
 from finality.site.leading import give_command
 from finality.site.open_site import OpenSite
 from finality.site.promises.admission import admit, faults_alone
+from finality.site.promises.contract_commands import last_commands
 from finality.sources.registry import SOURCES
 
 __all__ = [
@@ -30,6 +31,7 @@ __all__ = [
     "load",
     "load_all",
     "read_all",
+    "removal_of",
     "remove_contract",
 ]
 
@@ -45,10 +47,14 @@ class FileContract(NamedTuple):
 
 
 class Applied(NamedTuple):
-    """The newest version of a contract at a site, and the number of the command that made it so."""
+    """The newest version of a contract at a site, and the number and epoch of the command that made it so."""
 
     contract: Contract
     number: int
+    epoch: int = 1
+
+
+_compiled = lru_cache(8_192)(compile_contract)  # Services read the contracts every few seconds.
 
 
 def load(path: Path) -> Contract:
@@ -151,21 +157,32 @@ def _line_with(text: str, key: str, value: str) -> int:
 
 
 def apply_contract(
-    site: OpenSite, contract: Contract | Path, tell: Callable[[Fault], None] = lambda fault: None
+    site: OpenSite,
+    contract: Contract | Path,
+    tell: Callable[[Fault], None] = lambda fault: None,
+    known: dict[tuple[str, str], Applied] | None = None,
 ) -> tuple[Contract, tuple[int, int]]:
     """Append the command that makes a contract the newest of its name; its (epoch, number). tell: gets warnings.
+
+    If that version is already the newest, nothing is written, and the result names the command that applied it. known:
+    the result of `applied_contracts`, which this call keeps up to date, for callers that apply many contracts.
 
     Raises `UsageError` for one that makes no sense beside the others.
     """
     if isinstance(contract, Path):
         contract = load(contract)
-    for fault in admit(site, contract, [applied.contract for applied in applied_contracts(site).values()]):
+    known = applied_contracts(site) if known is None else known
+    newest = known.get((contract.tenant, contract.name))
+    if newest is not None and newest.contract.document == contract.document:
+        return contract, (newest.epoch, newest.number)
+    for fault in admit(site, contract, [applied.contract for applied in known.values()]):
         tell(fault)
     document = msgspec.Raw(contract.document)
     done = give_command(
         site,
         lambda epoch, number: CommandRecord(epoch=epoch, number=number, op="contract", document=document),
     )
+    known[contract.tenant, contract.name] = Applied(contract, done.place[1], done.place[0])
     return contract, done.place
 
 
@@ -180,16 +197,17 @@ def remove_contract(site: OpenSite, tenant: str, name: str) -> tuple[int, int]:
 
 def applied_contracts(site: OpenSite) -> dict[tuple[str, str], Applied]:
     """The newest version of every contract of a site, by tenant and name."""
-    newest: dict[tuple[str, str], Applied] = {}
-    control = read_control(site.kafka, site.names)
-    for numbered in control.commands[control.since :]:
-        command = msgspec.json.decode(numbered.value, type=CommandRecord)
-        if command.op == "contract":
-            contract = compile_contract(bytes(command.document))
-            newest[contract.tenant, contract.name] = Applied(contract, command.number)
-        elif command.op == "contract-delete":
-            newest.pop((command.tenant, command.name), None)
-    return dict(sorted(newest.items()))
+    return {
+        key: Applied(_compiled(bytes(command.document)), command.number, command.epoch)
+        for key, command in sorted(last_commands(site).items())
+        if command.op == "contract"
+    }
+
+
+def removal_of(site: OpenSite, tenant: str, name: str) -> tuple[int, int] | None:
+    """The (epoch, number) of the last command about a contract, if that command removed it."""
+    command = last_commands(site).get((tenant, name))
+    return (command.epoch, command.number) if command is not None and command.op == "contract-delete" else None
 
 
 def differences(old: Contract | None, new: Contract) -> list[tuple[str, str, str]]:

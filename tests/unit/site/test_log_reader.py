@@ -146,6 +146,7 @@ def test_a_command_is_answered_by_an_entry_that_arrives_later(site: Any, monkeyp
         return site.log[start:] if start else site.log[:1]  # the first pass finds only the LEADER record
 
     monkeypatch.setattr(await_command, "start_offsets", lambda *_: {0: 0})
+    monkeypatch.setattr(await_command, "end_offsets", lambda *_: {0: len(site.log)})
     monkeypatch.setattr(log_reader, "read_to_end", read_to_end)
     answer = await_command.await_command(site, (1, 1), 600)[0]
     assert (answer["kind"], answer["number"], starts) == ("control", 1, [0, 1])

@@ -18,6 +18,7 @@ import msgspec
 from msgspec import inspect
 
 from finality.core.cel import Predicate, compile_predicate
+from finality.core.contracts.cost import PatternCost
 from finality.core.contracts.document import BUILT_IN, Document
 from finality.core.contracts.quantity import format_duration, parse_bound, parse_duration
 from finality.core.errors import UsageError
@@ -102,9 +103,13 @@ ABSENT = _Absent()
 
 
 class Check:
-    """One walk over one document. faults, and predicates by source text, are filled by `document`."""
+    """One walk over one document. faults, and predicates by source text, are filled by `document`.
 
-    def __init__(self) -> None:
+    limit_cost: reject expensive patterns, which the fold must not do.
+    """
+
+    def __init__(self, limit_cost: bool = False) -> None:
+        self._cost = PatternCost() if limit_cost else None
         self.faults: list[Fault] = []
         self.predicates: dict[str, Predicate] = {}
 
@@ -237,6 +242,10 @@ class Check:
             if language == "bound":
                 return parse_bound(value).text
             if language == "cel":
+                if self._cost is not None:
+                    self._cost.add(value)
+                    if self._cost.is_exceeded:
+                        return value  # The document is already rejected, and compiling the rest could take minutes.
                 predicate = self.predicates[value] = compile_predicate(value)
                 for reason, hint in predicate.doubts:
                     self._fault(place, reason, hint, warning=True)

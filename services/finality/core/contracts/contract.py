@@ -224,9 +224,12 @@ def compile_contract(document: bytes, version: int = 2) -> Contract:
     return contract
 
 
-def contract_of_tree(tree: Any) -> tuple[Contract | None, list[Fault]]:
-    """A contract from a plain tree of dicts, lists and scalars, None when a fault refuses it; faults and warnings."""
-    check = Check()
+def contract_of_tree(tree: Any, limit_cost: bool = False) -> tuple[Contract | None, list[Fault]]:
+    """A contract from a plain tree of dicts, lists and scalars, None when a fault refuses it; faults and warnings.
+
+    limit_cost: also apply the limits of `cost.py`.
+    """
+    check = Check(limit_cost)
     document = check.document(tree)
     return (None if document is None else Contract(document, check.predicates)), check.faults
 

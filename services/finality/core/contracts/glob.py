@@ -47,6 +47,21 @@ class Glob:
         begin = len(name) - self._last.size
         return begin >= end and self._last.at(name, begin) >= 0
 
+    def literals(self) -> list[str]:
+        """The runs of literal characters that every matching name contains, in order.
+
+        A name starts with the first run and ends with the last one. Runs may be empty.
+        """
+        runs = [""]
+        for piece in _pieces(self.pattern):
+            for item in piece:
+                if len(item) == 1 and item != "?":
+                    runs[-1] += item
+                else:
+                    runs.append("")
+            runs.append("")
+        return runs[:-1]
+
     def example(self) -> str:
         """A short name that fits, or one that does not where only rare characters would."""
         return "".join(_one(item) for piece in _pieces(self.pattern) for item in piece)

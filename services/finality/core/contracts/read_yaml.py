@@ -112,7 +112,7 @@ def _read(text: str, where: str, parser: Any, single: bool) -> list[ReadContract
 
 
 def _compiled(tree: Any, reader: _Reader, where: str) -> ReadContract:
-    contract, found = contract_of_tree(tree)
+    contract, found = contract_of_tree(tree, limit_cost=True)
     faults = reader.faults + [replace(fault, line=reader.line_of(fault.place)) for fault in found]
     return None if reader.faults else contract, _placed(faults, where, reader.odd_space)
 

@@ -14,6 +14,7 @@ import msgspec
 from msgspec import structs
 
 from finality.core.contracts.contract import Contract, Fault, select
+from finality.core.contracts.cost import MAX_TENANT_SIZE, PatternCost, tenant_size
 from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.errors import UsageError
 from finality.core.log.commands import CommandRecord
@@ -23,13 +24,20 @@ from finality.site.promises.schedule import fault_of
 
 __all__ = ["MOST", "admit", "faults_alone", "faults_beside"]
 
-MOST = 1_000  # contracts of a tenant: each is tried for each new job
+MOST = 1_000  # contracts of a tenant
 _SPEC = "spec"
 
 
 def faults_alone(contract: Contract) -> list[Fault]:
     """What cannot be kept, whatever else there is."""
     found = []
+    cost = PatternCost()
+    for number, predicate in enumerate(contract.predicates.values()):
+        try:
+            cost.add(predicate.source)
+        except ValueError as error:
+            reason, _, advice = str(error).partition("; ")
+            found.append(Fault((_SPEC, "predicates", number, "cel"), reason, advice))
     if contract.expect is not None:
         field, reason, advice = fault_of(contract.expect)
         if field:
@@ -59,7 +67,7 @@ def faults_beside(contract: Contract, others: Iterable[Contract]) -> list[Fault]
     if len(rest) >= MOST:
         reason = f"would be number {len(rest) + 1} of tenant {contract.tenant}; a tenant has at most {MOST:,}"
         return [Fault(("metadata", "name"), reason, "remove some: finality contracts remove NAME")]
-    found = []
+    found = _pattern_faults(contract, rest)
     for other in rest:
         if _selector(other) == _selector(contract):
             first, second = sorted((contract.name, other.name))
@@ -75,6 +83,21 @@ def faults_beside(contract: Contract, others: Iterable[Contract]) -> list[Fault]
             reason = f"cannot be checked: a job {example[2]!r} falls under {ruling.name!r}, which is more specific"
             found.append(Fault((_SPEC, "expect"), reason, f"move 'expect' to {ruling.name!r}"))
     return found
+
+
+def _pattern_faults(contract: Contract, rest: list[Contract]) -> list[Fault]:
+    """A contract that adds no pattern is accepted even if its tenant is already over the limit."""
+    own = [row.source for row in contract.predicates.values()]
+    if not tenant_size(own):
+        return []
+    others = [row.source for other in rest for row in other.predicates.values()]
+    size = tenant_size([*own, *others])
+    if size <= max(MAX_TENANT_SIZE, tenant_size(others)):
+        return []
+    reason = (
+        f"bring the patterns of tenant {contract.tenant} to {size:,} instructions, but the limit is {MAX_TENANT_SIZE:,}"
+    )
+    return [Fault((_SPEC, "predicates"), reason, "simplify the patterns, or use the same ones in several contracts")]
 
 
 def _selector(contract: Contract) -> tuple[object, ...]:

@@ -1,0 +1,97 @@
+"""Internal. An index of a tenant's selectors, so that a new job is compared with a few contracts instead of all.
+
+Each contract is filed under one condition that every job it selects must meet: its whole name, a prefix, a suffix or a
+short part of the name, a label, its kind or its source. The index uses the condition that the fewest other contracts
+share. A lookup collects the contracts whose condition the job meets, and `select` chooses among them. The index can
+therefore only affect the speed of the choice.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from functools import lru_cache
+
+from finality.core.contracts.contract import Contract, select
+
+__all__ = ["SelectorIndex", "TenantContracts"]
+
+_FEW = 8  # contracts; up to this many, a scan is faster
+_PART = 4  # characters
+_Key = tuple[str, ...]
+_ANY = ("any",)
+
+
+class SelectorIndex:
+    """An immutable index of contracts with distinct names."""
+
+    def __init__(self, contracts: Iterable[Contract]) -> None:
+        self._all = list(contracts)
+        self._filed: dict[_Key, list[Contract]] = {}
+        if len(self._all) > _FEW:
+            conditions = [_conditions(contract) for contract in self._all]
+            shared = Counter(key for keys in conditions for key in keys)
+            for contract, keys in zip(self._all, conditions, strict=True):
+                self._filed.setdefault(min(keys, key=shared.__getitem__, default=_ANY), []).append(contract)
+        self._prefixes, self._suffixes, self._parts = (
+            sorted({len(key[1]) for key in self._filed if key[0] == kind}) for kind in ("prefix", "suffix", "part")
+        )
+
+    def candidates(self, source: str, kind: str, name: str, labels: Mapping[str, str]) -> list[Contract]:
+        """A subset of the contracts that includes all that select the job."""
+        if not self._filed or len(name) * len(self._parts) > 20 * len(self._all):
+            return self._all  # Splitting a very long name would cost more than the scan.
+        keys: list[_Key] = [_ANY, ("name", name), ("kind", kind), ("source", source)]
+        keys += [("label", key, value) for key, value in labels.items()]
+        keys += [("prefix", name[:size]) for size in self._prefixes if size <= len(name)]
+        keys += [("suffix", name[-size:]) for size in self._suffixes if size <= len(name)]
+        for size in self._parts:
+            keys += {("part", name[at : at + size]) for at in range(len(name) - size + 1)}
+        filed = self._filed
+        return [contract for key in keys if key in filed for contract in filed[key]]
+
+    def select(self, source: str, kind: str, name: str, labels: Mapping[str, str]) -> Contract | None:
+        """The same result as `select` over all contracts."""
+        return select(self.candidates(source, kind, name, labels), source, kind, name, labels)
+
+
+class TenantContracts(dict[str, Contract]):
+    """A tenant's contracts by name, with an index that is rebuilt at the first lookup after a change.
+
+    Change it only by assigning and deleting items.
+    """
+
+    _index: SelectorIndex | None = None
+
+    def __setitem__(self, name: str, contract: Contract) -> None:
+        super().__setitem__(name, contract)
+        self._index = None
+
+    def __delitem__(self, name: str) -> None:
+        super().__delitem__(name)
+        self._index = None
+
+    def select(self, source: str, kind: str, name: str, labels: Mapping[str, str]) -> Contract | None:
+        """The most specific contract that selects a job, or None."""
+        if len(self) <= _FEW:
+            return select(self.values(), source, kind, name, labels)
+        if self._index is None:
+            self._index = SelectorIndex(self.values())
+        return self._index.select(source, kind, name, labels)
+
+
+@lru_cache(4_096)
+def _conditions(contract: Contract) -> tuple[_Key, ...]:
+    """The conditions that the contract can be filed under, the cheapest to look up first."""
+    keys: list[_Key] = []
+    runs = contract.names.literals() if contract.names is not None and not contract.names.exact else []
+    if contract.names is not None and contract.names.exact:
+        keys.append(("name", contract.names.pattern))
+    if runs:
+        keys += [(side, run) for side, run in (("prefix", runs[0]), ("suffix", runs[-1])) if run]
+    keys += [("label", key, value) for key, value in contract.labels]
+    keys += [
+        (field, text) for field, text in (("kind", contract.kind), ("source", contract.source)) if text is not None
+    ]
+    keys += [("part", run[at : at + _PART]) for run in runs if run for at in range(max(1, len(run) - _PART + 1))]
+    return tuple(dict.fromkeys(keys))
