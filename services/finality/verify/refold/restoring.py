@@ -68,6 +68,10 @@ def _load_item(fold: Folding, key: str, row: list[Any]) -> None:
             fold.horizons[rest] = int(row[1])
     elif kind == "b":
         fold.breakers[key] = (row[0], int(row[1]))
+    elif kind == "t":
+        fold.ageing.load(row)
+    elif kind == "l":
+        fold.control.limits[rest] = row[0]
     else:
         raise ValueError(f"the state item {key[:40]!r} has an unknown kind")
 
@@ -106,6 +110,7 @@ def _load_job(fold: Folding, item: bytes) -> Job:
     contract = fold.control.versions.get((tenant, row[1], row[2])) or fold.default_of(tenant)
     job = _RestoredJob(key[2:], contract, item, row)
     job.signature = row[14]
+    job.silent_since = int(row[17]) if len(row) > 17 else 0
     job.flags = {1 << bit for bit in range(row[15].bit_length()) if row[15] >> bit & 1} - {DELETED, MANY}
     job.timers |= {"deadline": int(row[12]), "settle": int(row[13])}
     if (rare := row[16]) is not None:
@@ -126,6 +131,9 @@ class _RestoredJob(Job):
         super().__init__(key, contract)
         self.final = row[0]
         self.latest = time_of(row[11])
+        numbered = row[16][0] if row[16] else []
+        start = numbered[-1][1] if numbered else row[8][-1] if row[8] else ""
+        self.date = time_of(row[11] or row[9] or start or row[10])
         self._item = item
         self._was_bounded = bool(row[15] & MANY)
         self._evidence = None
