@@ -6,6 +6,7 @@
 | is sound and says nothing of any job | nothing |
 | cannot be mapped | `rejected`: its raw bytes are the value, its headers are carried, the cause is a code in a header |
 | cannot be mapped, and is too large for one input record (it was packed) | the same in parts, each with its place |
+| exceeds its tenant's rate limit | `rejected`, cause RATE_LIMITED, in each partition that its events were meant for |
 | cannot be unpacked by any reader (over 100 MB in one batch) | `rejected` without a value, cause UNREADABLE |
 
 Within a *session* of a source partition each input record says what was sent before it to the same input partition, so
@@ -41,6 +42,7 @@ from finality.core.records import (
     encode_source,
 )
 from finality.sources.base import Source
+from finality.workers.ingest.rate_windows import RateWindows
 
 __all__ = ["BatchMapper", "Out", "PartitionKey", "Session", "by_job", "by_root"]
 
@@ -102,7 +104,7 @@ class Session:
 class BatchMapper:
     """See the module's head. choose: the source of a record, by its topic, value and headers (None: nobody knows its
     shape). keys: what decides the input partition, by source topic. part: bytes of a rejected record's value that fit
-    into one input record. counts: records, events, rejected, unknown words."""
+    into one input record. counts: records, events, rejected, unknown words. rates: the tenants' limits."""
 
     def __init__(
         self,
@@ -111,7 +113,9 @@ class BatchMapper:
         keys: Mapping[str, PartitionKey],
         part: int,
         counts: Counter[str],
+        rates: RateWindows | None = None,
     ) -> None:
+        self._rates = rates if rates is not None and rates.rates else None
         self._partitions = partitions
         self._choose = choose
         self._keys = keys
@@ -150,9 +154,13 @@ class BatchMapper:
                 self._counts["rejected"] += 1
                 yield from self._refuse(raw, session, refusal)
             else:
-                taken += len(events)
-                if full := self._take(raw, session, events, most, key_of):
-                    yield from full
+                if self._rates is not None and (tenant := self._over_limit(self._rates, raw, events)):
+                    self._counts["rejected"] += 1
+                    yield from self._divert(raw, session, tenant, [key_of(event) for event, _ in events])
+                else:
+                    taken += len(events)
+                    if full := self._take(raw, session, events, most, key_of):
+                        yield from full
             session.next_offset = offset + 1
         self._counts["records"] += records
         self._counts["events"] += taken
@@ -214,6 +222,30 @@ class BatchMapper:
                 full.append(_release(place, session, target))
         return full
 
+    def _over_limit(self, rates: RateWindows, raw: RawRecord, events: Sequence[tuple[Event, bytes]]) -> str:
+        """A record that does not fit into one input record is counted but not diverted: `_divert` cannot split it."""
+        fits = len(raw.record.value or b"") <= self._part
+        return rates.exceeded_by(raw, [event.job for event, _ in events], fits)
+
+    def _divert(self, raw: RawRecord, session: Session, tenant: str, keys: Sequence[str]) -> Iterator[Out]:
+        """The dead letter of a record over its tenant's limit. keys: the partition key of each of its events.
+
+        After a restart, ingest may decide differently about a record that it reads again. The letter therefore takes
+        the partitions and source coordinates of the events that it replaces. The fold then keeps either the letter or
+        the events. In any other partition, it could drop the letter as a repeat although the events never arrived.
+        """
+        place, record = raw.place, raw.record
+        refusal = Rejected("RATE_LIMITED", f"tenant {tenant} exceeded events_per_second")
+        headers = _refusal_headers(refusal, record.headers)
+        last = {partition_of(key.encode(), self._partitions): ordinal for ordinal, key in enumerate(keys)}
+        for target, ordinal in last.items():
+            if target in session.waiting:
+                yield _release(place, session, target)
+            at = Coordinate(record.offset, ordinal)
+            mark = encode_source(_mark(place, session, target, at, record.leader_epoch))
+            session.before[target] = at
+            yield Out(target, keys[ordinal].encode(), record.value, ((KIND, REJECTED), (SOURCE, mark), *headers))
+
     def _refuse(self, raw: RawRecord, session: Session, refusal: Rejected) -> Iterator[Out]:
         """The rejected record with its bytes and headers, in as many parts as it needs."""
         place, record = raw.place, raw.record
@@ -221,13 +253,7 @@ class BatchMapper:
         target = partition_of(key, self._partitions)
         if target in session.waiting:
             yield _release(place, session, target)
-        headers: list[tuple[str, bytes | None]] = [(CAUSE, refusal.code.encode())]
-        headers += [
-            (FAULT + name, text.encode("utf-8", "replace")[:_FAULT_BYTES]) for name, text in refusal.told.items()
-        ]
-        own = [(RAW + name, content) for name, content in record.headers if name != TRACE]
-        if sum(len(name) + len(content or b"") + 10 for name, content in own) <= _HEADER_BYTES:
-            headers += own
+        headers = _refusal_headers(refusal, record.headers)
         value, size = record.value, self._part
         parts = [value] if value is None or len(value) <= size else _cut(value, size)
         for ordinal, part in enumerate(parts):
@@ -236,6 +262,14 @@ class BatchMapper:
             session.before[target] = at
             number = [(PART, b"%d/%d" % (ordinal + 1, len(parts)))] if len(parts) > 1 else []
             yield Out(target, key, part, ((KIND, REJECTED), (SOURCE, encode_source(mark)), *headers, *number))
+
+
+def _refusal_headers(refusal: Rejected, carried: Headers) -> Headers:
+    headers: list[tuple[str, bytes | None]] = [(CAUSE, refusal.code.encode())]
+    headers += [(FAULT + name, text.encode("utf-8", "replace")[:_FAULT_BYTES]) for name, text in refusal.told.items()]
+    own = [(RAW + name, content) for name, content in carried if name != TRACE]
+    fits = sum(len(name) + len(content or b"") + 10 for name, content in own) <= _HEADER_BYTES
+    return headers + own if fits else headers
 
 
 def _release(place: SourcePartition, session: Session, target: int) -> Out:
