@@ -1,6 +1,6 @@
 """Runs benches, each in a process of its own, and prints their tables. docs/EVIDENCE.md holds what counts of them.
 
-    .venv/bin/python tests/bench/run.py [--json FILE] [line] [serve] [copy] [api] [parts] [sources]
+    .venv/bin/python tests/bench/run.py [--json FILE] [line] [serve] [copy] [api] [parts] [sources] [neighbours]
                                         [state] [recovery] [quorum] [backlog] [distance] [quiet] [growth]
 
 Without a name it runs those of the first row, which takes about a quarter of an hour on two cores: what a record costs
@@ -38,6 +38,7 @@ BENCHES = {
     "api": "bench_api:api",
     "parts": "bench_parts:parts",
     "sources": "bench_sources:sources",
+    "neighbours": "bench_neighbours:neighbours",
     "state": "run:state",
     "recovery": "bench_recovery:recovery",
     "quorum": "bench_quorum:quorum",
@@ -46,7 +47,7 @@ BENCHES = {
     "quiet": "bench_quiet:quiet",
     "growth": "bench_growth:growth",
 }
-USUAL = ("line", "serve", "copy", "api", "parts", "sources")
+USUAL = ("line", "serve", "copy", "api", "parts", "sources", "neighbours")
 LIMIT_S = 1_800.0  # of one bench: it ends what hangs, and leaves time for slow machines
 
 
@@ -105,7 +106,9 @@ def main(words: list[str]) -> int:
         sys.stdout.buffer.write(measure(words[1]))
         return 0
     parser = argparse.ArgumentParser(prog="bench", description=(__doc__ or "").partition("\n")[0])
-    parser.add_argument("benches", nargs="*", metavar="BENCH", help=f"some of {', '.join(BENCHES)}; else the first six")
+    parser.add_argument(
+        "benches", nargs="*", metavar="BENCH", help=f"some of {', '.join(BENCHES)}; else the first seven"
+    )
     parser.add_argument("--json", type=Path, metavar="FILE", help="also write the ratios to this file")
     chosen = parser.parse_args(words)
     if unknown := set(chosen.benches) - set(BENCHES):

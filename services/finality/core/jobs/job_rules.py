@@ -29,7 +29,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping
 
-from finality.core.contracts.contract import Contract, select
+from finality.core.contracts.contract import Contract
+from finality.core.contracts.selectors import TenantContracts
 from finality.core.event import ENDED, Event
 from finality.core.job_key import source_and_kind
 from finality.core.jobs import compensation as compensate
@@ -137,7 +138,8 @@ class JobRules:
         if not contracts:
             return self.state.default(tenant)
         source, kind = source_and_kind(key.rpartition("/")[0])
-        chosen = select(contracts.values(), source, kind, name, labels)
+        assert isinstance(contracts, TenantContracts)
+        chosen = contracts.select(source, kind, name, labels)
         return chosen if chosen is not None else self.state.default(tenant)
 
     def _follow(self, job: Job, contract: Contract) -> Contract:

@@ -18,6 +18,7 @@ from typing import Any
 import msgspec
 
 from finality.core.contracts.contract import Contract, compile_contract, default_contract
+from finality.core.contracts.selectors import TenantContracts
 from finality.core.hashing import DIGEST_BITS, encode, item_sum
 from finality.core.jobs.ageing.forgetting import forget_by_log_time, forget_by_source_time
 from finality.core.jobs.ageing.tenant_limits import TenantLimits
@@ -188,7 +189,7 @@ class State:
 
     def add_contract(self, contract: Contract) -> None:
         """A contract's version becomes the newest of its name."""
-        names = self.latest.setdefault(contract.tenant, {})
+        names = self.latest.setdefault(contract.tenant, TenantContracts())
         before = names.get(contract.name)
         if before is not None:
             self.touch_item(_contract_key(before))
@@ -373,7 +374,7 @@ class State:
             contract = compile_contract(row[1].encode())
             self.contracts[contract.tenant, contract.name, contract.version] = contract
             if row[0]:
-                self.latest.setdefault(contract.tenant, {})[contract.name] = contract
+                self.latest.setdefault(contract.tenant, TenantContracts())[contract.name] = contract
         else:
             raise ValueError(f"state item {key[:40]!r} is of no known kind")
 

@@ -40,6 +40,7 @@ from finality.core.records import Headers
 from finality.sources.base import Source
 from finality.workers.ingest.commits import Commits
 from finality.workers.ingest.map_batch import BatchMapper, Out, PartitionKey, Session, by_job, by_root
+from finality.workers.ingest.rate_windows import RateWindows
 
 __all__ = ["Ingest", "IngestOptions", "PartitionKey", "Roles", "by_job", "by_root"]
 
@@ -48,12 +49,13 @@ _ASK_NS = 2_000_000_000  # between two questions whether there may be packs
 
 class IngestOptions(NamedTuple):
     """batch: records of one poll. silence_s: without acknowledgement before that is said. part: bytes of a rejected
-    record's value that fit into one input record."""
+    record's value that fit into one input record. rates: the events per second of each tenant that has a limit."""
 
     batch: int = 2_000
     poll_s: float = 0.1
     silence_s: float = 10.0
     part: int = 1_048_576
+    rates: Mapping[str, float] = {}
 
 
 class Roles(NamedTuple):
@@ -115,7 +117,8 @@ class Ingest:
         self._packs = False
         self._asked_at = -_ASK_NS
         self.counts: Counter[str] = Counter()
-        self._mapper = BatchMapper(partitions, choose, dict(keys or {}), self._options.part, self.counts)
+        self._rates = RateWindows(self._options.rates)
+        self._mapper = BatchMapper(partitions, choose, dict(keys or {}), self._options.part, self.counts, self._rates)
 
     def step(self) -> int:
         """Read a batch, or go on with the one at hand: map, append, wait a little for acknowledgements, commit.
@@ -157,7 +160,7 @@ class Ingest:
             for place, lag in self._reader.unread().items()
         ]
         found.append(Figure("finality_ingest_seconds", self._times))
-        return [*found, Figure("finality_unacknowledged_records", self._open)]
+        return [*found, *self._rates.figures(), Figure("finality_unacknowledged_records", self._open)]
 
     def close(self) -> None:
         """Leave the group; what was not acknowledged is sent again by the next session."""
