@@ -57,6 +57,13 @@ groups:
           summary: "the clock of voter {{ $labels.replica }} at {{ $labels.site }} is wrong"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
+      - alert: FinalityRetentionNear
+        expr: finality_alerts{alert="RETENTION"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "site {{ $labels.site }}: retention will soon delete records that a service has not read"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
       - alert: FinalityCopyOld
         expr: max by (site, partition) (finality_copy_age_seconds) > 60
         for: 1m

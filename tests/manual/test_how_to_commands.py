@@ -36,6 +36,7 @@ ELSEWHERE = {  # a pattern of the command: the test that runs it, and a text in 
     r"setup resume": ("faults/test_plain_topics_emptied.py", '"resume"'),
     r"dead-letters (show|replay)": ("faults/ingest/test_dead_letters_replayed.py", '"replay"'),
     r"site voters|--replica r2": ("agreement/test_quorum_kept.py", '"site", "voters"'),
+    r"site (add|rebuild|remove)": ("serve/test_site_changes.py", '"site", "rebuild"'),
     r"curl -N": ("stack/api/test_api_served.py", "API.md"),
 }
 PAGES = sorted(

@@ -81,6 +81,8 @@ def run(
     """
     context = context_of(ctx)
     name = site or ("dr" if service.value in ("standby", "copier") else "primary")
+    if not site and len(context.sites) == 1 and service.value not in ("standby", "copier"):
+        name = next(iter(context.sites))
     context.site(name)
     row = COMPONENTS[service.value]
     bound = {"service": service.value, "site": name, **({"replica": replica} if row.has_replica else {})}

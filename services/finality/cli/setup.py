@@ -55,12 +55,15 @@ class LogTime(StrEnum):
 @app.command()
 def apply(
     ctx: typer.Context,
-    partitions: Annotated[int, typer.Option(help="Number of input partitions. It cannot be changed later.")] = 8,
+    partitions: Annotated[int | None, typer.Option(help="Number of input partitions. Default: 8.")] = None,
     log_time: Annotated[
-        LogTime, typer.Option(help="Source of log time: ticks, or events for replays of recorded data.")
-    ] = LogTime.TICKS,
-    active: Annotated[str, typer.Option(help="Site that is active first.")] = "primary",
-    memory_days: Annotated[int, typer.Option(help="How long finished jobs are remembered.")] = 30,
+        LogTime | None,
+        typer.Option(help="Source of log time: ticks (the default), or events for replays of recorded data."),
+    ] = None,
+    active: Annotated[str | None, typer.Option(help="Site that is active first. Default: primary.")] = None,
+    memory_days: Annotated[
+        int | None, typer.Option(help="Days for which finished jobs are remembered. Default: 30.")
+    ] = None,
     acls: Annotated[bool, typer.Option("--acls", help="Also create the Kafka ACLs for each service.")] = False,
     principal: Principals = None,
     no_create: Annotated[
@@ -70,10 +73,13 @@ def apply(
 ) -> None:
     """Create the topics and the genesis record at every site. It is safe to run this again.
 
+    The first four options cannot be changed later, and an existing installation supplies those that you leave out. A
+    site that is new in the configuration is added as with 'finality site add'.
+
     Example: finality setup apply --partitions 8
     """
     context = context_of(ctx)
-    done = apply_setup(context, partitions, log_time.value, active, memory_days, creates=not no_create)
+    done = apply_setup(context, partitions, log_time and log_time.value, active, memory_days, creates=not no_create)
     granted = grant_rights(context, _principals(principal)) if acls else {}
     created = sum(len(topics) for topics in done.created.values())
     if json:

@@ -7,6 +7,7 @@ from typing import Annotated, Any
 import typer
 from msgspec.structs import replace
 
+from finality.cli import site_changes
 from finality.cli.context import context_of
 from finality.cli.output import show_json, show_table
 from finality.cli.site_failback import failback
@@ -28,13 +29,17 @@ from finality.site.status import idle_line, rows_of, tips_of
 
 __all__ = ["app", "judge", "lag", "lag_of"]
 
-app = typer.Typer(no_args_is_help=True, help="Show site status, change voters, and switch the active site.")
+app = typer.Typer(no_args_is_help=True, help="Show site status, change sites and voters, and switch the active site.")
 app.command("fork")(fork)
 app.command("switchover")(switchover)
 app.command("failover")(failover)
 app.command("takeover")(takeover)
 app.command("watch")(watch)
 app.command("failback")(failback)
+app.command("add")(site_changes.add)
+app.command("rebuild")(site_changes.rebuild)
+app.command("remove")(site_changes.remove)
+app.command("accept-loss")(site_changes.accept_loss)
 Wait = Annotated[
     float, typer.Option(help="Seconds to wait until every partition has processed the command; 0 = do not wait.")
 ]
@@ -82,7 +87,9 @@ def status(
 ) -> None:
     """Show partition progress, voter health and open system alerts.
 
-    Exits with 4 if a replica is quarantined, 3 if Kafka or Redis is unreachable, and 1 for any other system alert.
+    Exits with 4 if a replica is quarantined, 3 if Kafka or Redis is unreachable, and 1 for any other problem: a
+    system alert, a site without a quorum of running voters, a standby that is far behind, or a reader that retention
+    will soon overtake.
 
     Example: finality site status
     """
@@ -101,8 +108,9 @@ def judge(found: list[dict[str, Any]]) -> None:
     """Raise what the documents of sites amount to, the gravest first."""
     alerts = [alert for document in found for alert in document["alerts"]]
     away = [line for document in found for line in document["unreachable"]]
-    for line in filter(None, map(idle_line, found)):
-        note(line)  # no failure: so it is before the first start, and scripts ask then
+    problems = [*filter(None, map(idle_line, found)), *(line for row in found for line in row.get("problems", ()))]
+    for line in problems[0 if alerts or away else 1 :]:
+        note(line)
     grave = [alert for alert in alerts if alert["name"] == "QUARANTINED"]
     if grave:
         raise IntegrityFault(
@@ -113,6 +121,8 @@ def judge(found: list[dict[str, Any]]) -> None:
         raise DependencyError(f"{counted(len(away), 'status request')} failed; first: {away[0]}")
     if alerts:
         raise Failed(f"{counted(len(alerts), 'open system alert')}; first: {alerts[0]['text']}")
+    if problems:
+        raise Failed(problems[0])
     debts = [debt for document in found for debt in document.get("debts", ())]
     if debts:
         raise Failed(f"{debts[0]['what']}; {debts[0]['why']}")
@@ -170,7 +180,9 @@ def voters(
         )
     tip = tips_of(handle)[0]
     if tip.voters_of(site) is None:
-        raise UsageError(f"site {site!r} is not in the genesis; use one of {', '.join(row.site for row in tip.sites)}")
+        raise UsageError(
+            f"site {site!r} is not part of the installation; use one of {', '.join(row.site for row in tip.sites)}"
+        )
     if tip.active == handle.home and not blind:
         ready = _living(handle, tuple(names))
         if len(ready) < needed:

@@ -9,6 +9,7 @@ that is why the topic that holds them is compacted.
 | QUARANTINED | a replica computed something else than the quorum | INPUT, FOLD |
 | STALLED | entries wait and nothing is certified or published | VOTERS, SPLIT, REDIS, LEADER, LOG |
 | CLOCK | a machine's clock is far from what a quorum of voters says | FAST, SLOW |
+| RETENTION | a reader still needs records that have used up half of their retention | READER |
 | DIFFERS | a learner says something else than the quorum | class of the first difference |
 
 Nothing is decided by an alert, and none is ever read by a fold.
@@ -22,7 +23,7 @@ from finality.core.hashing import encode
 
 __all__ = ["PASSING", "Alert", "Told", "decode_alert", "encode_alert"]
 
-PASSING = ("STALLED", "CLOCK")  # true only while somebody looks; the others stay true of a replica that was stopped
+PASSING = ("STALLED", "CLOCK", "RETENTION")  # true only while somebody looks; others stay true of a stopped replica
 
 
 class Alert(msgspec.Struct, frozen=True, omit_defaults=True):

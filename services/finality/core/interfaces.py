@@ -5,7 +5,7 @@ Calls that may wait take a bound in seconds; nothing here blocks longer. Errors 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Literal, NamedTuple, Protocol
 
 import msgspec

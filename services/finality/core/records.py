@@ -40,6 +40,7 @@ __all__ = [
     "Headers",
     "Record",
     "SourceMark",
+    "committed_under",
     "decode_copy",
     "decode_place",
     "decode_source",
@@ -185,3 +186,8 @@ class Out(msgspec.Struct, frozen=True, gc=False):
     value: bytes | None
     headers: Headers
     timestamp: int = 0
+
+
+def committed_under(topic_id: str, offset: int, stored_id: str | None) -> int:
+    """A committed offset, or -1 if it was stored for an earlier topic of the same name. Older releases stored no id."""
+    return offset if stored_id in (None, "", topic_id) else -1

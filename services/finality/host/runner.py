@@ -10,7 +10,7 @@ from typing import NamedTuple
 from finality import __version__
 from finality.core.errors import Disposition, Fenced, FinalityError
 from finality.core.interfaces import Level
-from finality.runtime.run_loop import Loop, Stop, patiently, run_steps
+from finality.runtime.run_loop import Loop, Stop, drain, patiently, run_steps
 from finality.runtime.service_log import SERVICE_LOG, ServiceLog
 from finality.runtime.telemetry.collect import ServiceMetrics
 from finality.runtime.telemetry.pulse import Pulse
@@ -91,6 +91,7 @@ class Runner:
             self.metrics.watch(loop)
             self._report("running", "is running", version=__version__)
             run_steps(loop.step, self.log, self.pulse, self._stop)
+            drain(loop)
         finally:
             loop.close()
         self._report("stopped", "has stopped")

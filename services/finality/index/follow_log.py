@@ -18,7 +18,7 @@ from finality.core.results.achievement import Achieved
 from finality.core.results.read_model import Checkpoint, decode_checkpoint, encode_checkpoint
 from finality.index.tables import open_tables
 from finality.index.write_index import Change, Ended, IndexWriter, Mark, change_of, ended_of, remembered
-from finality.kafka.client.read_to_end import end_offsets
+from finality.kafka.client.read_to_end import describe, end_offsets
 from finality.site.log_reader import LogReader, open_log, origin_of, start_at, view_of
 from finality.site.open_site import OpenSite
 
@@ -123,6 +123,7 @@ def follow_site(site: OpenSite, path: Path, tell: Tell, other: Other = lambda pa
     Raises `UsageError`, `DependencyError`.
     """
     history = f"{site.genesis.nonce} {site.home.site} {site.home.generation} {site.names.topic('log')}"
+    history += " " + describe(site.kafka, site.names.topic("log"))[0]  # A replaced cluster has other offsets.
     writer = IndexWriter(open_tables(path, history))
     partitions = range(site.genesis.partitions)
     known, ends = writer.marks(), end_offsets(site.kafka, site.names.topic("log"), partitions)

@@ -13,8 +13,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from finality.core.errors import DependencyError, IntegrityFault
-from finality.core.log.copying import Tail, carried
-from finality.core.records import COPY, CopyMark, Record, decode_copy
+from finality.core.log.copying import Tail, carried, rebuild_advice
+from finality.core.records import COPY, KIND, SEED, CopyMark, Record, decode_copy
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import end_offsets, read_to_end, start_offsets
 
@@ -46,8 +46,7 @@ def resume_copy(
     if last is None:
         return Resume(0, end)
     if mark is None or last is not copied:
-        since = mark if mark is not None else CopyMark(0, -1)
-        return Resume(_behind_copy_of(source, names[0], partition, tail.place, since), end)
+        return Resume(_behind_copy_of(source, names[0], partition, tail, mark), end)
     assert copied is not None
     there = _record_at(source, names[0], partition, mark.offset)
     if there is not None and _content(there) != _content(copied):
@@ -60,19 +59,37 @@ def resume_copy(
     return Resume(mark.offset + 1, end)
 
 
-def _behind_copy_of(source: KafkaSettings, topic: str, partition: int, place: int, since: CopyMark) -> int:
-    """The offset behind the first record that was copied to the source as this place. since: a place before it, and
-    where that lies at the source; each place in between takes one record or more."""
-    first = start_offsets(source, topic, (partition,))[partition]
-    start = max(first, since.offset + place - since.position)
+def _behind_copy_of(source: KafkaSettings, topic: str, partition: int, tail: Tail, since: CopyMark | None) -> int:
+    """The offset behind the first record that was copied to the source as the tail's place. since: a place before it,
+    and where that lies at the source; each place in between takes one record or more."""
+    first, place = start_offsets(source, topic, (partition,))[partition], tail.place
+    since = since or _first_copy(source, topic, partition, first)
+    is_gone = first > 0  # until an earlier copy shows that the source reaches back far enough
+    start = first if since is None else max(first, since.offset + place - since.position)
     for record in read_to_end(source, topic, partition, start):
         mark = _mark_of(record)
         if mark is not None and mark.position == place:
             return record.offset + 1
+        is_gone = is_gone and (mark is None or mark.position > place)
+    if is_gone and (since is None or since.offset < first or since.position > place):
+        raise IntegrityFault(
+            "RETENTION_OVERTOOK",
+            f"topic {topic} at {source.servers}, partition {partition} no longer reaches back to record {place}, where "
+            f"the standby ends; {rebuild_advice(tail.home.site)}",
+        )
     raise DependencyError(
         f"topic {topic} at {source.servers}, partition {partition} does not yet contain record {place}, which the new "
         "standby has; waiting for replication in the other direction"
     )
+
+
+def _first_copy(source: KafkaSettings, topic: str, partition: int, first: int) -> CopyMark | None:
+    """The place and offset of the source's first record, if that is a copy. A seeded site starts at a later place."""
+    for record in read_to_end(source, topic, partition, first):
+        if (KIND, SEED) not in record.headers:
+            mark = _mark_of(record)
+            return None if mark is None else CopyMark(mark.position, record.offset)
+    return None
 
 
 def _mark_of(record: Record | None) -> CopyMark | None:

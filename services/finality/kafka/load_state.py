@@ -6,7 +6,8 @@ while one reads, a later flush may come, and the log cleaner may take what it re
 concluded.
 
 What cannot be gone on from is named. Then the whole input is folded again, if it is still there with the whole log;
-if not, there is no sound way on, and the service ends with the reason.
+if not, the service ends with the reason. Where only input is missing, it continues once an operator has accepted that
+loss (`core/quorum/lost_input.py`).
 
 A log that ends before what a flush or a plain topic has seen of it has lost what was certified (L7); nothing is written
 then, even where folding the input again would give the same.
@@ -21,6 +22,7 @@ from finality.core.errors import DependencyError, IntegrityFault
 from finality.core.jobs.state import State
 from finality.core.log.accept_blocks import Block, LogTip, decode_log_record, first_tip
 from finality.core.log.accept_input import Home, InputTip
+from finality.core.log.copying import rebuild_advice
 from finality.core.log.genesis import decode_genesis
 from finality.core.names import PLAIN_TOPICS, Names
 from finality.core.quorum.check_state import check_input, commit_of, find_block, restore_state
@@ -31,6 +33,8 @@ from finality.core.results.plain_record import index_of
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import end_offsets, first_record, last_records, read_to_end, start_offsets
 from finality.kafka.client.reader import Start as Place
+from finality.kafka.retention.lost_input import Stranded
+from finality.kafka.send_command import read_control
 
 __all__ = [
     "Accepted",
@@ -38,12 +42,15 @@ __all__ = [
     "Verified",
     "accepted_of",
     "begins_with_seed",
+    "certified_state",
     "plain_tails",
     "recover",
+    "stranded_partitions",
     "verified_state",
 ]
 
 _TRIES = 5  # how often a state that does not add up is read on
+_RESTORE = "fail over to another site, or restore this one from an archive"
 
 
 class LoadedReplica(NamedTuple):
@@ -76,16 +83,52 @@ def recover(
     for partition in wanted:
         contents = Contents()
         answer = site.start(partition, contents)
-        if isinstance(answer, str):
+        if not isinstance(answer, str):
+            start, offset = answer[1], answer[0].offset + 1
+        elif (stranded := site.stranded(partition, contents, answer)) is not None:
+            start, offset = _after_loss(stranded), stranded.upto
+        else:
             site.require_beginning(partition, answer)
             found[partition] = LoadedReplica(Replica(genesis, partition, home), 0, 0, 1, answer, contents.records)
             continue
-        marker, start = answer
         replica = Replica.restore(genesis, partition, home, start)
+        replica.needs_checkpoint = offset == site.first_input(partition)
         found[partition] = LoadedReplica(
-            replica, marker.offset + 1, start.block.offset + 1, marker.position, "", contents.records
+            replica, offset, start.block.offset + 1, start.input.position, "", contents.records
         )
     return found
+
+
+def stranded_partitions(
+    settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partitions: Iterable[int]
+) -> list[Stranded]:
+    """The partitions that cannot start because retention deleted input that their saved state does not cover."""
+    wanted = list(partitions)
+    site, found = _Site(settings, names, genesis, home, wanted), []
+    for partition in [one for one in wanted if site.first_input(one)]:
+        contents = Contents()
+        answer = site.start(partition, contents)
+        stranded = site.stranded(partition, contents, answer) if isinstance(answer, str) else None
+        found += [stranded] if stranded is not None else []
+    return found
+
+
+def _after_loss(stranded: Stranded) -> Start:
+    """Raises RETENTION_OVERTOOK, with the command that helps, unless the loss was accepted."""
+    control, home = read_control(stranded.settings, stranded.names), stranded.home
+    loss = control.input_loss(home, stranded.partition)
+    if loss is not None and stranded.is_accepted_by(loss):
+        return stranded.resume(loss, control)
+    remedy = (
+        "to continue without them, run: finality site accept-loss"
+        if control.active == home
+        else rebuild_advice(home.site)
+    )
+    raise IntegrityFault(
+        "RETENTION_OVERTOOK",
+        f"topic {stranded.names.topic('input')} at site {home.site}, partition {stranded.partition}: retention deleted "
+        f"the offsets {stranded.since} to {stranded.upto - 1}, which the saved state does not cover; {remedy}",
+    )
 
 
 class Accepted(NamedTuple):
@@ -116,7 +159,7 @@ def accepted_of(
             contents.read(record.key, record.value)
         answer = site.place(partition, contents)
         if isinstance(answer, str):
-            site.require_beginning(partition, answer)
+            site.require_beginning(partition, answer, rebuild_advice(home.site))
             found[partition] = Accepted(InputTip(), 0, first_tip(genesis, decode_genesis(genesis), partition), 0, 0)
             continue
         marker, block = answer
@@ -141,6 +184,17 @@ def verified_state(settings: KafkaSettings, names: Names, genesis: bytes, home: 
     """
     contents = Contents()
     answer = _Site(settings, names, genesis, home, (partition,)).start(partition, contents)
+    return answer if isinstance(answer, str) else Verified(answer[0], answer[1].block, contents, answer[1].state)
+
+
+def certified_state(
+    settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partition: int
+) -> Verified | str:
+    """As `verified_state`, for readers of the certified log, who do not need the input that follows the state."""
+    contents = Contents()
+    site = _Site(settings, names, genesis, home, (partition,))
+    site.needs_input = False
+    answer = site.start(partition, contents)
     return answer if isinstance(answer, str) else Verified(answer[0], answer[1].block, contents, answer[1].state)
 
 
@@ -173,6 +227,7 @@ class _Site:
         self._genesis = genesis
         self._home = home
         self._partitions = partitions
+        self.needs_input = True
         self._firsts = {kind: start_offsets(settings, names.topic(kind), partitions) for kind in ("input", "log")}
         self._ends = {kind: end_offsets(settings, names.topic(kind), partitions) for kind in ("input", "log")}
         self._stable = self._state_ends(partitions)
@@ -215,8 +270,29 @@ class _Site:
         block = self._block(partition, marker)
         if isinstance(block, str):
             return block
+        if not self.needs_input or marker.offset + 1 == self.first_input(partition):
+            return marker, block  # In the second case, retention deleted only what the state covers.
         reason = check_input(self._record("input", partition, marker.offset), self._home, marker)
         return reason or (marker, block)
+
+    def first_input(self, partition: int) -> int:
+        """The first retained offset of the input."""
+        return self._firsts["input"][partition]
+
+    def stranded(self, partition: int, contents: Contents, reason: str) -> Stranded | None:
+        """What is left to continue from, if `start` failed for `reason` only because input is missing."""
+        first = self.first_input(partition)
+        found = Stranded(self._settings, self._names, self._genesis, self._home, partition, None, 0, first)
+        if reason == "NO_FLUSH":
+            is_seeded = first and begins_with_seed(self._settings, self._names, partition)
+            return found if first and not is_seeded and not self._firsts["log"][partition] else None
+        marker = commit_of(contents, self._genesis, partition)
+        if reason != "INPUT_GONE" or isinstance(marker, str) or marker.offset >= first:
+            return None
+        block, state = self._block(partition, marker), restore_state(contents, self._genesis, marker)
+        if isinstance(block, str) or isinstance(state, str):
+            return None
+        return found._replace(saved=Start(state, marker.chain, marker.after, block), since=marker.offset + 1)
 
     def _check(self, partition: int, contents: Contents) -> tuple[CommitRecord, Start] | str:
         answer = self.place(partition, contents)
@@ -261,7 +337,7 @@ class _Site:
             return None
         return next(iter(read_to_end(self._settings, topic, partition, offset, upto=offset + 1)), None)
 
-    def require_beginning(self, partition: int, reason: str) -> None:
+    def require_beginning(self, partition: int, reason: str, remedy: str = _RESTORE) -> None:
         """Raise RETENTION_OVERTOOK unless input and log are there from their first record on."""
         if reason == "NO_FLUSH" and begins_with_seed(self._settings, self._names, partition):
             raise DependencyError(
@@ -274,7 +350,7 @@ class _Site:
                     "RETENTION_OVERTOOK",
                     f"topic {self._names.topic(kind)} at {self._settings.servers}, partition {partition} starts at "
                     f"offset {offsets[partition]}, and {self._names.topic('state')} does not cover the deleted "
-                    f"records ({reason}); restore the topics from the other site, and raise retention",
+                    f"records ({reason}); {remedy}",
                 )
 
     def require_what_is_plain(self) -> None:

@@ -16,7 +16,7 @@ from finality.core.log.read_entries import LogStart
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import start_offsets
-from finality.kafka.load_state import Verified, begins_with_seed, verified_state
+from finality.kafka.load_state import Verified, begins_with_seed, certified_state
 from finality.kafka.read_backwards import blocks_before
 
 __all__ = ["last_state", "resume_log"]
@@ -30,7 +30,7 @@ def last_state(
     Raises `IntegrityFault`: RETENTION_OVERTOOK for a needed one that is not there, LOG_SHRUNK as `recover` does;
     `DependencyError` while the site is being begun with a state.
     """
-    found = verified_state(settings, names, genesis, home, partition)
+    found = certified_state(settings, names, genesis, home, partition)
     if not isinstance(found, str):
         return found
     if not needed:

@@ -1,31 +1,78 @@
-"""What a derived topic holds, and the input record behind a dead letter.
+"""Where a projector continues in an output topic.
 
 The tail of a plain topic is its last committed record: its index says where the projector goes on. A partition that
 lost all its records to retention has no tail any more, and starting again from nothing would publish everything twice;
-so that is a named fault, and a person has to say how far its readers came: `resume_plain` writes that down as a mark.
-(It does not happen by itself: digest marks reach every partition at least hourly while a projector runs.)
+so the projector's own report is used (`retention/`). Without one, a person has to say how far the topic's
+readers came: `resume_plain` writes that down as a mark. While a projector runs, digest marks reach every partition at
+least hourly, so no partition is emptied.
 """
 
 from __future__ import annotations
 
-from hashlib import sha256
+from collections.abc import Collection
 from time import monotonic, sleep
+from typing import NamedTuple
 
-from finality.core.errors import DependencyError, FinalityError, IntegrityFault, UsageError
-from finality.core.log.packs import single_records
-from finality.core.records import COPY, KIND, SEED, Out, Record, decode_copy
+from finality.core.errors import DependencyError, IntegrityFault, UsageError
+from finality.core.names import PLAIN_TOPICS, Names
+from finality.core.records import Out
 from finality.core.results.plain_record import index_of
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.read_to_end import RecordPicker, last_records, read_to_end, start_offsets
+from finality.kafka.client.read_to_end import end_offsets, last_records, start_offsets
 from finality.kafka.client.transaction import KafkaTransactionSink
+from finality.kafka.retention.input_records import InputRecords
+from finality.kafka.retention.output_progress import Published, read_progress
 
-__all__ = ["InputRecords", "plain_tail", "resume_plain"]
-
-_SCAN = 100_000
+__all__ = ["Emptied", "InputRecords", "emptied_outputs", "plain_tail", "resume_plain"]
 
 
-def plain_tail(settings: KafkaSettings, topic: str, partition: int) -> int:
-    """The greatest index that a plain topic's partition holds, 0 when nothing was ever written.
+class Emptied(NamedTuple):
+    """An output partition that retention has emptied. end: its end offset. report: the projector's last one."""
+
+    kind: str
+    topic: str
+    partition: int
+    end: int
+    report: Published | None
+
+    @property
+    def is_exact(self) -> bool:
+        """Whether nothing was written after the report."""
+        return self.report is not None and self.report.end == self.end
+
+    def resume_after(self) -> int:
+        """The last index that was published. Raises `IntegrityFault` (TAIL_GONE) if it is not known."""
+        where = f"topic {self.topic}, partition {self.partition} was emptied by retention"
+        if self.report is None:
+            raise IntegrityFault(
+                "TAIL_GONE",
+                f"{where}. Specify the last index that its consumers read: finality setup resume {self.kind} "
+                f"--partition {self.partition} --after INDEX",
+            )
+        if not self.is_exact:
+            raise IntegrityFault(
+                "TAIL_GONE",
+                f"{where}, and some entries after index {self.report.index} may have been published already; to "
+                "publish them again, run: finality site accept-loss",
+            )
+        return self.report.index
+
+
+def emptied_outputs(settings: KafkaSettings, names: Names, partitions: Collection[int]) -> list[Emptied]:
+    """The output partitions that once held records and hold none now."""
+    found = []
+    for kind in PLAIN_TOPICS:
+        topic = names.topic(kind)
+        cut = [partition for partition, first in start_offsets(settings, topic, partitions).items() if first]
+        empty = [partition for partition in cut if not last_records(settings, topic, partition, 1, "read_committed")]
+        found += [(kind, topic, *row) for row in end_offsets(settings, topic, empty).items()] if empty else []
+    reports = read_progress(settings, names) if found else {}
+    return [Emptied(kind, topic, one, end, reports.get((topic, one))) for kind, topic, one, end in found]
+
+
+def plain_tail(settings: KafkaSettings, topic: str, partition: int, names: Names | None = None) -> int:
+    """The greatest index that a plain topic's partition holds, 0 when nothing was ever written. With `names`, an
+    emptied partition continues from the projector's last report.
 
     Raises `IntegrityFault` (TAIL_GONE, FOREIGN_RECORD).
     """
@@ -33,11 +80,10 @@ def plain_tail(settings: KafkaSettings, topic: str, partition: int) -> int:
     if not found:
         if start_offsets(settings, topic, (partition,))[partition] == 0:
             return 0
-        raise IntegrityFault(
-            "TAIL_GONE",
-            f"topic {topic} at {settings.servers}, partition {partition} was emptied by retention. Specify the last "
-            "index that its consumers read: finality setup resume TOPIC --partition P --after INDEX",
-        )
+        kind = next((kind for kind in PLAIN_TOPICS if f".{kind}" in topic), "TOPIC")
+        report = read_progress(settings, names).get((topic, partition)) if names is not None else None
+        end = end_offsets(settings, topic, (partition,))[partition]
+        return Emptied(kind, topic, partition, end, report).resume_after()
     index = index_of(found[-1].headers)
     if index is None:
         raise IntegrityFault(
@@ -86,68 +132,3 @@ def resume_plain(
         f"topic {topic} at {settings.servers} did not accept the resume marker within {timeout_s:g} s; run the "
         "command again"
     )
-
-
-class InputRecords:
-    """Accepted input records by position, found by the hash of their value: for dead letters, which come in bursts.
-
-    Every accepted record takes an offset, so it lies at offset position - 1 or behind it, as far as ignored records
-    push it; how far is remembered, since it only grows. A site that began with a verified state holds no record of a
-    lower position than its first copy, which says where that lies.
-    """
-
-    def __init__(self, settings: KafkaSettings, topic: str) -> None:
-        self._settings = settings
-        self._topic = topic
-        self._pickers: dict[int, RecordPicker] = {}
-        self._pushed: dict[int, int] = {}
-        self._least: dict[int, int] = {}
-
-    def find(self, partition: int, position: int, digest: str) -> Record:
-        """The record at a position. Raises `IntegrityFault` (INPUT_GONE)."""
-        if partition not in self._pickers:
-            self._pickers[partition] = RecordPicker(self._settings, self._topic, partition)
-            self._pushed[partition] = self._least[partition] = self._least_push(partition)
-        first = position - 1 + self._pushed[partition]
-        record = self._pick(partition, first, digest)
-        if record is None:
-            record = self._search(partition, position, position - 1 + self._least[partition], digest)
-        self._pushed[partition] = record.offset - (position - 1)
-        return record
-
-    def _least_push(self, partition: int) -> int:
-        """By how much a record lies behind offset position - 1 at least; below 0 where a site began late."""
-        for record in read_to_end(self._settings, self._topic, partition):
-            mark = decode_copy(dict(record.headers).get(COPY))
-            if mark is not None:
-                return min(0, record.offset - (mark.position - 1))
-            if (KIND, SEED) not in record.headers:
-                break
-        return 0
-
-    def _pick(self, partition: int, offset: int, digest: str) -> Record | None:
-        try:
-            record = self._pickers[partition].read(offset)
-        except FinalityError:
-            return None  # the search will say what is wrong
-        return _named(record, digest)
-
-    def _search(self, partition: int, position: int, offset: int, digest: str) -> Record:
-        first = max(offset, start_offsets(self._settings, self._topic, (partition,))[partition])
-        for seen, record in enumerate(read_to_end(self._settings, self._topic, partition, first)):
-            found = _named(record, digest)
-            if found is not None:
-                return found
-            if seen > _SCAN:
-                break
-        raise IntegrityFault(
-            "INPUT_GONE",
-            f"topic {self._topic} at {self._settings.servers}, partition {partition} no longer contains the record at "
-            f"position {position}, which a dead letter needs; the projector was down for longer than the topic's "
-            "retention",
-        )
-
-
-def _named(record: Record, digest: str) -> Record | None:
-    """The record with this hash, where it lies: in a pack, perhaps."""
-    return next((one for one in single_records((record,)) if sha256(one.value or b"").hexdigest() == digest), None)

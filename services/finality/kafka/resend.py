@@ -61,7 +61,9 @@ def reoffer(
     groups: dict[SourceOffset, list[Letter]] = defaultdict(list)
     done: list[Sent] = []
     for letter in letters:
-        if letter.origin is None or not (to or letter.origin.topic_id in topics):
+        if letter.entry.get("length") and not letter.value and letter.origin is None:
+            done.append(Sent((letter.place,), "", -1, "retention deleted its record; send the event again"))
+        elif letter.origin is None or not (to or letter.origin.topic_id in topics):
             done.append(
                 Sent((letter.place,), "", -1, "its source topic no longer exists; specify another one with --to")
             )

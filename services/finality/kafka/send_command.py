@@ -19,7 +19,7 @@ from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import read_to_end
 
-__all__ = ["append_command", "read_control"]
+__all__ = ["append_command", "copy_control", "read_control"]
 
 _TIMEOUT_S = 15.0
 
@@ -30,6 +30,28 @@ def read_control(settings: KafkaSettings, names: Names) -> ControlLog:
     for record in read_to_end(settings, names.control, 0):
         log.read(record)
     return log
+
+
+def copy_control(
+    source: KafkaSettings, target: KafkaSettings, names: Names, upto: tuple[int, int] | None = None
+) -> None:
+    """Give a control topic the genesis and the commands that it lacks, with their headers and timestamps.
+
+    upto: the (epoch, number) of the last command to copy. Safe to repeat. Raises `DependencyError`.
+    """
+    known, read = read_control(target, names), ControlLog()
+    appender = KafkaAppender(target, names.control, message_timeout_s=_TIMEOUT_S)
+    try:
+        for record in read_to_end(source, names.control, 0):
+            before = read.last
+            read.read(record)
+            is_missing = read.last != before and known.last < read.last <= (upto or read.last)
+            if is_missing or (record.offset == 0 and known.genesis is None):
+                appender.append(0, None, record.value, record.headers, record.timestamp)
+        if appender.flush(_TIMEOUT_S) or any(report.error for report in appender.poll()):
+            raise DependencyError(f"{names.control} at {target.servers} did not accept the command; run it again")
+    finally:
+        appender.close()
 
 
 def append_command(

@@ -14,6 +14,8 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "load": "finality.site.contracts:load",
         "rehearse": "finality.site.rehearsal:rehearse",
     },
+    "finality.kafka.plain_topics": {name: f"finality.core.records:{name}" for name in ("COPY", "KIND", "SEED")},
+    "finality.site.takeover.order": {name: f"finality.core.records:{name}" for name in ("COMMAND", "KIND")},
     "finality.cli.setup": {
         "SOURCES": "finality.sources.registry:SOURCES",
     },

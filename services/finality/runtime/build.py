@@ -28,7 +28,7 @@ from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.seed_site import Seeder, Side
 from finality.kafka.setup.topic_plan import copy_limit, write_limit
 from finality.runtime.build_ingest import ingest_of
-from finality.runtime.elsewhere import lag_watch_of, others_of
+from finality.runtime.elsewhere import lag_watch_of, others_of, retention_watch_of
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_copier_start, require_start
 from finality.runtime.telemetry.traces import TracedInput, Traces
@@ -119,6 +119,7 @@ def _ports_of(
         open_state=None if site.is_mirrored else lambda partition, tell: state_sink_of(site, partition, tell),
         alerts=KafkaAlerts(site.kafka, names, replica, SERVICE_LOG),
         others=others,
+        retention=retention_watch_of(site),
     )
 
 

@@ -7,13 +7,16 @@ from functools import partial
 
 from finality.clock import SystemClock
 from finality.core.interfaces import NoStepHook, StepHook
+from finality.core.log.input_loss import InputLoss
 from finality.core.log.read_entries import LogStart, LogView
 from finality.kafka.client.transaction import KafkaTransactionSink
 from finality.kafka.load_state import plain_tails
 from finality.kafka.log_start import resume_log
-from finality.kafka.plain_topics import InputRecords, plain_tail
+from finality.kafka.plain_topics import InputRecords, emptied_outputs, plain_tail
+from finality.kafka.send_command import read_control
 from finality.kafka.setup.topic_plan import write_limit
 from finality.runtime.build import slot_of
+from finality.runtime.report_progress import ProgressReports
 from finality.runtime.run_loop import Loop, Together
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_start
@@ -30,7 +33,8 @@ _AHEAD = 100  # batches that a plain topic's sink takes while a transaction is u
 def projector_of(site: OpenSite, slot: str, probe: StepHook | None = None) -> Loop:
     """What the projector's process does: plain topics, and the table of jobs where a Redis is named."""
     plain = plain_projector_of(site, slot, probe)
-    return Together(plain, read_model_writer_of(site, slot)) if site.redis.all else plain
+    table = [read_model_writer_of(site, slot)] if site.redis.all else []
+    return Together(plain, *table, ProgressReports(site, plain))
 
 
 def plain_projector_of(site: OpenSite, slot: str, probe: StepHook | None = None) -> Projector:
@@ -40,6 +44,8 @@ def plain_projector_of(site: OpenSite, slot: str, probe: StepHook | None = None)
     kafka, names = site.kafka, site.names
     partitions = slot_of(slot, site.genesis.partitions)
     tails = plain_tails(kafka, names, partitions)
+    for row in emptied_outputs(kafka, names, partitions):
+        tails[row.partition][row.kind] = row.resume_after()
     starts = {partition: _start_of(site, partition, tails[partition]) for partition in partitions}
     late = [
         (topic, partition)
@@ -55,7 +61,7 @@ def plain_projector_of(site: OpenSite, slot: str, probe: StepHook | None = None)
             name,
             partition,
             names.transactional_id("projector", topic, partition),
-            lambda: plain_tail(kafka, name, partition),
+            lambda: plain_tail(kafka, name, partition, names),
             max_bytes=write_limit(topic),
             ahead=_AHEAD,
         )
@@ -69,11 +75,15 @@ def plain_projector_of(site: OpenSite, slot: str, probe: StepHook | None = None)
         {partition: LogView(site.genesis_value, partition, site.home, start) for partition, start in starts.items()},
         log,
         open_sink,
-        InputRecords(kafka, names.topic("input")).find,
+        InputRecords(kafka, names.topic("input"), partial(_accepted_loss, site)).find,
         clock,
         probe if probe is not None else NoStepHook(),
         late=late,
     )
+
+
+def _accepted_loss(site: OpenSite, partition: int) -> InputLoss | None:
+    return read_control(site.kafka, site.names).input_loss(site.home, partition)
 
 
 def _start_of(site: OpenSite, partition: int, tails: dict[str, int]) -> LogStart | None:

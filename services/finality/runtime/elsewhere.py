@@ -5,23 +5,33 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import closing
 
-from finality.core.errors import FinalityError, Retry, UsageError
+from finality.core.errors import FinalityError, IntegrityFault, Retry, UsageError
 from finality.core.hashing import stream_id
 from finality.core.interfaces import Clock, LagWatch, NoLagWatch, NoOtherSites, OtherSites
 from finality.core.log.source_places import least_offsets
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.other_sites import KafkaOtherSites
+from finality.kafka.retention.margin import Cluster, RetentionWatch, copy_warnings, reader_warnings
 from finality.kafka.send_command import read_control
 from finality.kafka.source_lag import KafkaLagWatch
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.fork.opening import find_opening
 from finality.site.fork.parting import follow_new
 from finality.site.fork.partition import KafkaPartition
+from finality.site.fork.report import Takeover
 from finality.site.open_site import OpenSite, open_site
 from finality.site.status import tips_of
 from finality.site.takeover.failback import left_by
 
-__all__ = ["LagEverywhere", "is_open_at", "lag_watch_of", "others_of", "owed_by", "reads_packs_at"]
+__all__ = [
+    "LagEverywhere",
+    "is_open_at",
+    "lag_watch_of",
+    "others_of",
+    "owed_by",
+    "reads_packs_at",
+    "retention_watch_of",
+]
 
 
 def others_of(site: OpenSite, clock: Clock) -> OtherSites:
@@ -63,6 +73,25 @@ class LagEverywhere:
         return next(filter(None, [watch.held() for watch in self._rest]), "")
 
 
+def retention_watch_of(site: OpenSite) -> RetentionWatch:
+    """Watches the readers of an active site, including the copiers of the other sites."""
+
+    def look() -> list[str]:
+        here = Cluster(site.name, site.kafka, site.names)
+        found = reader_warnings(here)
+        for name in [name for name, row in site.context.sites.items() if name != site.name and row.fed_by == "copier"]:
+            try:
+                other = open_site(site.context, name)
+                found += copy_warnings(here, Cluster(name, other.kafka, other.names))
+            except FinalityError as error:
+                found.append(
+                    f"RETENTION: the position of the standby {name} is unknown ({error}); check that it is running"
+                )
+        return found
+
+    return RetentionWatch(look)
+
+
 def is_open_at(site: OpenSite) -> Callable[[int], bool]:
     """Whether a site's log names it as active in every partition; so its input does, too."""
 
@@ -96,21 +125,33 @@ def owed_by(origin: OpenSite, site: OpenSite) -> Callable[[], dict[tuple[str, in
             left = left_by(site.genesis_value, control.commands, origin.name)
         except UsageError:
             return {}  # it has not led yet: nothing of it is older than the committed offsets
+        if left.sides.new != site.home:
+            return {}  # Another site, or other topics, took over from it and have read what it left.
         old = open_site(origin.context, origin.name, left.sides.old.generation)
         found: dict[tuple[str, int], int] = {}
         for number in range(site.genesis.partitions):
-            with (
-                closing(KafkaPartition(site.kafka, site.names.topic("log"), number)) as log,
-                closing(KafkaPartition(site.kafka, site.names.topic("input"), number)) as inputs,
-                closing(KafkaPartition(old.kafka, old.names.topic("input"), number)) as left_there,
-            ):
-                opening = find_opening(log, stream_id(site.genesis_value, number), left.epoch)
-                if opening is None:
-                    raise Retry(f"partition {number} of {site.name} has not yet certified that the site is active")
-                copied = follow_new(inputs, opening, left.sides).copied
-                rest = left_there.read(max(copied + 1, left_there.start), left_there.end)
-                for place, offset in least_offsets(rest, opening.marks).items():
-                    found[place] = min(found.get(place, offset), offset)
+            try:
+                offsets = _not_copied(old, site, left, number)
+            except IntegrityFault as error:
+                if error.name != "RETENTION_OVERTOOK":
+                    raise
+                continue  # The takeover is older than the input's retention, or the old topics were deleted.
+            for place, offset in offsets.items():
+                found[place] = min(found.get(place, offset), offset)
         return found
 
     return owed
+
+
+def _not_copied(old: OpenSite, site: OpenSite, left: Takeover, number: int) -> dict[tuple[str, int], int]:
+    """The least source offsets in the records of one input partition that only the old site has."""
+    with (
+        closing(KafkaPartition(site.kafka, site.names.topic("log"), number)) as log,
+        closing(KafkaPartition(site.kafka, site.names.topic("input"), number)) as inputs,
+        closing(KafkaPartition(old.kafka, old.names.topic("input"), number)) as left_there,
+    ):
+        opening = find_opening(log, stream_id(site.genesis_value, number), left.epoch)
+        if opening is None:
+            raise Retry(f"partition {number} of {site.name} has not yet certified that the site is active")
+        copied = follow_new(inputs, opening, left.sides).copied
+        return least_offsets(left_there.read(max(copied + 1, left_there.start), left_there.end), opening.marks)

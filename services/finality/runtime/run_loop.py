@@ -11,16 +11,17 @@ import signal
 import sys
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from types import FrameType
 from typing import Protocol, TypeVar
 
 from finality.clock import SystemClock
-from finality.core.errors import Disposition, FinalityError
+from finality.core.errors import DependencyError, Disposition, FinalityError
 from finality.core.figures import Figure
 from finality.runtime.service_log import ServiceLog, plain_lines
 from finality.runtime.telemetry.pulse import Pulse
 
-__all__ = ["Loop", "Stop", "SystemClock", "Together", "patiently", "run_loop", "run_steps", "spare_collector"]
+__all__ = ["Loop", "Stop", "SystemClock", "Together", "drain", "patiently", "run_loop", "run_steps", "spare_collector"]
 
 T = TypeVar("T")
 
@@ -52,6 +53,12 @@ class Loop(Protocol):
         """Free what it holds."""
 
 
+def drain(loop: Loop) -> None:
+    """After a request to stop, let a loop that has a `drain` method save its position. This takes a bounded time."""
+    with suppress(DependencyError):  # The next start then continues from what was saved before.
+        getattr(loop, "drain", lambda: None)()
+
+
 class Together:
     """Several loops of one process, each with its step in turn."""
 
@@ -65,6 +72,11 @@ class Together:
     def figures(self) -> list[Figure]:
         """Those of all."""
         return [figure for loop in self.loops for figure in loop.figures()]
+
+    def drain(self) -> None:
+        """Drain each."""
+        for loop in self.loops:
+            drain(loop)
 
     def close(self) -> None:
         """Close each."""

@@ -7,12 +7,33 @@ from typing import Any
 
 from finality.core.log.commands import CommandRecord
 from finality.kafka.client.group import progress_of
+from finality.kafka.client.read_to_end import start_offsets
 from finality.kafka.send_command import read_control
+from finality.kafka.setup.whole_namespace import topic_names
 from finality.kafka.source_marks import offset_behind
 from finality.site.leading import give_command
 from finality.site.open_site import OpenSite
 
-__all__ = ["close_gap"]
+__all__ = ["close_gap", "source_gaps"]
+
+
+def source_gaps(site: OpenSite) -> list[dict[str, Any]]:
+    """The open gaps of all source topics, each as `close_gap` describes it."""
+    found = []
+    for topic in topic_names(site.kafka, site.names.raw("")):
+        cut = [partition for partition, first in start_offsets(site.kafka, topic).items() if first]
+        found += [_gap_of(site, topic, partition)[0] for partition in cut]
+    return [gap for gap in found if gap["since"] < gap["upto"]]
+
+
+def _gap_of(site: OpenSite, topic: str, partition: int) -> tuple[dict[str, Any], str]:
+    """The gap, which may be empty, and the topic's id."""
+    stood = partial(offset_behind, site.kafka, site.names)
+    standing = progress_of(site.kafka, site.names.group("ingest"), topic, partition, stood)
+    closed = read_control(site.kafka, site.names)  # perhaps ingest has not passed a gap that was closed already
+    since = closed.over_gaps(standing.topic_id, partition, standing.committed)
+    gap = {"closed": False, "partition": partition, "since": since, "topic": topic, "upto": standing.first}
+    return gap, standing.topic_id
 
 
 def close_gap(site: OpenSite, source: str, partition: int) -> dict[str, Any]:
@@ -20,13 +41,8 @@ def close_gap(site: OpenSite, source: str, partition: int) -> dict[str, Any]:
 
     Raises `UsageError` for a source or partition that does not exist.
     """
-    topic = site.names.raw(source)
-    stood = partial(offset_behind, site.kafka, site.names)
-    standing = progress_of(site.kafka, site.names.group("ingest"), topic, partition, stood)
-    upto = standing.first
-    closed = read_control(site.kafka, site.names)  # perhaps ingest has not passed a gap that was closed already
-    since = closed.over_gaps(standing.topic_id, partition, standing.committed)
-    gap = {"closed": False, "partition": partition, "since": since, "topic": topic, "upto": upto}
+    gap, topic_id = _gap_of(site, site.names.raw(source), partition)
+    since, upto = gap["since"], gap["upto"]
     if since >= upto:
         return gap
     give_command(
@@ -37,7 +53,7 @@ def close_gap(site: OpenSite, source: str, partition: int) -> dict[str, Any]:
             op="gap",
             partition=partition,
             since=since,
-            topic=standing.topic_id,
+            topic=topic_id,
             upto=upto,
         ),
     )

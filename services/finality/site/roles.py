@@ -9,7 +9,8 @@ from finality.core.errors import FinalityError
 from finality.core.interfaces import ActiveSite
 from finality.kafka.send_command import read_control
 from finality.settings import Context
-from finality.site.open_site import open_site
+from finality.site.changes.readiness import problems_of
+from finality.site.open_site import OpenSite, open_site
 from finality.site.status import status_of
 
 __all__ = ["Said", "roles_of", "statuses_of"]
@@ -26,6 +27,7 @@ class Said(NamedTuple):
 def statuses_of(context: Context, names: Sequence[str]) -> list[dict[str, Any]]:
     """The documents of these sites, see `schemas/cli/site-status.json`."""
     said: dict[str, Said] = {}
+    opened: dict[str, OpenSite] = {}
     for name in context.sites:
         try:
             site = open_site(context, name)
@@ -33,9 +35,12 @@ def statuses_of(context: Context, names: Sequence[str]) -> list[dict[str, Any]]:
         except FinalityError:
             continue  # its own document says why
         if control.leads is not None:
+            opened[name] = site
             said[name] = Said(control.leads, control.is_forced, site.names.generation)
     documents = [status_of(context, name) for name in names]
-    return [{**document, **roles_of(document["site"], document["active"], said)} for document in documents]
+    documents = [{**document, **roles_of(document["site"], document["active"], said)} for document in documents]
+    active = opened.get(max(said.values()).leads.site) if said else None
+    return [{**row, "problems": problems_of(row, opened.get(row["site"]), active)} for row in documents]
 
 
 def roles_of(name: str, names_itself: bool | None, said: Mapping[str, Said]) -> dict[str, Any]:

@@ -7,15 +7,16 @@ asked is named, and what follows from it is null.
 from __future__ import annotations
 
 import time
+from collections.abc import Iterable
+from contextlib import suppress
 from typing import Any
 
 import msgspec
 
-from finality.core.errors import FinalityError
+from finality.core.errors import FinalityError, UsageError
 from finality.core.log.accept_blocks import LogTip, first_tip
-from finality.core.log.accept_input import Home
-from finality.core.log.commands import CommandRecord
 from finality.core.log.log_end import tip_of_tail
+from finality.core.quorum.state_topic import decode_commit
 from finality.core.quorum.votes import PartitionView, VoterState, quorum_index
 from finality.core.records import Record
 from finality.kafka.alerts_topic import read_alerts
@@ -39,30 +40,40 @@ def tips_of(site: OpenSite) -> dict[int, LogTip]:
 
 def tails_of(site: OpenSite) -> dict[int, tuple[LogTip, list[Record]]]:
     """The same, with the last records that tell it."""
-    first = first_tip(site.genesis_value, site.genesis, 0)
-    sites, active = first.sites, first.active
-    homes, rules = {1: active}, [sites]
-    for numbered in read_control(site.kafka, site.names).commands:
-        command = msgspec.json.decode(numbered.value, type=CommandRecord)
-        if command.op == "voters" and [row.site for row in command.sites] == [row.site for row in sites]:
-            sites = command.sites
-            rules.append(sites)
-        elif command.op == "epoch":
-            active = homes[command.epoch] = Home(command.site, command.generation)
+    control = read_control(site.kafka, site.names)
+    homes, rules = control.homes, control.rules[-_RULES:]
+    topic, partitions = site.names.topic("log"), range(site.genesis.partitions)
+    tails = {partition: last_records(site.kafka, topic, partition, _TAIL) for partition in partitions}
+    is_cut = any(records and records[0].offset for records in tails.values())
+    if is_cut and control.active != site.home and (saved := _saved_tip(site)) is not None:
+        # A standby's control topic does not get the commands that are given at the active site.
+        homes = {saved.epoch: saved.active, **homes}
+        rules = rules if saved.sites == rules[-1] else [*rules, saved.sites]
     found = {}
-    for partition in range(site.genesis.partitions):
+    for partition, records in tails.items():
         first = first_tip(site.genesis_value, site.genesis, partition)
-        records = last_records(site.kafka, site.names.topic("log"), partition, _TAIL)
         if records and records[0].offset:
-            first = msgspec.structs.replace(first, sites=sites, active=active)
-        found[partition] = tip_of_tail(first, site.home, records, homes, rules[-_RULES:]), records
+            first = msgspec.structs.replace(first, sites=rules[-1], active=homes[max(homes)])
+        found[partition] = tip_of_tail(first, site.home, records, homes, rules), records
     return found
 
 
-def rows_of(site: OpenSite, voters: tuple[str, ...], troubles: list[str]) -> tuple[Views, set[str]]:
-    """What Redis holds of every partition, and whose clock moves. troubles: takes a line for each server that fails."""
+def _saved_tip(site: OpenSite) -> LogTip | None:
+    """The log's tip at the last saved state of one partition, if there is one and this user may read it."""
+    with suppress(UsageError):
+        for record in last_records(site.kafka, site.names.topic("state"), 0, 1, "read_committed"):
+            marker = decode_commit(record.value or b"")
+            return marker.tip if marker is not None else None
+    return None
+
+
+def rows_of(
+    site: OpenSite, voters: tuple[str, ...], troubles: list[str], partitions: Iterable[int] = ()
+) -> tuple[Views, set[str]]:
+    """What Redis holds of every partition, and whose clock moves. troubles: takes a line for each server that fails.
+    partitions: only these are asked."""
     ledger = vote_store_of(site, "status", "status", timeout_s=5.0)
-    reads = dict.fromkeys(range(site.genesis.partitions), voters)
+    reads = dict.fromkeys(partitions or range(site.genesis.partitions), voters)
     try:
         before = after = ledger.exchange((), reads) or {}
         troubles += ledger.troubles

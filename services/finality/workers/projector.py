@@ -154,6 +154,13 @@ class Projector:
             ],
         ]
 
+    def publish_rest(self) -> bool:
+        """Like `step`, but reads no more of the log. Returns True once everything that was read is published."""
+        for partition, targets in self._targets.items():
+            for topic, target in targets.items():
+                self._serve(partition, topic, target)
+        return self.drained()
+
     def drained(self) -> bool:
         """Nothing waits for any target."""
         return not any(

@@ -46,6 +46,7 @@ def test_each_topic_is_planned_once_with_the_partitions_of_the_genesis() -> None
         "control": 1,
         "alerts": 1,
         "notes": 1,
+        "progress": 1,
     }
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from finality.cli.site import judge
-from finality.core.errors import DependencyError
+from finality.core.errors import DependencyError, Failed
+from finality.site.changes.readiness import standby_problem
 from finality.site.status import idle_line
 
 
@@ -34,12 +35,28 @@ def test_nothing_is_said_of_others(other):
     assert idle_line(other) == ""
 
 
-def test_it_is_said_and_no_failure(capsys):
-    """Before the first start it is as it should be."""
+@pytest.mark.parametrize(
+    ("lives", "records", "age_ms", "said"),
+    [
+        ((True, True, False), 10_000, 30_000, ""),
+        ((True, False, False), 0, 0, "cannot take over: it has 1 running voter, needs 2"),
+        ((True, True, True), 22_000, 1_000, "is 22,000 records (1 s) behind"),
+        ((True, True, True), None, 31_000, "(31 s) behind"),
+    ],
+)
+def test_a_standby_that_is_dead_or_far_behind_is_a_problem(lives, records, age_ms, said):
+    problem = standby_problem({**document(lives), "quorum": 2}, [{"records": records, "age_ms": age_ms}])
+    assert said in problem
+    assert bool(problem) == bool(said)
+
+
+def test_a_site_without_a_voter_fails_the_status(capsys):
     idle, well = ({**document((row,)), "alerts": [], "unreachable": []} for row in (False, True))
     judge([well])
     assert capsys.readouterr().err == ""
-    judge([well, idle])
-    assert "no voter is running" in capsys.readouterr().err
+    with pytest.raises(Failed, match="no voter is running"):
+        judge([well, idle])
+    with pytest.raises(Failed, match="far behind"):
+        judge([{**well, "problems": ["far behind"]}])
     with pytest.raises(DependencyError):
         judge([idle, {**well, "unreachable": ["Redis is away"]}])

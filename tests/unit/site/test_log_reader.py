@@ -113,6 +113,7 @@ def test_a_reader_survives_an_outage_and_claims_no_lag_without_an_end(
 
 def test_the_index_resumes_from_its_file(site: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(follow_log, "end_offsets", lambda *_: {0: len(site.log)})
+    monkeypatch.setattr(follow_log, "describe", lambda *_: ("a-topic-id", 1))
     counts = []
     for _ in range(2):
         follower = follow_log.follow_site(site, tmp_path / "index.sqlite", lambda changes, numbers: None)

@@ -42,6 +42,8 @@ CORE_SYS = {"intern"}  # the only name of `sys` that is no state of the process
 
 # Who may use threads or processes, and why.
 THREADS = {
+    "services/finality/kafka/client/topic_ids.py": "the admin client answers with futures",
+    "services/finality/kafka/retention/margin.py": "its questions block, and the reconciler's loop must not",
     "services/finality/kafka/client/transaction.py": "commits of the transaction sink block, with the GIL released",
     "services/finality/kafka/source_lag.py": "asking for the names of all topics blocks, and a leader must not wait",
     "services/finality/kafka/client/watch.py": "the type of the admin client's answers; nothing is started",

@@ -77,8 +77,8 @@ def _set_up(context: Context, name: str, missing: list[str], partitions: int, lo
         if any(_has_records(site.settings, site.names.topic(kind), there) for kind in ("log", "state")):
             what = f"topic {missing[0]} is missing or empty" if missing else "the input topic is empty"
             raise UsageError(
-                f"site {name}: {what}, although site {other} already holds results; restore the topic, or create an "
-                "empty one with 'finality setup apply'"
+                f"site {name}: {what}, although site {other} already holds results; restore the topic, or run "
+                "'finality setup apply' to add a new site or to create an empty topic"
             )
         if record is None and _has_records(site.settings, site.names.control, there):
             record = admin.read_genesis(site.settings, site.names)

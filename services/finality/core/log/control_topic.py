@@ -11,8 +11,8 @@ from typing import NamedTuple
 from finality.core.interfaces import ActiveSite
 from finality.core.log.accept_input import Home
 from finality.core.log.commands import decode_command, is_gap
+from finality.core.log.genesis import FOLD_VERSIONS, Voters, decode_genesis
 from finality.core.log.input_loss import InputLoss, loss_in
-from finality.core.log.genesis import FOLD_VERSIONS, decode_genesis
 from finality.core.records import COMMAND, FORCED, GENESIS, KIND, Record
 
 __all__ = ["ControlLog", "Numbered"]
@@ -32,6 +32,8 @@ class ControlLog:
     active: the home that the commands so far make active, None before genesis. order: the command that made it so,
     None in the first epoch. is_forced: whether the old site was lost then. since: how many commands lie before the last
     forced takeover: some of them may have been folded nowhere that counts, and what holds was given again.
+    homes: who was active in each epoch. forced: the epochs that began with a forced takeover. rules: the sites with
+    their voters, at the start and after each change.
     """
 
     def __init__(self) -> None:
@@ -41,6 +43,9 @@ class ControlLog:
         self.active: Home | None = None
         self.order: Numbered | None = None
         self.is_forced = False
+        self.homes: dict[int, Home] = {}
+        self.forced: set[int] = set()
+        self.rules: list[tuple[Voters, ...]] = []
         self.fold = 1  # the version that the commands so far ask for
         self._gaps: dict[tuple[str, int], list[tuple[int, int]]] = {}
         self._losses: list[InputLoss] = []
@@ -53,7 +58,8 @@ class ControlLog:
             self.genesis = record.value
             first = decode_genesis(record.value)
             self.active = Home(first.site, first.generation)
-            self.fold = first.fold_version
+            self.homes[1], self.fold = self.active, first.fold_version
+            self.rules.append(first.sites)
             return
         command = decode_command(record.value or b"") if kind == COMMAND else None
         epoch, number = self.last
@@ -70,14 +76,25 @@ class ControlLog:
         if command.op == "epoch":
             self.active, self.order = Home(command.site, command.generation), self.commands[-1]
             self.is_forced = any(name == FORCED for name, _ in record.headers)
+            self.homes[command.epoch] = self.active
             if self.is_forced:
                 self.since = len(self.commands)
+                self.forced.add(command.epoch)
+        elif command.op == "voters" and self._may_rule(command.sites):
+            self.rules.append(command.sites)
         elif command.op == "fold" and command.fold in FOLD_VERSIONS:
             self.fold = max(self.fold, command.fold)
         elif command.op == "gap" and is_gap(command):
             self._gaps.setdefault((command.topic, command.partition), []).append((command.since, command.upto))
-            if (loss := loss_in(command, record.value)) is not None:
+            if (loss := loss_in(command)) is not None:
                 self._losses.append(loss)
+
+    def _may_rule(self, sites: tuple[Voters, ...]) -> bool:
+        """From fold version 3 on, a change of voters may add and remove sites."""
+        names = [row.site for row in sites]
+        if self.rules and names == [row.site for row in self.rules[-1]]:
+            return True
+        return self.fold >= 3 and self.active is not None and self.active.site in names and names == sorted(set(names))
 
     @property
     def input_losses(self) -> int:
@@ -86,7 +103,8 @@ class ControlLog:
 
     def input_loss(self, home: Home, partition: int) -> InputLoss | None:
         """The latest accepted loss in a partition of a site's input log."""
-        return next((row for row in reversed(self._losses) if (row.home, row.partition) == (home, partition)), None)
+        accepted = [row for row in self._losses if (row.home, row.partition) == (home, partition) and row.end]
+        return accepted[-1] if accepted else None
 
     @property
     def leads(self) -> ActiveSite | None:

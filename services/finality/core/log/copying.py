@@ -22,7 +22,7 @@ from finality.core.log.accept_blocks import LogTip, accept_record
 from finality.core.log.accept_input import Home, InputTip, accept_input
 from finality.core.records import COPY, Headers, Out, Record
 
-__all__ = ["Copy", "InputTail", "LogTail", "Tail", "carried"]
+__all__ = ["Copy", "InputTail", "LogTail", "Tail", "carried", "rebuild_advice"]
 
 Tip = InputTip | LogTip
 
@@ -176,6 +176,11 @@ def _said(tip: Tip, record: Record | Out) -> tuple[Tip, bytes]:
     if isinstance(tip, LogTip):
         return tip, b""
     return tip, input_next(ZERO_HASH, tip.position, record.key, record.value, carried(record.headers))
+
+
+def rebuild_advice(site: str) -> str:
+    """The end of a message about a standby that replication cannot bring up to date any more."""
+    return f"to replicate this standby again from a saved state, run: finality site rebuild {site}"
 
 
 def carried(headers: Headers) -> list[tuple[str, bytes | None]]:

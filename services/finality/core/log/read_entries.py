@@ -17,11 +17,12 @@ from typing import NamedTuple
 
 import msgspec
 
+from finality.core.errors import IntegrityFault
 from finality.core.hashing import chain_next
 from finality.core.log.accept_blocks import Block, LogTip, accept_decoded, decode_log_record, first_tip
 from finality.core.log.accept_input import Home
 from finality.core.log.genesis import decode_genesis
-from finality.core.records import COPY, Record
+from finality.core.records import COPY, KIND, SEED, Record
 
 __all__ = ["CertifiedEntry", "LogStart", "LogView", "entries_of", "leads_to"]
 
@@ -75,7 +76,12 @@ class LogView:
         self.leaders = 0
 
     def read(self, record: Record) -> list[CertifiedEntry]:
-        """The entries that one log record certifies."""
+        """The entries that one log record certifies.
+
+        Raises `IntegrityFault` (RETENTION_OVERTOOK) if a log that was empty turns out not to start at the genesis.
+        """
+        if record.offset == 0 and (KIND, SEED) in record.headers:
+            raise IntegrityFault("RETENTION_OVERTOOK", "this site's log is being initialised from a saved state; retry")
         if self._start is not None:
             if record.offset < self._start.offset:
                 return self._read_earlier(record, self._start)

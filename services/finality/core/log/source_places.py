@@ -8,14 +8,17 @@ from finality.core.errors import Rejected
 from finality.core.log.packs import single_records
 from finality.core.records import SOURCE, Coordinate, Headers, Record, decode_place
 
-__all__ = ["Marks", "committed_under", "folded_marks", "least_offsets", "marks_of", "move_mark", "places_of"]
+__all__ = [
+    "Marks",
+    "folded_marks",
+    "least_offsets",
+    "marks_of",
+    "move_mark",
+    "places_of",
+    "predecessors",
+]
 
 Marks = dict[tuple[str, int], Coordinate]
-
-
-def committed_under(topic_id: str, offset: int, stored_id: str | None) -> int:
-    """A committed offset, or -1 if it was stored for an earlier topic of the same name. Older releases stored no id."""
-    return offset if stored_id in (None, "", topic_id) else -1
 
 
 def marks_of(records: Iterable[Record]) -> Marks:
@@ -48,6 +51,18 @@ def folded_marks(records: Iterable[Record], before: Marks) -> Marks:
     for record in single_records(records):
         move_mark(record.headers, marks)
     return marks
+
+
+def predecessors(records: Iterable[Record]) -> Marks:
+    """For each source partition, the predecessor that the first of these records names, if it names one."""
+    found: dict[tuple[str, int], tuple[int, int] | None] = {}
+    for record in records:
+        try:
+            place, _, before = decode_place(dict(record.headers).get(SOURCE) or b"")
+        except Rejected:
+            continue  # a tick or a command
+        found.setdefault(place, before)
+    return {place: Coordinate(*before) for place, before in found.items() if before is not None}
 
 
 def least_offsets(records: Iterable[Record], known: Mapping[tuple[str, int], Coordinate]) -> dict[tuple[str, int], int]:

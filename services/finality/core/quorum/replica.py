@@ -82,7 +82,8 @@ class Replica:
     """See the module's head. home: where the logs that are read lie.
 
     tip: the accepted log's. number, chain: of the own fold. counts: what was ignored, by log and reason.
-    marker: of the newest digest, whose block may still be to come.
+    marker: of the newest digest, whose block may still be to come. needs_checkpoint: the saved state from which
+    this replica started has lost its input record.
     """
 
     def __init__(self, genesis_value: bytes, partition: int, home: Home) -> None:
@@ -107,6 +108,7 @@ class Replica:
         self._inputs = bytearray()  # beginnings of the own input chain values, from `_inputs_from` on
         self._inputs_from = 1
         self.marker: CommitRecord | None = None
+        self.needs_checkpoint = False
         self._uncertified: deque[CommitRecord] = deque()
         self._offered: tuple[bytes, Block] | None = None  # until the next record of the log is read
 

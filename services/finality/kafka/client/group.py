@@ -25,9 +25,8 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Topic
 
 from finality.core.errors import Disposition, FinalityError, IntegrityFault, Retry, UsageError
 from finality.core.interfaces import RawRecord, SourcePartition
-from finality.core.log.source_places import committed_under
 from finality.core.plurals import counted
-from finality.core.records import Record
+from finality.core.records import Record, committed_under
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import TopicAbsent, meaning, translate
 from finality.kafka.client.read_to_end import describe

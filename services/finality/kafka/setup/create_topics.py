@@ -88,17 +88,20 @@ def apply(
     build: Callable[[], Genesis],
     sources: Iterable[str] = (),
     timeout_s: float = _TIMEOUT_S,
+    *,
+    any_sites: bool = False,
 ) -> Applied:
     """Create the topics that are missing at every site and write the genesis where it belongs. Safe to repeat.
 
     build: makes the genesis from the options, if there is none yet. sources: names of raw topics to create. Raises
     `UsageError` when the genesis that is there contradicts the options, `IntegrityFault` (GENESIS_DIFFERS) when two
-    places begin with different ones, `DependencyError` when a site cannot be reached.
+    places begin with different ones, `DependencyError` when a site cannot be reached. any_sites: sites were added
+    or removed since the genesis, so they need not be those that it lists.
     """
     order = sorted(sites)
     wanted = build()
     candidate = encode_genesis(wanted)
-    if set(order) != {row.site for row in wanted.sites}:
+    if not any_sites and set(order) != {row.site for row in wanted.sites}:
         listed = ", ".join(row.site for row in wanted.sites)
         raise UsageError(f"the genesis lists the sites {listed}, but the sites to set up are {', '.join(order)}")
     admins = {name: open_admin(sites[name].settings, "setup") for name in order}
@@ -118,7 +121,7 @@ def apply(
         plans = _plans(admins[name], sites[name], record.genesis.partitions, timeout_s, sources)
         created[name] += create_missing(admins[name], sites[name], plans, timeout_s)
     first = record.genesis.site
-    if sites[first].names.generation == record.genesis.generation:
+    if first in sites and sites[first].names.generation == record.genesis.generation:
         _write_inputs(admins[first], sites[first], writers[first], record, written, timeout_s)
     return Applied(record, created, written)
 

@@ -2,17 +2,18 @@
 
 A copier cannot fill an empty site from a source whose beginning retention took. But the source's flushed state proves
 itself (`core/quorum/check_state.py`), and three things of it are enough for another site to go on as if it had folded
-everything: the state's items, the input record at which it was taken, and the block that certified it. They are put
-there as a copier would have left them, places and all; so recovery, copier and standby need to know nothing of seeds,
-and check this state as they check their own.
+everything: the state's items, the input record at which it was taken, and the retained log up to the block that
+certified it. They are put there as a copier would have left them, places and all; so recovery, copier and standby need
+to know nothing of seeds, and check this state as they check their own.
 
 | step | so that |
 | --- | --- |
 | 1. the source's state is read and checked | nothing is written unless it adds up |
 | 2. the flusher's transaction opens | one seed at a time counts; a state that is there already ends it |
-| 3. two `seed` records and the copied one go into `input`, then `log` | a site that begins so is known to everybody |
+| 3. two `seed` records and the copied one go into `input` | a site that begins so is known to everybody |
 | 4. record 0, a `seed` record, is deleted | whoever reads from the beginning is told that it is gone |
-| 5. items and commit record go into `state`, in one transaction | the site has a beginning, all at once |
+| 5. the retained log is copied, after the same `seed` records if its head is gone | the site has all history |
+| 6. items and commit record go into `state`, in one transaction | the site has a beginning, all at once |
 
 Killed anywhere, the next copier does it again; what the first one left does not count and harms nothing. A partition
 that holds anything else is never touched: no record but a `seed` record is ever deleted.
@@ -22,16 +23,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from time import monotonic, sleep
-from typing import NamedTuple
 
 from confluent_kafka import TopicPartition
 from msgspec.structs import replace
 
 from finality.core.errors import DependencyError, IntegrityFault, Retry
 from finality.core.interfaces import Log, StepHook, log_of
-from finality.core.log.accept_input import Home
 from finality.core.log.copying import carried
-from finality.core.names import Names
+from finality.core.quorum.replica import AcceptedBlock
 from finality.core.quorum.state_topic import MARKER, CommitRecord, Held, encode_commit
 from finality.core.records import COPY, KIND, SEED, CopyMark, Out, Record, encode_copy
 from finality.kafka.client.appender import KafkaAppender
@@ -40,7 +39,9 @@ from finality.kafka.client.read_to_end import end_offsets, first_record, last_re
 from finality.kafka.client.transaction import KafkaTransactionSink
 from finality.kafka.client.watch import ask
 from finality.kafka.load_state import begins_with_seed, verified_state
+from finality.kafka.log_head import log_head
 from finality.kafka.setup.rights import require_rights
+from finality.kafka.setup.seed_log import LogCopy, Side
 from finality.kafka.setup.topic_plan import copy_limit
 
 __all__ = ["Seeder", "Side"]
@@ -51,14 +52,6 @@ _RIGHTS = {"input": ("READ", "WRITE", "DELETE"), "log": ("READ", "WRITE", "DELET
 _PATIENCE_S = 30.0
 _LOOK_S = 1.0
 _WRITE_S = 600.0  # a state may have millions of items
-
-
-class Side(NamedTuple):
-    """A site as seen from here."""
-
-    settings: KafkaSettings
-    names: Names
-    home: Home
 
 
 class Seeder:
@@ -128,6 +121,11 @@ class Seeder:
                 "let a reconciler there save its state",
             )
         marker, block = found.marker, found.block
+        if marker.offset < start_offsets(source.settings, source.names.topic("input"), (partition,))[partition]:
+            raise DependencyError(
+                f"partition {partition} of {source.home.site} has not saved its state since retention emptied its "
+                "input; waiting for its reconciler to do so"
+            )
         require_rights(self._target.settings, {self._target.names.topic(kind): _RIGHTS[kind] for kind in _RIGHTS})
         self._require_peace(partition)
         sink = self._open_state(partition, lambda held: None)
@@ -137,7 +135,7 @@ class Seeder:
             probe.at("seed.input", partition)
             offset = self._plant("input", partition, marker.offset, marker.position)
             probe.at("seed.log", partition)
-            block_offset = self._plant("log", partition, block.offset, block.log_records + 1)
+            block_offset = self._copy_log(partition, block)
             probe.at("seed.state", partition)
             here = replace(marker, offset=offset, block_offset=block_offset)
             sink.submit(_flush(here, found.contents.rows()))
@@ -163,18 +161,42 @@ class Seeder:
         record = next(read_to_end(source.settings, source.names.topic(kind), partition, offset, upto=offset + 1))
         headers = [*carried(record.headers), (COPY, encode_copy(CopyMark(place, offset)))]
         topic = target.names.topic(kind)
-        where = f"topic {topic} at {target.settings.servers}, partition {partition}"
         end = end_offsets(target.settings, topic, (partition,))[partition]
-        _append(target.settings, kind, topic, replace(record, headers=headers), seeds=2 if end < 2 else 0)
-        first = first_record(target.settings, topic, partition)
+        _append(target.settings, kind, topic, [*_seeds(partition, end), replace(record, headers=headers)])
         landed = [
             row.offset
             for row in read_to_end(target.settings, topic, partition, max(end, 1))  # record 0 may go meanwhile
             if (row.key, row.value, list(row.headers)) == (record.key, record.value, headers)
         ]
-        if first is None or not landed:
-            raise DependencyError(f"{where}: the write was not confirmed; retrying")
-        if first.offset == 0:
+        if not landed:
+            raise DependencyError(f"topic {topic} at {target.settings.servers}: the write was not confirmed; retrying")
+        self._cut_first(kind, partition)
+        return landed[-1]
+
+    def _copy_log(self, partition: int, block: AcceptedBlock) -> int:
+        """Copy the retained log up to a block; the block's offset at the target."""
+        source, target = self._source, self._target
+        topic = target.names.topic("log")
+        head = log_head(source.settings, source.names, self._genesis, source.home, partition)
+        end = end_offsets(target.settings, topic, (partition,))[partition]
+        if head.offset:
+            _append(target.settings, "log", topic, _seeds(partition, end))
+            if end == 0 or (KIND, SEED) in getattr(first_record(target.settings, topic, partition), "headers", ()):
+                self._cut_first("log", partition)
+
+        def report(share: float) -> None:
+            line = f"partition {partition}: {share:.0%} of the certified log is copied to {target.home.site}"
+            self._log.event("log_copying", line, "info", partition=partition)
+
+        return LogCopy(source, target, partition, head, block, report).run()
+
+    def _cut_first(self, kind: str, partition: int) -> None:
+        """Delete record 0, so that readers know that the partition does not start at the genesis."""
+        target = self._target
+        topic = target.names.topic(kind)
+        where = f"topic {topic} at {target.settings.servers}, partition {partition}"
+        first = first_record(target.settings, topic, partition)
+        if first is not None and first.offset == 0:
             if (KIND, SEED) not in first.headers:
                 raise IntegrityFault(
                     "SITE_IN_USE", f"{where} is being filled by another process and was left unchanged"
@@ -182,7 +204,6 @@ class Seeder:
             admin = open_admin(target.settings, "seed")
             for future in admin.delete_records([TopicPartition(topic, partition, 1)]).values():
                 ask(future, where, _PATIENCE_S)
-        return landed[-1]
 
 
 def _await_place(sink: KafkaTransactionSink, partition: int, patience_s: float) -> int:
@@ -204,12 +225,16 @@ def _flush(marker: CommitRecord, rows: Iterable[tuple[bytes, bytes]]) -> Iterato
     yield Out(marker.position, MARKER, encode_commit(marker), ())
 
 
-def _append(settings: KafkaSettings, kind: str, topic: str, record: Record, seeds: int) -> None:
+def _seeds(partition: int, end: int) -> list[Record]:
+    """The records with which a partition begins, unless it has them already."""
+    return [Record(partition, -1, None, None, ((KIND, SEED),))] * (2 if end < 2 else 0)
+
+
+def _append(settings: KafkaSettings, kind: str, topic: str, records: Iterable[Record]) -> None:
     appender = KafkaAppender(settings, topic, max_bytes=copy_limit(kind), message_timeout_s=_PATIENCE_S)
     try:
-        for _ in range(seeds):
-            appender.append(record.partition, None, None, ((KIND, SEED),))
-        appender.append(record.partition, record.key, record.value, record.headers, record.timestamp)
+        for record in records:
+            appender.append(record.partition, record.key, record.value, record.headers, record.timestamp)
         left = appender.flush(_PATIENCE_S)
         errors = sorted({report.error for report in appender.poll() if report.error})
     finally:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from typing import Any
 
-from finality.core.errors import DependencyError, UsageError
+from finality.core.errors import DependencyError, IntegrityFault, UsageError
 from finality.core.hashing import stream_id
 from finality.core.log.control_topic import ControlLog
 from finality.core.log.read_entries import CertifiedEntry
@@ -75,13 +76,22 @@ def fork_of(context: Context, epoch: int = 0, keep: Keep = lambda orphan, record
 
 def was_planned(context: Context, takeover: Takeover) -> bool:
     """Whether the old site had passed its log on: then both have one history. The log tells it for a year and more, the
-    input only for days. Raises `Failed` while the new site does not lead everywhere."""
+    input only for days. After that, or if the new site was removed or replaced, the control topic says how the takeover
+    was ordered. Raises `Failed` while the new site does not lead everywhere."""
+    if takeover.sides.new.site in context.sites:
+        try:
+            return all(_planned_partitions(context, takeover))
+        except IntegrityFault as error:
+            if error.name != "RETENTION_OVERTOOK":
+                raise
+    return takeover.epoch not in newest_control(context)[1].forced
+
+
+def _planned_partitions(context: Context, takeover: Takeover) -> Iterator[bool]:
     new = open_site(context, takeover.sides.new.site, takeover.sides.new.generation)
-    found = []
     for number in range(new.genesis.partitions):
         with closing(KafkaPartition(new.kafka, new.names.topic("log"), number)) as log:
-            found.append(opening_of(log, stream_id(new.genesis_value, number), takeover, number).is_planned)
-    return all(found)
+            yield opening_of(log, stream_id(new.genesis_value, number), takeover, number).is_planned
 
 
 def newest_control(context: Context) -> tuple[OpenSite, ControlLog]:

@@ -11,6 +11,7 @@ import struct
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
+from finality.core.errors import IntegrityFault
 from finality.core.log.accept_blocks import Block, Leader, decode_log_record
 from finality.core.log.read_entries import CertifiedEntry, entries_of
 from finality.core.log.source_places import Marks
@@ -60,7 +61,10 @@ class _Link(NamedTuple):
 
 
 def find_opening(log: Partition, stream: bytes, epoch: int) -> Opening | None:
-    """The entry that begins an epoch; None while it is not certified in this log."""
+    """The entry that begins an epoch; None while it is not certified in this log.
+
+    Raises `IntegrityFault` (RETENTION_OVERTOOK) if the log has lost it.
+    """
     middle = _first_of(log, epoch)
     found = None
     for reach in _REACHES:
@@ -68,7 +72,18 @@ def find_opening(log: Partition, stream: bytes, epoch: int) -> Opening | None:
         found = _opening_in(log.read(first, upto), stream, epoch)
         if found is not None and (found.since is not None or first == log.start):
             break
+    if found is None and log.start and _has_passed(log, middle, epoch):
+        raise IntegrityFault(
+            "RETENTION_OVERTOOK", f"the certified log does not reach back to the start of epoch {epoch}"
+        )
     return found
+
+
+def _has_passed(log: Partition, first: int, epoch: int) -> bool:
+    """Whether the log holds blocks of this epoch or a later one, and none of an earlier one."""
+    rows = (decode_log_record(record.value) for record in log.read(log.start, min(log.end, first + _REACHES[0])))
+    epochs = [row.epoch for row in rows if isinstance(row, Block)]
+    return bool(epochs) and min(epochs) >= epoch
 
 
 def _first_of(log: Partition, epoch: int) -> int:

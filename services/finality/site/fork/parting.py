@@ -72,7 +72,7 @@ def follow_new(inputs: Partition, opening: Opening, sides: Sides) -> NewSide:
             return found
     if inputs.start:
         copy = next(_copies(inputs, inputs.start), None)
-        if copy is None or copy[1] > tip.position + 1:
+        if copy is None or not tip.position or copy[1] > tip.position:
             raise _overtaken(sides.new)
     raise IntegrityFault(
         "CHAIN_DIFFERS",

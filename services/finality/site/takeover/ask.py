@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from math import inf
 from time import time
 
 from finality.core.errors import DependencyError, FinalityError
+from finality.core.interfaces import ActiveSite
 from finality.core.log.control_topic import ControlLog
 from finality.kafka.client.read_to_end import read_to_end
 from finality.settings import Context
@@ -62,9 +64,15 @@ def _seen(site: OpenSite) -> Seen:
         written[record.offset] = record.timestamp
     age_s = time() - written[control.order.offset] / 1000 if control.order is not None else 0.0
     tips = tips_of(site).values()
-    rule = min(tips, key=lambda tip: tip.epoch).voters_of(site.name)
+    last = min(tips, key=lambda tip: tip.epoch)
+    rule, leads = last.voters_of(site.name), control.leads
+    if last.epoch > control.last[0] and last.active.site != site.name:  # This control topic has missed a takeover.
+        leads, age_s = ActiveSite(last.epoch, *last.active), inf
+    earlier = sorted(control.homes)[-2:-1]
     seen = Seen(
-        leads=control.leads,
+        leads=leads,
+        before=control.homes[earlier[0]].site if earlier else "",
+        is_member=rule is not None,
         age_s=max(age_s, 0.0),
         is_forced=control.is_forced,
         epoch=min(tip.epoch for tip in tips),

@@ -34,6 +34,7 @@ class Seen(NamedTuple):
     leads: by its control topic; age_s: of that order; is_forced: it says that the old site was lost. epoch, fold: of
     its log, in the partition that is furthest back. generation: of its topics. voters: living ones, with the greatest
     fold version that each knows. lag: records and seconds that it lacks of who leads, None where that cannot be told.
+    before: the site that was active before `leads`. is_member: the log lists voters for this site.
     """
 
     trouble: str = ""
@@ -48,6 +49,8 @@ class Seen(NamedTuple):
     quarantined: str = ""
     is_mirrored: bool = False
     lag: tuple[int, float] | None = (0, 0.0)
+    before: str = ""
+    is_member: bool = True
 
 
 class Move(NamedTuple):
@@ -83,11 +86,14 @@ def judge(wanted: Wanted, seen: Mapping[str, Seen]) -> Move:
     if target == newest.site:
         if not goes_on and seen[target].epoch >= newest.epoch:
             raise UsageError(f"{target} is already active, in epoch {newest.epoch}")
-        old = next(name for name in seen if name != target)
+        before = [row.before for row in seen.values() if row.leads == newest and row.before in seen]
+        old = next(iter(before), "") or next((name for name in seen if name != target), target)
         was_forced = any(row.is_forced for row in seen.values() if row.leads == newest)
         return Move(old, newest, wanted.planned and not was_forced, is_ordered=True)
     move = Move(newest.site, ActiveSite(newest.epoch + 1, target, seen[target].generation), wanted.planned, False)
     _check_target(move, seen[target])
+    if newest.site not in seen:
+        raise UsageError(f"the active site {newest.site} is not in the configuration; add it, even if it is lost")
     under_way = seen[newest.site]
     if not under_way.trouble and under_way.epoch < newest.epoch:
         raise Failed(
@@ -113,6 +119,8 @@ def _check_target(move: Move, target: Seen) -> None:
     name = move.target.site
     if target.trouble:
         raise DependencyError(f"{name} cannot take over: {target.trouble}")
+    if not target.is_member:
+        raise Failed(f"{name} is not a site of this installation yet; run 'finality site add {name}', and start it")
     if target.is_mirrored:
         raise Failed(
             f"{name} is fed by an external mirror, so Finality cannot tell which records were not replicated; "

@@ -8,17 +8,14 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from finality.core.errors import DependencyError, Failed, Fenced
+from finality.core.errors import Failed, Fenced
 from finality.core.interfaces import ActiveSite
 from finality.core.log.commands import CommandRecord
 from finality.core.log.control_topic import ControlLog
-from finality.core.records import COMMAND, FORCED, KIND
-from finality.kafka.client.appender import KafkaAppender
+from finality.core.records import FORCED
 from finality.kafka.client.read_to_end import read_to_end
-from finality.kafka.send_command import append_command, read_control
+from finality.kafka.send_command import append_command, copy_control, read_control
 from finality.site.open_site import OpenSite
-
-_TIMEOUT_S = 15.0
 
 __all__ = ["carry_over", "order", "ordered_at"]
 
@@ -53,18 +50,7 @@ def order(site: OpenSite, target: ActiveSite, forced: str | None = None) -> None
 def carry_over(old: OpenSite, new: OpenSite, upto: ActiveSite) -> None:
     """Give a site's control topic all commands of another one that it lacks, up to the order itself: after a planned
     takeover both have the same."""
-    known = read_control(new.kafka, new.names).last
-    missing = [row for row in read_control(old.kafka, old.names).commands if known < row.place <= (upto.epoch, 0)]
-    appender = KafkaAppender(new.kafka, new.names.control, message_timeout_s=_TIMEOUT_S)
-    try:
-        for row in missing:
-            appender.append(0, None, row.value, ((KIND, COMMAND),))
-        if appender.flush(_TIMEOUT_S) or any(report.error for report in appender.poll()):
-            raise DependencyError(
-                f"{new.names.control} at {new.kafka.servers} did not accept the command; run it again"
-            )
-    finally:
-        appender.close()
+    copy_control(old.kafka, new.kafka, new.names, (upto.epoch, 0))
 
 
 def ordered_at(site: OpenSite, target: ActiveSite) -> int:

@@ -13,7 +13,9 @@ from time import monotonic
 from typing import Any
 
 from finality.core.errors import DependencyError, Failed, FinalityError
+from finality.core.interfaces import ActiveSite
 from finality.core.plurals import counted
+from finality.kafka.send_command import read_control
 from finality.settings import Context
 from finality.site.open_site import OpenSite
 from finality.site.takeover.ask import Sites, ask
@@ -35,7 +37,8 @@ def take_over(context: Context, wanted: Wanted, wait_s: float, tell: Tell, *, dr
     Raises what `judge` and `order` raise, and `Failed` when time is over before every partition is led.
     """
     sites = Sites(context, _FORCED_S if wanted.forced else _PLANNED_S)
-    move = judge(wanted, ask(context, sites))
+    seen = ask(context, sites)
+    move = judge(wanted, seen)
     if dry_run:
         return _document(move, wanted, {}, [], 0)
     new = sites.opened[move.target.site]
@@ -43,6 +46,8 @@ def take_over(context: Context, wanted: Wanted, wait_s: float, tell: Tell, *, dr
     if not move.is_ordered:
         tell(f"{move.target.site} is taking over from {move.old}, in epoch {move.target.epoch}")
     first = old if move.planned else new
+    if not move.planned and not move.is_ordered:
+        _record_last_epoch(new, max(row.leads for row in seen.values() if row.leads is not None))
     if first is not None:
         order(first, move.target, None if move.planned else wanted.fenced)
     follower = _Follower(move, new, old if move.planned else None)
@@ -57,6 +62,12 @@ def take_over(context: Context, wanted: Wanted, wait_s: float, tell: Tell, *, dr
     debts = _settle(context, sites, move, wanted, tell)
     began_ms = min(filter(None, (ordered_at(site, move.target) for site in sites.opened.values())), default=0)
     return _document(move, wanted, follower.logs[-1].rows, debts, began_ms)
+
+
+def _record_last_epoch(new: OpenSite, leads: ActiveSite) -> None:
+    """The fork report and the failback read from the control topic which site was active before."""
+    if read_control(new.kafka, new.names).last[0] < leads.epoch:
+        order(new, leads)
 
 
 class _Follower:
@@ -127,6 +138,13 @@ def _settle(context: Context, sites: Sites, move: Move, wanted: Wanted, tell: Te
     except FinalityError as error:
         debts.append({"what": f"control topic of {move.old}", "why": str(error)})
         debts.append({"what": f"sources of {move.old}", "why": "the number of unread records there is unknown"})
+    for name in [name for name in context.sites if name not in (move.old, new.name)]:
+        try:
+            if name not in sites.opened:
+                raise DependencyError(sites.troubles[name])
+            order(sites.opened[name], move.target, None if move.planned else wanted.fenced)
+        except FinalityError as error:
+            debts.append({"what": f"control topic of {name}", "why": str(error)})
     return debts
 
 

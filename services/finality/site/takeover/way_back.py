@@ -60,7 +60,9 @@ class WayBack:
         active = open_site(self._context, leads.site, leads.generation)
         rule = tips_of(active)[0].voters_of(self._site)
         if rule is None:
-            raise UsageError(f"site {self._site!r} is not in the genesis, so it cannot become active")
+            raise UsageError(
+                f"site {self._site!r} is not part of the installation; run 'finality site add {self._site}'"
+            )
         if view.has < view.target.generation:
             running = _living(open_site(self._context, old.site, old.generation), rule)
             return view._replace(running=running)

@@ -21,7 +21,7 @@ from finality.core.errors import DependencyError, Fenced, IntegrityFault
 from finality.core.figures import Figure
 from finality.core.interfaces import Appender, Clock, RecordReader, StepHook, unread_of
 from finality.core.log.accept_input import Home
-from finality.core.log.copying import Copy, InputTail, LogTail
+from finality.core.log.copying import Copy, InputTail, LogTail, rebuild_advice
 from finality.core.plurals import counted
 from finality.core.records import Out, Record
 from finality.core.transfer import Transfer
@@ -210,7 +210,13 @@ class Copier:
             self._lanes = {partition: lane for partition, lane in self._lanes.items() if partition not in over}
         if not self._lanes:
             raise Fenced("the target site is now active, so replication to it has stopped")
-        read = self._read_input(_SLICE, 0 if landed else self._wait_s(now)) + self._read_log(100)
+        try:
+            read = self._read_input(_SLICE, 0 if landed else self._wait_s(now)) + self._read_log(100)
+        except IntegrityFault as fault:
+            if fault.name != "RETENTION_OVERTOOK":
+                raise
+            site = next(iter(self._tails.values())).input.home.site
+            raise IntegrityFault(fault.name, f"{fault.detail.partition(';')[0]}; {rebuild_advice(site)}") from None
         if landed or read:
             self._heard_at = now
         for lane in self._lanes.values():

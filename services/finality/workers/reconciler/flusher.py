@@ -79,6 +79,10 @@ class Flusher:
         if self._marker is not None and not self._submitted and self._marker.block_offset >= 0 and self._sink.ready:
             self._submit(self._marker)
 
+    def hurry(self) -> None:
+        """From now on, flush each digest at once."""
+        self._every_ns = 0
+
     @property
     def is_comparing(self) -> bool:
         """Every step brings it further."""

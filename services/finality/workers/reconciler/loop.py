@@ -11,7 +11,7 @@ second; between two rounds a quiet process waits for the next record.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -46,6 +46,7 @@ from finality.core.quorum.votes import (
     Write,
 )
 from finality.workers.reconciler.catch_up import CatchUps
+from finality.workers.reconciler.checkpoints import LastSave, renew_checkpoint
 from finality.workers.reconciler.flusher import Flusher, OpenState
 from finality.workers.reconciler.input_writer import InputWriter
 from finality.workers.reconciler.leader import Identity, Leadership, Role
@@ -80,7 +81,8 @@ class ReconcilerOptions(NamedTuple):
 
 
 class ReconcilerInterfaces(NamedTuple):
-    """What the loop needs from outside. open_state: the sink of a partition of `state`; None = nothing is flushed."""
+    """What the loop needs from outside. open_state: the sink of a partition of `state`; None = nothing is flushed.
+    retention: the latest warnings about readers that retention will soon overtake."""
 
     input: RecordReader
     log: RecordReader
@@ -94,6 +96,7 @@ class ReconcilerInterfaces(NamedTuple):
     open_state: OpenState | None = None
     alerts: Alerts = NoAlerts()
     others: OtherSites = NoOtherSites()
+    retention: Callable[[], Sequence[str]] = tuple
 
 
 class Reconciler:
@@ -127,6 +130,7 @@ class Reconciler:
         self._exchanged_at = self._told_at = self._round_at = -(2**62)
         self._fold_times, self._quorum_times = Spread(), Spread()
         self._open_alerts: Counter[str] = Counter()
+        self._last_save: LastSave | None = None
 
     @property
     def seats(self) -> Mapping[int, Leadership]:
@@ -146,8 +150,9 @@ class Reconciler:
             self._land(places, now)
         self._vote(is_round, now)
         for place in places.values():
-            if place.seat.role is Role.LEADER:
+            if place.seat.role is Role.LEADER and self._last_save is None:
                 self._writer.lead(place, now)
+                renew_checkpoint(place, self._ports.input_appender)
             if place.flusher is not None and place.view is not None:  # an unanswered Redis takes no lease away
                 place.flusher.step(place.claim.holds(place.view), now)
             place.has_news = False
@@ -166,6 +171,14 @@ class Reconciler:
         for place in self._places.values():
             found += place.figures(now)
         return found
+
+    def drain(self) -> None:
+        """Before `close`: save the state at the end of the input. This takes at most a few seconds."""
+        clock = self._ports.clock
+        self._last_save = LastSave(self._ports.input_appender, clock.monotonic_ns())
+        while not self._last_save.is_done(list(self._places.values()), clock.monotonic_ns()):
+            self._round_at = 0
+            self.step()
 
     def close(self) -> None:
         """Give the leases back (others need not wait for their end), and end alerts that only a watcher can tell."""
@@ -358,6 +371,10 @@ class Reconciler:
         for place in self._places.values():
             speaks = place.view is None or place.view.lease is None or place.claim.holds(place.view)
             opened += place.alarms.look(place.view, place.clocks.moving(now), speaks, wall, now)
+        first = self._places.get(0)  # The leader of this partition speaks for the site.
+        if first is not None and first.seat.role is Role.LEADER and (lines := self._ports.retention()):
+            cause, text = "READER", lines[0]
+            opened.append(Alert("RETENTION", first.seat.replica.home.site, self._me.replica, 0, cause, text))
         sure = [partition for partition, place in self._places.items() if place.claim.is_sure(now)]
         self._open_alerts = Counter([alert.name for alert in opened])
         self._ports.alerts.show(opened, sure)

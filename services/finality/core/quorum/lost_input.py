@@ -1,0 +1,157 @@
+"""Internal. Continues the fold after retention has deleted input records that no saved state covers.
+
+The certified log still says what those records led to. So the state at its last entry is rebuilt from the saved state
+and the entries since, and the fold continues from there with the input that is left. Every replica does this from the
+same certified data, so all arrive at the same state, and the hash chain continues without a fork.
+
+| Entry | Effect on the state |
+| --- | --- |
+| outcome, amendment | The job is final, and later events cannot change its phase. |
+| delta | The job is open. If the saved state does not know it, its deadline counts from the time of the entry. |
+| control | The command is applied again from the control topic, unless it concerns jobs. |
+
+Evidence that no entry reports is lost, such as the metrics and labels of open jobs. A contract that needs it then gives
+UNPROVEN.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from typing import Any
+
+from finality.core.event import ENDED, Event
+from finality.core.hashing import encode
+from finality.core.jobs.apply_commands import Control
+from finality.core.jobs.fold import Fold
+from finality.core.jobs.job import CASCADED, CLOSED, EXPIRED, NO_TIME, QUARANTINED, STALE, Job
+from finality.core.jobs.job_rules import JobRules
+from finality.core.jobs.state import State
+from finality.core.jobs.timers import DEADLINE, SETTLE
+from finality.core.log.accept_input import InputTip
+from finality.core.log.commands import CommandRecord
+from finality.core.log.control_topic import ControlLog
+from finality.core.log.genesis import Genesis
+from finality.core.log.read_entries import CertifiedEntry
+from finality.core.log.source_places import Marks
+from finality.core.quorum.replica import AcceptedBlock, Start
+
+__all__ = ["start_after_loss"]
+
+_HIGHEST = (2, 0, 0)  # This order key is above that of every event.
+_FLAGS = {"CASCADED": CASCADED, "CLOSED": CLOSED, "STALE": STALE}
+_ABOUT_JOBS = ("quarantine", "release", "close")  # Their effects have entries of their own.
+
+
+def start_after_loss(
+    genesis: Genesis,
+    state: State,
+    entries: Iterable[CertifiedEntry],
+    block: AcceptedBlock,
+    control: ControlLog,
+    marks: Marks,
+) -> Start:
+    """Where a replica continues. `entries` lead from `state`, which is used up, to the end of `block`.
+
+    marks: for each source, the lost record that its first retained record names as its predecessor.
+    """
+    rebuild = _Rebuild(genesis, state, control)
+    for entry in entries:
+        rebuild.take(entry.number, entry.decoded())
+    tip = block.tip
+    state.position, state.sites, state.fold_version = tip.position, tip.sites, tip.fold
+    for source, at in marks.items():
+        state.set_mark(source, max(at, state.marks.get(source, at)))
+    whole = State.restore(genesis, state.items(), tip.index)
+    return Start(whole, tip.chain, InputTip(tip.position, tip.input_chain, whole.epoch, whole.active), block)
+
+
+class _Rebuild:
+    """Applies certified entries to a state, and emits nothing."""
+
+    def __init__(self, genesis: Genesis, state: State, control: ControlLog) -> None:
+        self._state = state
+        self._commands = {row.place: row.value for row in control.commands}
+        self._control: Control = Fold(genesis, state).control
+        self._rules = JobRules(state, lambda entry, job: None, Counter())
+
+    def take(self, index: int, entry: dict[str, Any]) -> None:
+        """Apply the next entry."""
+        state = self._state
+        state.index = index - 1
+        state.log_time = max(state.log_time, int(entry.get("time") or state.log_time))
+        if entry["kind"] == "control" and entry["op"] != "sources":
+            self._take_command(entry)
+        elif entry["kind"] == "delta":
+            self._take_delta(self._job_of(entry), entry)
+        elif entry["kind"] == "outcome":
+            self._take_outcome(self._job_of(entry), index, entry)
+        elif entry["kind"] == "amendment" and (job := state.revive(entry["job"])) is not None:
+            _restate(job, entry)
+            state.rebury(job)
+
+    def _take_command(self, entry: dict[str, Any]) -> None:
+        place = (entry["epoch"], entry["number"])
+        if entry["op"] == "epoch":
+            self._control.fold(
+                encode(CommandRecord(*place, "epoch", generation=entry["generation"], site=entry["site"]))
+            )
+        elif entry["op"] not in _ABOUT_JOBS and place in self._commands:
+            self._control.fold(self._commands[place])
+        self._state.control_epoch, self._state.control_number = place
+
+    def _job_of(self, entry: dict[str, Any]) -> Job:
+        state, key = self._state, entry["job"]
+        job = state.jobs.get(key)
+        if job is None:
+            if key in state.tombstones:  # It was forgotten, and its key was used again.
+                del state.tombstones[key]
+            tenant = key.partition("/")[0]
+            contract = state.contracts.get((tenant, *entry["contract"])) or state.default(tenant)
+            job = Job(key, contract)
+            state.add(job)
+            if contract.deadline:
+                job.deadline = state.timers.until(key, DEADLINE, state.log_time + contract.deadline)
+        return job
+
+    def _take_delta(self, job: Job, entry: dict[str, Any]) -> None:
+        state, phase = self._state, entry.get("phase", "")
+        if phase and phase != job.phase:
+            attempt = job.order[1] if job.order[0] == 0 else 0
+            job.merge(Event(job=job.key, phase=phase, attempt=attempt), NO_TIME, version=state.fold_version)
+            job.phase = phase
+        job.flags = job.flags | QUARANTINED if "QUARANTINED" in entry.get("marks", ()) else job.flags & ~QUARANTINED
+        waits = phase in ENDED and not job.flags & QUARANTINED
+        job.settle = state.timers.until(job.key, SETTLE, state.log_time + (job.contract.settle or 1)) if waits else 0
+
+    def _take_outcome(self, job: Job, index: int, entry: dict[str, Any]) -> None:
+        _restate(job, entry)
+        self._state.children.pop(job.key, None)
+        job.final = index
+        self._rules.close(job, 0)
+        self._state.bury()
+
+
+def _restate(job: Job, entry: dict[str, Any]) -> None:
+    """Give a job the evidence that an outcome or an amendment reports."""
+    metrics = {
+        name.removeprefix("metrics."): value
+        for name, value in entry["actual"].items()
+        if name.startswith("metrics.") and value.lstrip("-").replace(".", "", 1).isdigit()
+    }
+    known = Event(
+        job=job.key,
+        attempt=entry["attempts"],
+        conditions=dict.fromkeys(entry.get("stages", ()), True),
+        created=entry.get("created", ""),
+        metrics=metrics,
+        start=entry.get("start", ""),
+    )
+    job.merge(known, NO_TIME)
+    job.order, job.rivals = _HIGHEST, ()
+    job.phase, job.reason, job.word = entry["phase"], entry.get("reason", ""), entry.get("word", "")
+    job.end = int(entry.get("end") or NO_TIME)
+    job.latest = max(job.latest, job.end, job.created)
+    job.flags &= ~QUARANTINED
+    job.flags |= EXPIRED if entry["outcome"] == "EXPIRED" else 0
+    job.flags |= sum(_FLAGS.get(mark, 0) for mark in entry.get("marks", ()))

@@ -1,0 +1,1 @@
+"""Internal. What happens when retention deletes records that a service still needs."""

@@ -1,0 +1,64 @@
+"""A state that is rebuilt from a saved state and the certified entries agrees with the one that was lost."""
+
+from __future__ import annotations
+
+import json
+import random
+
+import pytest
+
+from finality.core.jobs.fold import Fold
+from finality.core.jobs.state import State
+from finality.core.log.accept_blocks import LogTip
+from finality.core.log.control_topic import ControlLog, Numbered
+from finality.core.log.genesis import decode_genesis
+from finality.core.log.read_entries import CertifiedEntry
+from finality.core.quorum.lost_input import start_after_loss
+from finality.core.quorum.replica import AcceptedBlock
+from finality.core.records import KIND
+from support.histories.drawn import Shape, build
+
+
+def fold_all(fold, records, control):
+    """The entries of these records. Commands that take effect are added to `control`."""
+    entries = []
+    for record in records:
+        kind, position = dict(record.headers)[KIND] or b"", fold.state.position + 1
+        for made in fold.step(position, kind, record.key, record.value, record.headers):
+            entries.append(CertifiedEntry(made.index, position, made.ordinal, made.entry, b"", b"", 0, 1, 1, ()))
+            if made.kind == "control":
+                said = json.loads(made.entry)
+                control.commands.append(Numbered((said["epoch"], said["number"]), record.value, 0))
+    return entries
+
+
+@pytest.mark.parametrize("seed", range(60))
+def test_no_certified_result_is_lost_or_given_twice(seed):
+    rng = random.Random(seed)
+    history = build(rng, [rng.randrange(2**32) for _ in range(90)], Shape())
+    genesis, control, records = decode_genesis(history.genesis), ControlLog(), list(history.records)
+    saved_at, lost_upto = sorted(rng.sample(range(len(records)), 2))
+    fold = Fold(genesis)
+    fold_all(fold, records[:saved_at], control)
+    saved = State.restore(genesis, list(fold.state.items()), fold.state.index)
+    entries = fold_all(fold, records[saved_at:lost_upto], control)
+    real = fold.state
+    tip = LogTip(b"", real.sites, real.active, fold=real.fold_version, index=real.index, position=real.position)
+
+    rebuilt = start_after_loss(genesis, saved, entries, AcceptedBlock(0, tip, tip, 0, 1), control, {}).state
+
+    assert {key: rebuilt.revive(key).final for key in real.tombstones} == {
+        key: real.revive(key).final for key in real.tombstones
+    }
+    reported = {key: job.phase for key, job in real.jobs.items() if job.signature}
+    assert {key: rebuilt.jobs[key].phase for key in reported} == reported
+    assert rebuilt.jobs.keys() <= real.jobs.keys()
+    assert rebuilt.contracts.keys() == real.contracts.keys()
+    for name in ("epoch", "active", "control_epoch", "control_number", "fold_version", "namespace"):
+        assert getattr(rebuilt, name) == getattr(real, name), name
+
+    later, final = Fold(genesis, rebuilt), set(rebuilt.tombstones)
+    for record in records[lost_upto:]:
+        said = [entry.decoded() for entry in fold_all(later, [record], control)]
+        assert not [row for row in said if row["kind"] == "outcome" and row["job"] in final]
+        final &= set(rebuilt.tombstones)
