@@ -7,24 +7,33 @@ stands in it, nor does it matter what the watcher's own wall clock says.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from finality.core.quorum.votes import VoterState
 from finality.workers.reconciler.liveness import WINDOW_NS
+from finality.workers.reconciler.tick_clock import TickClock
 
-__all__ = ["Clocks"]
+__all__ = ["Clocks", "ReferenceClock"]
+
+_BLIND_NS = 2 * WINDOW_NS
+ReferenceClock = Callable[[], int | None]  # the time on another server in ns UTC, or None while it is unknown
 
 
 class Clocks:
-    """Clocks of one partition's voters."""
+    """Clocks of one partition's voters. checked: what a leader makes of them for its ticks."""
 
-    __slots__ = ("_seen",)
+    __slots__ = ("_looked_at", "_seen", "checked")
 
     def __init__(self) -> None:
         self._seen: dict[str, tuple[int, int]] = {}  # voter -> clock, and when it was seen to move (monotonic ns)
+        self._looked_at = 0
+        self.checked = TickClock()
 
     def look(self, rows: Mapping[str, VoterState], now: int) -> None:
         """Take note of the rows; `now`: monotonic ns."""
+        if now - self._looked_at > _BLIND_NS:
+            self._seen.clear()  # a row may have changed at any time since, so its clock may be that old
+        self._looked_at = now
         for replica, row in rows.items():
             known = self._seen.get(replica)
             if known is None:

@@ -4,18 +4,21 @@ from __future__ import annotations
 
 from typing import Protocol
 
+from finality.core.alerts import Alert
 from finality.core.errors import Retry
 from finality.core.hashing import encode
 from finality.core.interfaces import Appender, LagWatch, StepHook
 from finality.core.log.control_topic import ControlLog, Numbered
 from finality.core.quorum.votes import quorum_clock
 from finality.core.records import COMMAND, KIND, TICK
+from finality.workers.reconciler.clocks import ReferenceClock
+from finality.workers.reconciler.leader import Role
 from finality.workers.reconciler.partition import Place
 
 __all__ = ["InputWriter"]
 
 _TICK_NS = 1_000_000_000
-_MAX_TICK_STEP_NS = 60_000_000_000
+_ALERT_AFTER_NS = 3_000_000_000  # a single late reading of the clocks is not worth an alert
 _INJECT_AGAIN_NS = 2_000_000_000
 
 
@@ -31,9 +34,10 @@ class _Interfaces(Protocol):
 
 
 class InputWriter:
-    """See the module's head. control: the commands, in their order."""
+    """See the module's head. control: the commands, in their order. reference: checks the clock of a single voter."""
 
-    def __init__(self, ports: _Interfaces, control: ControlLog) -> None:
+    def __init__(self, ports: _Interfaces, control: ControlLog, reference: ReferenceClock | None = None) -> None:
+        self._reference = reference
         self._ports = ports
         self._control = control
 
@@ -47,7 +51,7 @@ class InputWriter:
             command = self._control.after(state.control_epoch, state.control_number)
             if command is not None:
                 self.append(place, command, now)
-            if now - place.tick_at >= _TICK_NS and not self._ports.lag.held():
+            if now - place.tick_at >= _TICK_NS:
                 self._tick(place, now)
         except Retry:
             return  # the producer's queue is full; the next round compares again
@@ -62,18 +66,27 @@ class InputWriter:
         place.injected = command.place
         place.inject_at = now
 
+    def alerts(self, place: Place, name: str, now: int) -> list[Alert]:
+        """A CLOCK alert while this voter leads a partition and doubts the time. name: the voter's id."""
+        replica, doubt = place.seat.replica, place.clocks.checked.doubt
+        if doubt is None or place.seat.role is not Role.LEADER or now - doubt.since < _ALERT_AFTER_NS:
+            return []
+        site, partition = replica.home.site, replica.partition
+        text = f"CLOCK: {site} partition {partition}, {name}: {doubt.text}"
+        return [Alert("CLOCK", site, name, partition, doubt.cause, text)]
+
     def _tick(self, place: Place, now: int) -> None:
         replica = place.seat.replica
         state = replica.fold.state
         voters = replica.tip.voters_of(replica.home.site)
+        is_held = self._ports.lag.held()
         if replica.genesis.parameters.log_time == "events" or voters is None:
             return
         at = quorum_clock(place.clocks.moving(now), voters.voters, voters.quorum)
-        if at is None:
-            return
-        if state.log_time > int(replica.genesis.log_time):
-            at = min(at, state.log_time + _MAX_TICK_STEP_NS)
-        if at <= state.log_time:
+        if at is not None:  # checked even while log time is held, so that a jump is noticed when it happens
+            reference = self._reference() if self._reference is not None and voters.quorum == 1 else None
+            at = place.clocks.checked.read(at, reference, state.log_time, now)
+        if at is None or at <= state.log_time or is_held:
             return
         place.tick_at = now
         self._ports.probe.at("tick.append", replica.partition)
