@@ -12,6 +12,8 @@ from typing import Annotated, Any
 
 import typer
 
+from finality.cli.open_jobs import close as close_jobs
+from finality.cli.open_jobs import limit as limit_jobs
 from finality.cli.output import plain, show_json, show_table
 from finality.cli.site_option import chosen_site
 from finality.clock import SystemClock, moment_of, show_moment
@@ -306,6 +308,10 @@ def release(ctx: typer.Context, key: _Key, site: _Site = "", wait: _Wait = 30, j
     Example: finality jobs release default/google-borg/default/job/6251639640
     """
     _order(ctx, "release", key, site, wait, json)
+
+
+app.command("close")(close_jobs)
+app.command("limit")(limit_jobs)
 
 
 def _order(ctx: typer.Context, op: str, key: str, site: str, wait: float, json: bool) -> None:

@@ -151,7 +151,7 @@ class _Writer:
     def _tick(self, rng: Random) -> str:
         if rng.random() < 0.1:
             return str(rng.choice((0, 3_600_000_000_000)) + rng.randrange(60))
-        self.now += rng.randrange(1, 5)
+        self.now += rng.randrange(1, 5) + (30 * _DAY - 12 if rng.random() < 0.04 else 0)
         return str(self.now)
 
     def _event(self, rng: Random) -> Record:
@@ -169,7 +169,7 @@ class _Writer:
     def _shift(self, rng: Random) -> int:
         """What is added to an event's time: mostly nothing, sometimes a jump around a border of version 3."""
         if rng.random() < 0.03:
-            self.era += rng.choice((40, _LEAP - 15, 2 * _LEAP))
+            self.era += rng.choice((40, _LEAP - 15, 2 * _LEAP, 30 * _DAY))
         return self.era + (rng.choice((_LEAP - 15, _DAY - 15, 4 * 10**18, -(10**18))) if rng.random() < 0.1 else 0)
 
     def _pack(self, rng: Random) -> Record:

@@ -12,12 +12,23 @@ from typing import Any, NamedTuple
 import msgspec
 
 from finality.core.errors import Rejected
-from finality.core.event import decode_event
+from finality.core.event import decode_event, encode_event
 from finality.core.job_key import is_job_key
 from finality.core.records import FAULT, RAW, SOURCE, Headers, Record, SourceMark, decode_source
 from finality.core.results.plain_record import MARK_TYPE, index_of
 
-__all__ = ["REPLAY", "Letter", "SourceOffset", "is_event", "letter_of", "place_of", "raw_headers", "remedy", "ways_out"]
+__all__ = [
+    "REPLAY",
+    "Letter",
+    "SourceOffset",
+    "is_event",
+    "letter_of",
+    "limited_events",
+    "place_of",
+    "raw_headers",
+    "remedy",
+    "ways_out",
+]
 
 REPLAY = "fn-replay"
 _REMEDIES: Mapping[str, str] = {
@@ -31,6 +42,10 @@ _REMEDIES: Mapping[str, str] = {
         "the sender no longer held the lease; the rest of the event was processed, so there is nothing to repair"
     ),
     "RATE_LIMITED": "its tenant exceeded events_per_second; the record is valid, so replay it as it is",
+    "TENANT_LIMIT": (
+        "its tenant had reached its limit on open jobs; wait for jobs to finish, close stale ones or raise the limit "
+        "('finality jobs close', 'finality jobs limit'), then replay it as it is"
+    ),
     "UNKNOWN_FORMAT": "no source recognises its format; specify the source with --source when you replay it",
 }
 _FINAL = frozenset({"BEYOND_MEMORY", "LEASE_REFUSED", "NO_LEASE"})  # sent again, it changes nothing
@@ -111,6 +126,15 @@ def is_event(value: bytes) -> bool:
         return is_job_key(decode_event(value).job)
     except (msgspec.DecodeError, UnicodeDecodeError):
         return False
+
+
+def limited_events(letters: Iterable[Letter]) -> list[bytes]:
+    """Canonical source records for the events that a limit on open jobs rejected.
+
+    These events are valid, so they can still be replayed after retention has deleted their source records.
+    """
+    events = [decode_event(row.value) for row in letters if row.code == "TENANT_LIMIT" and is_event(row.value)]
+    return [encode_event(msgspec.structs.replace(event, precision="ns")) for event in events]
 
 
 def place_of(text: str) -> tuple[int, int] | None:

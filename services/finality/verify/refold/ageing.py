@@ -72,8 +72,8 @@ class Ageing:
         stale = []
         for job in world.open_jobs.values():
             job.silent_since = job.silent_since or world.log_time
-            allowed = (job.contract.deadline or 0) + (job.contract.settle or 0)
-            if DISPUTED not in job.flags and self._is_old(job.silent_since + allowed):
+            allowed = max(world.memory, 30 * DAY) + (job.contract.deadline or 0) + (job.contract.settle or 0)
+            if DISPUTED not in job.flags and job.silent_since + allowed < world.log_time:
                 stale.append(job)
         return sorted(stale, key=lambda job: job.key)
 

@@ -9,10 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from finality.core.event import ENDED
-from finality.core.jobs.job import CLOSED, QUARANTINED, STALE
+from finality.core.jobs.job import CLOSED, QUARANTINED, STALE, Job
 from finality.core.jobs.job_rules import JobRules
 
-__all__ = ["close_jobs", "pass_milestone"]
+__all__ = ["close_jobs", "obstacle_of", "pass_milestone"]
+
+_LEAST_SILENCE = 30 * 86_400_000_000_000  # a short memory for finished jobs must not close jobs that are still running
 
 
 def pass_milestone(rules: JobRules) -> None:
@@ -21,7 +23,7 @@ def pass_milestone(rules: JobRules) -> None:
     now = state.log_time
     state.touch_item("t")
     state.timeline.add(state.index, now)
-    old_before = now - state.memory
+    old_before = now - max(state.memory, _LEAST_SILENCE)
     stale = []
     for job in state.jobs.values():
         if not job.silent_since:
@@ -35,16 +37,24 @@ def pass_milestone(rules: JobRules) -> None:
         rules.close(state.jobs[key], STALE)
 
 
-def close_jobs(rules: JobRules, keys: Iterable[str]) -> int:
-    """Close jobs for an operator, and return how many were closed.
+def obstacle_of(job: Job) -> str:
+    """Why an operator cannot close an open job, or "" if nothing prevents it.
 
     A job whose ending is known, or may be among its held events, is left to get its real outcome.
     """
+    if job.flags & QUARANTINED:
+        return "QUARANTINED"
+    if job.phase in ENDED:
+        return "ENDED"
+    return "HELD" if job.extra is not None and job.extra.held else ""
+
+
+def close_jobs(rules: JobRules, keys: Iterable[str]) -> int:
+    """Close jobs for an operator, and return how many were closed."""
     closed = 0
     for key in keys:
         job = rules.state.jobs.get(key)
-        if job is None or job.phase in ENDED or job.flags & QUARANTINED or (job.extra is not None and job.extra.held):
-            continue
-        rules.close(job, CLOSED)
-        closed += 1
+        if job is not None and not obstacle_of(job):
+            rules.close(job, CLOSED)
+            closed += 1
     return closed

@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
+from finality.core.figures import Figure
+
 __all__ = ["TenantLimits", "share_of"]
 
 
@@ -48,6 +50,18 @@ class TenantLimits:
     def share(self, tenant: str) -> int:
         """This partition's share of a tenant's limit, or 0 if the tenant has none."""
         return share_of(self.limits.get(tenant, 0), self._partitions)
+
+    def figures(self, partition: int) -> list[Figure]:
+        """The metrics of the tenants that have a limit. Another thread may call this."""
+        return [
+            Figure(name, value, (str(partition), tenant))
+            for tenant, count in self.open.copy().items()
+            for name, value in (
+                ("finality_tenant_jobs_open", count),
+                ("finality_tenant_jobs_allowed", self.share(tenant)),
+                ("finality_tenant_jobs_rejected_total", self.rejected[tenant]),
+            )
+        ]
 
     def is_full(self, key: str) -> bool:
         """Whether the tenant of this job key may not open another job here."""

@@ -1,0 +1,54 @@
+"""In events mode from fold version 3 on, log time jumps only when two jobs agree."""
+
+from __future__ import annotations
+
+import pytest
+
+from support.histories.long_partition import DAY, HOUR, MINUTE, START, YEAR, LongPartition, key
+
+DEADLINE = {"deadline": "8m", "settle": "none", "selector": {"source": "s"}}
+
+
+def running(fold: int = 3) -> LongPartition:
+    part = LongPartition(DEADLINE, fold, log_time="events")
+    part.event("RUNNING", key("waiting"), at=START)
+    return part
+
+
+@pytest.mark.parametrize(("fold", "outcomes"), [(2, ["outcome EXPIRED"]), (3, [])])
+@pytest.mark.parametrize("ahead", [HOUR, YEAR])
+def test_one_job_with_a_wrong_clock_expires_nobody_else(fold: int, outcomes: list[str], ahead: int) -> None:
+    part = running(fold)
+    part.event("RUNNING", key("odd"), at=START + ahead)
+    part.event("SUCCEEDED", key("odd"), at=START + ahead + MINUTE)
+    assert part.outcomes(key("odd")) == ["outcome SATISFIED"]
+    assert part.outcomes(key("waiting")) == outcomes
+
+
+def test_two_absurd_times_with_a_normal_event_between_them_do_not_confirm_each_other() -> None:
+    part = running()
+    part.event("SUCCEEDED", key("odd"), at=START + YEAR)
+    part.event("RUNNING", key("normal"), at=START)
+    part.event("SUCCEEDED", key("odd too"), at=START + YEAR)
+    assert part.state.log_time == START
+    assert max(int(row.get("time", 0)) for row in part.said) == START
+
+
+@pytest.mark.parametrize("times", [(DAY, YEAR), (YEAR, DAY)])
+def test_a_second_job_confirms_the_smaller_jump(times: tuple[int, int]) -> None:
+    part = running()
+    part.event("RUNNING", key("first"), at=START + times[0])
+    part.restart()
+    part.event("RUNNING", key("second"), at=START + times[1])
+    assert part.state.log_time == START + DAY
+    assert [part.outcomes(key(name)) for name in ("waiting", "first", "second")] == [["outcome EXPIRED"], [], []]
+
+
+def test_a_job_that_is_alone_in_a_recording_is_judged_as_in_version_2() -> None:
+    found = []
+    for fold in (2, 3):
+        part = running(fold)
+        part.event("SUCCEEDED", key("waiting"), at=START + HOUR)
+        found.append([{**row, "time": ""} for row in part.said if "outcome" in row and row["kind"] != "amendment"])
+        assert part.last(key("waiting"))["outcome"] == "EXPIRED"
+    assert found[0] == found[1]

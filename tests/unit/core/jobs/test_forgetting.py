@@ -1,0 +1,149 @@
+"""From fold version 3 on, no event can block forgetting, move a horizon or cause other jobs to be rejected."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from finality.core.jobs.ageing import forgetting
+from finality.verify.refold import ageing
+from support.histories.long_partition import DAY, HOUR, START, YEAR, LongPartition, key
+
+MODES = pytest.mark.parametrize("mode", ["ticks", "events"])
+ODD_TIMES: dict[str, dict[str, Any]] = {
+    "none": {},
+    "next year": {"at": START + YEAR},
+    "next week": {"at": START + 7 * DAY},
+    "the greatest": {"at": 2**63 - 1},
+    "1970": {"at": 1},
+    "the least": {"at": -(2**63) + 1},
+    "an end next year": {"end": START + YEAR},
+}
+
+
+def daily_jobs(part: LongPartition, days: int) -> set[str]:
+    """Finish one job a day, and return their outcomes."""
+    results = set()
+    for _ in range(days):
+        part.days(1)
+        results.add(part.result("SUCCEEDED", key(part.time), at=part.time))
+    return results
+
+
+@MODES
+@pytest.mark.parametrize("odd", ODD_TIMES)
+def test_a_job_with_an_odd_time_is_forgotten_like_any_other(mode: str, odd: str) -> None:
+    part = LongPartition(log_time=mode)
+    part.event("SUCCEEDED", key("odd"), **ODD_TIMES[odd])
+    daily_jobs(part, 29)
+    assert key("odd") in part.state.tombstones
+    assert daily_jobs(part, 11) == {"SATISFIED"}
+    assert key("odd") not in part.state.tombstones
+    assert 30 <= len(part.state.tombstones) <= 33
+    assert part.state.horizons["default/s/i"] < part.time - 30 * DAY
+
+
+@MODES
+@pytest.mark.parametrize("odd", ODD_TIMES)
+def test_evicting_a_job_with_an_odd_time_rejects_no_other_job(mode: str, odd: str) -> None:
+    part = LongPartition(log_time=mode, max_finished=2)
+    part.event("SUCCEEDED", key("odd"), **ODD_TIMES[odd])
+    assert daily_jobs(part, 8) == {"SATISFIED"}
+
+
+def test_a_future_time_does_not_move_the_horizon_past_an_import_of_old_jobs() -> None:
+    part = LongPartition()
+    part.event("SUCCEEDED", key("odd"), at=START + 20 * DAY)
+    part.days(60)
+    assert part.result("SUCCEEDED", key("old"), at=START - YEAR) == "SATISFIED"
+
+
+@MODES
+def test_a_retired_source_is_forgotten_and_later_its_horizon_too(mode: str) -> None:
+    part = LongPartition(log_time=mode)
+    last = key("last", "retired")
+    part.event("SUCCEEDED", last, at=START)
+    part.days(33)
+    assert len(part.state.tombstones) == 0
+    assert part.result("SUCCEEDED", last, at=START) == "beyond-memory"
+    part.wait(361 * DAY)
+    assert [item for item in part.state.items() if item.startswith(b"s/")] == []
+
+
+def test_the_sources_that_were_used_last_are_kept(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(forgetting, "MAX_SOURCES", 3)
+    monkeypatch.setattr(ageing, "SOURCES", 3)
+    part = LongPartition()
+    for name in "edcba":
+        part.event("SUCCEEDED", key(1, name), at=part.time)
+        part.days(1)
+    part.days(35)
+    assert sorted(part.state.horizons) == ["default/a/i", "default/b/i", "default/c/i"]
+
+
+@MODES
+def test_after_a_month_a_job_without_a_time_counts_and_a_dated_duplicate_does_not(mode: str) -> None:
+    part = LongPartition(log_time=mode)
+    part.event("SUCCEEDED", key("dated"), at=START)
+    part.event("SUCCEEDED", key("ended", "other"), end=START)
+    part.days(33)
+    assert part.result("SUCCEEDED", key("new")) == "SATISFIED"
+    assert part.result("SUCCEEDED", key("dated"), at=START) == "beyond-memory"
+    assert part.result("SUCCEEDED", key("ended", "other"), end=START) == "beyond-memory"
+
+
+def test_jobs_that_finish_while_log_time_is_held_after_a_long_stop_are_remembered() -> None:
+    part = LongPartition()
+    part.event("SUCCEEDED", key("backlog"), at=START + 40 * DAY)
+    part.wait(40 * DAY)
+    part.days(29)
+    assert key("backlog") in part.state.tombstones
+    part.days(2)
+    assert part.result("SUCCEEDED", key("backlog"), at=START + 40 * DAY) == "beyond-memory"
+
+
+@pytest.mark.parametrize("odd", ["none", "next year"])
+def test_the_switch_frees_the_jobs_behind_one_that_blocked_version_2(odd: str) -> None:
+    part = LongPartition(fold=2)
+    part.event("SUCCEEDED", key("odd"), **ODD_TIMES[odd])
+    daily_jobs(part, 50)
+    assert len(part.state.tombstones) == 51
+    part.command(op="fold", fold=3)
+    part.restart()
+    part.wait(HOUR)
+    assert len(part.state.tombstones) == 31
+    assert part.result("SUCCEEDED", key(START + DAY), at=START + DAY) == "beyond-memory"
+    part.days(31)
+    assert len(part.state.tombstones) == 0
+
+
+@MODES
+def test_the_switch_repairs_a_horizon_in_the_future(mode: str) -> None:
+    part = LongPartition(fold=2, log_time=mode, max_finished=2)
+    part.event("SUCCEEDED", key("odd"), at=START + YEAR)
+    for number in range(3):
+        part.event("SUCCEEDED", key(number, "other"), at=START + YEAR - 1)
+    part.wait(HOUR)
+    assert daily_jobs(part, 2) == {"beyond-memory"}
+    part.command(op="fold", fold=3)
+    assert daily_jobs(part, 5) == {"SATISFIED"}
+
+
+def test_the_job_that_set_an_absurd_log_time_before_the_switch_leaves_no_horizon() -> None:
+    part = LongPartition(fold=2, log_time="events", max_finished=2)
+    part.event("SUCCEEDED", key("odd"), at=START + YEAR)
+    part.command(op="fold", fold=3)
+    for number in range(3):
+        part.event("SUCCEEDED", key(number, "other"))
+    assert key("odd") not in part.state.tombstones
+    assert daily_jobs(part, 2) == {"SATISFIED"}
+
+
+@pytest.mark.parametrize("version", [1, 2])
+def test_earlier_versions_have_none_of_the_new_items(version: int) -> None:
+    part = LongPartition(fold=version)
+    part.event("RUNNING", key("open"), at=START)
+    daily_jobs(part, 33)
+    assert {item[:1] for item in part.state.items()} == {b"h", b"j", b"s"}
+    assert part.state.jobs[key("open")].silent_since == 0
