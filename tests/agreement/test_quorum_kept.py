@@ -83,7 +83,7 @@ def test_a_minority_may_die_and_a_majority_stalls_until_one_is_back(case: Callab
 
 
 def test_voters_and_fold_version_change_under_load(case: Callable[..., Case]) -> None:
-    """r1 leaves, r4 comes, fold version 2 rules from the middle on; r2 is two processes, one for each partition."""
+    """r1 leaves, r4 comes, fold version 3 rules from the middle on; r2 is two processes, one for each partition."""
     names = ("r1", "r2", "r3")
     work = Workload(borg_rows(500))
     here = case(voters=names, partitions=2, fold_version=1)
@@ -99,11 +99,11 @@ def test_voters_and_fold_version_change_under_load(case: Callable[..., Case]) ->
         voters.running["r1"].stop()
         voters.await_blocks(3, load, "of the new voters")
         append_command(
-            here.kafka, here.site.names, lambda epoch, number: CommandRecord(epoch, number, op="fold", fold=2)
+            here.kafka, here.site.names, lambda epoch, number: CommandRecord(epoch, number, op="fold", fold=3)
         )
         until(
-            lambda: {view.tip.fold for view in here.watch.views.values()} == {2},
-            "the second version to rule",
+            lambda: {view.tip.fold for view in here.watch.views.values()} == {3},
+            "the new version to rule",
             lambda: (drip(), here.watch.read()),
             180,
         )
@@ -112,7 +112,7 @@ def test_voters_and_fold_version_change_under_load(case: Callable[..., Case]) ->
         document = json.loads(_told(here, config, 0, "site", "status", "--json"))
         assert faults_of("site-status", document) == []
         site = document["sites"][0]
-        assert (site["fold"], site["quorum"], site["unreachable"]) == (2, 2, [])
+        assert (site["fold"], site["quorum"], site["unreachable"]) == (3, 2, [])
         assert [row["voter"] for row in site["voters"]] == ["r2", "r3", "r4"]
         assert any(row["lives"] for row in site["voters"])
     here.voters = ("r2", "r3", "r4")

@@ -10,13 +10,13 @@ from support.waiting import until
 
 
 def test_a_standby_that_does_not_run_holds_the_version_back(sites: Callable[..., SiteCase]) -> None:
-    here = sites(partitions=1, fold_version=1)
+    here = sites(partitions=1, fold_version=2)
 
     def told(code: int, words: str) -> Callable[[], bool]:
         """Asked again, since a busy machine may take a voter for dead."""
 
         def ended() -> bool:
-            command = here.finality("site", "fold", "2")
+            command = here.finality("site", "fold", "3")
             until(lambda: command.code is not None, lambda: f"the end of {command}")
             return command.code == code and words in command.said
 
@@ -26,7 +26,7 @@ def test_a_standby_that_does_not_run_holds_the_version_back(sites: Callable[...,
     here.launch("reconciler").says("ready")
     here.copier()
     here.await_outcomes(work, here.feed_load(work))
-    until(told(1, "at site dr are not running a release that supports version 2: r1"), "the standby to be missed")
+    until(told(1, "at site dr are not running a release that supports version 3: r1"), "the standby to be missed")
     here.launch("reconciler", "--site", "dr").says("ready")
     until(told(0, "processed by 1 of 1 partition"), "the version to be taken")
     here.judge(work)

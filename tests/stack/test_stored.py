@@ -129,6 +129,18 @@ def check_stored_answers(folder: Path, stored: Path, sample: Sample) -> None:
     assert ask(folder, "verify", "--against", "dr", "--json").document["ok"]
 
 
+def check_open_job_commands(folder: Path) -> None:
+    """On the switched site, an operator can set a limit and close a job."""
+    job = f"{RUNS}/never-ends"
+    assert ask(folder, "jobs", "limit", job.partition("/")[0], "100000", "--json").document["limits"]
+    (folder / "open.ndjson").write_text(json.dumps({"job": job, "phase": "RUNNING"}) + "\n")
+    ask(folder, "replay", "open.ndjson", "--source", "canonical")
+    until(lambda: finality("jobs", "close", job, "--dry-run", folder=folder).code == 0, "the job", patience_s=SECONDS)
+    assert ask(folder, "jobs", "close", job, "--json").document["closed"] == 1
+    shown = ask(folder, "jobs", "show", job, "--json").document
+    assert (shown["outcome"], shown["marks"]) == ("UNPROVEN", ["CLOSED"])
+
+
 @pytest.mark.parametrize("version", SAMPLES)
 def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Path, tmp_path: Path) -> None:
     """The drill report of a sample needs no server: see `tests/unit/released/test_released_drill.py`."""
@@ -145,8 +157,9 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
         with services(tmp_path) as running:
             status = until(lambda: (said := finality("site", "status", folder=tmp_path)).code == 0 and said, "a voter")
             assert f"fold version {sample.fold_version}" in status.out
-            if sample.fold_version == 1:
-                ask(tmp_path, "site", "fold", "2")
+            early = finality("jobs", "close", "--older-than", "1d", folder=tmp_path)
+            assert (early.code, "finality site fold 3" in early.err) == (2, True)
+            ask(tmp_path, "site", "fold", "3")
             back = until(
                 lambda: (said := finality("site", "fold", "1", folder=tmp_path)).code != 3 and said, "a refusal"
             )
@@ -160,6 +173,7 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
                 return {key: found.get(key) for key in sample.outcomes} == sample.outcomes
 
             until(told, "outcomes of the new events", patience_s=SECONDS)
+            check_open_job_commands(tmp_path)
             until(lambda: copied(tmp_path), "the copy", patience_s=SECONDS)
             ask(tmp_path, "site", "takeover", "--planned")
             until(lambda: running[0].code is not None, "the end of the old site's ingest")

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from finality.core.contracts.read_yaml import load_contract
-from finality.core.log.genesis import FOLD_VERSION
+from finality.core.log.genesis import FOLD_VERSION, FOLD_VERSIONS
 from finality.core.records import COMMAND, KIND
 from finality.lab.simulation.failures.plan import KINDS, Fault, draw_faults, draw_takeover
 from finality.lab.simulation.failures.striking import heal, strike
@@ -56,7 +56,7 @@ def run_seed(
     world = World(str(seed))
     kind = world.dice("sites").random()
     signs = 0.45 < kind < 0.55 and can_sign()
-    fold = 1 if world.dice("fold").random() < 0.25 else FOLD_VERSION
+    fold = world.dice("fold").choice((*FOLD_VERSIONS, FOLD_VERSION))
     site = SimulatedSite(world, has_second=kind < 0.5, forgets=kind > 0.9, signs=signs, fold=fold)
     struck = draw_faults(world.dice("faults"), kinds, site.names, _LOAD) if faults is None else list(faults)
     if faults is None and site.second is not None:
@@ -96,9 +96,7 @@ def _play(world: World, site: SimulatedSite, work: Work, faults: Sequence[Fault]
         world.after(at, lambda send=send: _send(site, *send[1:]))  # type: ignore[misc]
     late = int(world.dice("command").random() * _LOAD * SECOND)
     world.after(late, lambda: _command(site, LATE_CONTRACT))
-    if site.fold < FOLD_VERSION:
-        at = int(world.dice("switch").random() * _LOAD * SECOND / 2)
-        world.after(at, lambda: _order(site, op="fold", fold=FOLD_VERSION))
+    _plan_switches(world, site)
     for fault in faults:
         world.after(int(fault.at * SECOND), lambda fault=fault: strike(site, fault))  # type: ignore[misc]
     world.sleep(_LOAD * SECOND)
@@ -128,6 +126,15 @@ def _play(world: World, site: SimulatedSite, work: Work, faults: Sequence[Fault]
     if findings and has_met:
         return findings
     return [Finding("STUCK", f"after {_PATIENCE // SECOND} s without faults"), *findings[:5]]
+
+
+def _plan_switches(world: World, site: SimulatedSite) -> None:
+    """Switch up to the newest fold version under load. A version in between is skipped half of the time."""
+    dice = world.dice("switch")
+    steps = [step for step in FOLD_VERSIONS if step > site.fold and (step == FOLD_VERSION or dice.random() < 0.5)]
+    times = sorted(int(dice.random() * _LOAD * SECOND * 0.75) for _ in steps)
+    for at, step in zip(times, steps, strict=True):
+        world.after(at, lambda step=step: _order(site, op="fold", fold=step))  # type: ignore[misc]
 
 
 def _until(world: World, condition: Callable[[], bool], patience: int) -> bool:
