@@ -179,6 +179,7 @@ def test_only_what_was_asked_for_can_differ() -> None:
     voters = {"primary": ["r1"], "dr": ["r1"]}
     one = new_genesis(voters, "primary", start_ns=1)
     assert genesis_differences(one, new_genesis(voters, "primary", start_ns=2)) == []
+    assert genesis_differences(new_genesis(voters, "primary", start_ns=1, fold_version=2), one) == []
     other = new_genesis(voters, "dr", partitions=4, start_ns=2)
     assert genesis_differences(one, other) == [
         "partitions is 8, but 4 was requested",

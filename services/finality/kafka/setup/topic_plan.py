@@ -198,7 +198,7 @@ def new_genesis(
     """A genesis with a fresh nonce. voters: replicas by site, the quorum of each site is their majority. keys: public
     keys by site and voter; a site without any does not sign.
 
-    start_ns: log time at the beginning, ns since the epoch; ticks rise from there by at most a minute each, so it is
+    start_ns: log time at the beginning, ns since the epoch; a clock far ahead of it is doubted at first, so it is
     the wall clock's time where `log_time` is `ticks`.
     """
     if log_time == "ticks" and start_ns <= 0:
@@ -215,8 +215,9 @@ def new_genesis(
 
 
 def genesis_differences(found: Genesis, wanted: Genesis) -> list[str]:
-    """Where the genesis that is there contradicts the options. Nonce and time of birth are nobody's wish."""
-    by_chance = ("nonce", "log_time")
+    """Where the genesis that is there contradicts the options. Nonce, time of birth and the first fold version are not
+    options: an installation from an earlier release started with an earlier version."""
+    by_chance = ("nonce", "log_time", "fold_version")
     return [
         f"{name} is {getattr(found, name)!r}, but {getattr(wanted, name)!r} was requested"
         for name in Genesis.__struct_fields__
