@@ -212,15 +212,7 @@ def expected(ctx: typer.Context, site: Site = "", as_json: AsJson = False) -> No
     contracts = [applied.contract for applied in applied_contracts(handle).values()]
     found = outlook(contracts, missed_runs(handle.context), time.time_ns())
     if as_json:
-        rows = [
-            {
-                **row._asdict(),
-                "next": [moment(at) for at in row.next],
-                "missed": [{"slot": moment(at), "job": job} for at, job in row.missed],
-            }
-            for row in found
-        ]
-        show_json({"contracts": rows})
+        show_json({"contracts": [row.document() for row in found]})
         return
     cells = [
         (
@@ -233,6 +225,10 @@ def expected(ctx: typer.Context, site: Site = "", as_json: AsJson = False) -> No
         for row in found
     ]
     show_table(("tenant", "contract", "next", "last missed", "of the last ten"), cells)
+    for row in found:
+        for gap in row.document().get("unjudged", ()):
+            runs = f"{counted(gap['slots'], 'run')} from {gap['first']} to {gap['last']}"
+            note(f"{row.tenant}/{row.contract}: {runs} could not be judged, because the input from that time was gone")
     if not all(row.is_minded for row in found):
         note("some contracts are new or not monitored; check that the validator is running ('finality run validator')")
 

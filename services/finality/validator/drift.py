@@ -13,6 +13,7 @@ import msgspec
 __all__ = ["LOOKS", "Drift"]
 
 LOOKS = 5
+_SWEEP = 1_000  # commands; a validator at a standby site never looks, so it drops expired ones as they pile up
 
 
 class _Command(msgspec.Struct, gc=False):
@@ -33,6 +34,7 @@ class Drift:
         self._looks = looks
         self._found: dict[str, int] = {}
         self._under_way: dict[str, int] = {}  # until when, ns UTC
+        self._sweep_at = _SWEEP
 
     def heard(self, entry: bytes, now: int) -> None:
         """An entry that may be a command."""
@@ -40,10 +42,16 @@ class Drift:
         if command.kind == "command":
             lasts = int(command.expires_after) * (2 if command.attempt < command.budget else 1)
             self._under_way[command.job] = now + lasts
+            if len(self._under_way) >= self._sweep_at:
+                self._drop_expired(now)
 
     def look(self, owing: Collection[str], now: int) -> list[str]:
         """Those that drift. owing: all open jobs whose delta is due."""
-        self._under_way = {job: until for job, until in self._under_way.items() if until > now}
+        self._drop_expired(now)
         before = self._found
         self._found = {job: before.get(job, 0) + 1 for job in owing if job not in self._under_way}
         return [job for job, count in self._found.items() if count >= self._looks]
+
+    def _drop_expired(self, now: int) -> None:
+        self._under_way = {job: until for job, until in self._under_way.items() if until > now}
+        self._sweep_at = _SWEEP + 2 * len(self._under_way)

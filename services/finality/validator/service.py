@@ -84,6 +84,7 @@ class Validator:
         self._failing: dict[tuple[str, str], str] = {}
         self._contracts = KeptAnswer("contracts", self._read_contracts, self._pool, _FRESH_S)
         self.tells = False
+        self._unjudged = 0  # by earlier minders
         self._look_at = 0.0
         self._drifting: set[str] = set()  # those that people were told of
 
@@ -109,7 +110,9 @@ class Validator:
 
     def figures(self) -> list[Figure]:
         """Numbers for whoever watches."""
+        minder = self._minder
         return [
+            Figure("finality_unjudged_slots_total", self._unjudged + (minder.unjudged if minder is not None else 0)),
             *self._index.figures(),
             *self._alerting.figures(),
             Figure("finality_drifting_jobs", len(self._drifting)),
@@ -135,8 +138,9 @@ class Validator:
     def _stand_by(self) -> None:
         self.tells = False
         if self._minder is not None:
-            self._minder.close()
-            self._minder = None
+            minder, self._minder = self._minder, None
+            self._unjudged += minder.unjudged
+            minder.close()
 
     def _may_tell(self) -> bool:
         """This site leads, as far as anybody knows, and its log has been read."""

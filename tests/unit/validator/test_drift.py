@@ -33,3 +33,11 @@ def test_a_job_is_left_out_while_a_command_is_under_way() -> None:
     assert drift.look(jobs, 59 * SECOND) == ["none"]
     assert drift.look(jobs, 60 * SECOND) == ["last", "none"], "a further one is left for the other"
     assert drift.look(jobs, 120 * SECOND) == jobs
+
+
+def test_expired_commands_are_dropped_without_any_look() -> None:
+    drift = Drift()
+    for number in range(5_000):
+        drift.heard(b'{"kind":"command","job":"j%d","expires_after":"10"}' % number, number)
+    assert len(drift._under_way) < 1_100
+    assert "j4999" in drift._under_way

@@ -19,6 +19,7 @@ from finality.api.documents.contracts import (
     Rehearsal,
     RehearsalAsked,
     RehearsedJob,
+    UnjudgedRuns,
 )
 from finality.api.documents.jobs import ContractState, HistoryEntry, Job, JobPage, OrderRow, Proof, Verdict
 from finality.api.documents.scaling import AchievedRow, Achievement, DecisionRow, FleetRow, RuleRow
@@ -67,6 +68,7 @@ __all__ = [
     "SiteRow",
     "Summary",
     "TakeoverRow",
+    "UnjudgedRuns",
     "Verdict",
     "Voter",
 ]

@@ -16,6 +16,7 @@ __all__ = [
     "Rehearsal",
     "RehearsalAsked",
     "RehearsedJob",
+    "UnjudgedRuns",
 ]
 
 
@@ -24,6 +25,14 @@ class MissedRun(msgspec.Struct, kw_only=True):
 
     slot: str
     job: str
+
+
+class UnjudgedRuns(msgspec.Struct, kw_only=True):
+    """Expected runs that could not be judged, because their input was deleted before the validator read it."""
+
+    first: str
+    last: str
+    slots: int
 
 
 class ExpectedRuns(msgspec.Struct, kw_only=True):
@@ -35,6 +44,7 @@ class ExpectedRuns(msgspec.Struct, kw_only=True):
     next: list[str]
     missed: list[MissedRun]
     minded: bool
+    unjudged: list[UnjudgedRuns] = []
 
 
 class ContractFault(msgspec.Struct, kw_only=True):

@@ -9,7 +9,7 @@ from typing import Any
 from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 
-from finality.api.documents import ExpectedRuns, MissedRun
+from finality.api.documents import ExpectedRuns, MissedRun, UnjudgedRuns
 from finality.api.http.given import Given
 from finality.api.http.problems import may_answer
 from finality.api.http.visitors import visitor_of
@@ -36,6 +36,7 @@ def expected_routes(given: Given) -> Sequence[HTTPRouteHandler]:
                 next=list(map(moment, row.next)),
                 missed=[MissedRun(slot=moment(slot), job=job) for slot, job in row.missed],
                 minded=row.is_minded,
+                unjudged=[UnjudgedRuns(**period) for period in row.document().get("unjudged", ())],
             )
             for row in rows
         ]

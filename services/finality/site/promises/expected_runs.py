@@ -9,7 +9,7 @@ import time
 from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from itertools import islice
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -21,30 +21,65 @@ from finality.kafka.notes_topic import read_notes
 from finality.settings import Context
 from finality.site.promises.schedule import slots
 
-__all__ = ["TIMETABLE", "Decided", "Outlook", "decided_in", "missed_runs", "moment", "outlook", "timetable_id"]
+__all__ = [
+    "TIMETABLE",
+    "Decided",
+    "Outlook",
+    "Unjudged",
+    "decided_in",
+    "missed_runs",
+    "moment",
+    "outlook",
+    "timetable_id",
+]
 
 TIMETABLE = "timetable"  # kind of note, one for each contract
 
 
+class Unjudged(NamedTuple):
+    """Slots whose input was gone before a validator read it. first, last: ms UTC. slots: their number."""
+
+    first: int
+    last: int
+    slots: int
+
+
 class Decided(msgspec.Struct, frozen=True):
     """upto: how far slots were decided. missed: the last ones that stayed empty, newest first, each with the key of its
-    job. Times in ms UTC."""
+    job. unjudged: the last periods that could not be judged, newest first. Times in ms UTC."""
 
     tenant: str
     contract: str
     upto: int
     missed: tuple[tuple[int, str], ...] = ()
+    unjudged: tuple[Unjudged, ...] = ()
 
 
 class Outlook(NamedTuple):
     """next: the coming slots; missed: the last ones that stayed empty, newest first, with their jobs. Times in ns UTC.
-    is_minded: somebody decides them."""
+    is_minded: somebody decides them. unjudged: as in `Decided`."""
 
     tenant: str
     contract: str
     next: list[int]
     missed: list[tuple[int, str]]
     is_minded: bool
+    unjudged: tuple[Unjudged, ...] = ()
+
+    def document(self) -> dict[str, Any]:
+        """The JSON form, with times as text. It has the member `unjudged` only if there is such a period."""
+        periods = [
+            {"first": moment(first * 10**6), "last": moment(last * 10**6), "slots": count}
+            for first, last, count in self.unjudged
+        ]
+        return {
+            "tenant": self.tenant,
+            "contract": self.contract,
+            "next": [moment(at) for at in self.next],
+            "missed": [{"slot": moment(at), "job": job} for at, job in self.missed],
+            "is_minded": self.is_minded,
+            **({"unjudged": periods} if periods else {}),
+        }
 
 
 def timetable_id(tenant: str, contract: str) -> str:
@@ -76,5 +111,6 @@ def outlook(contracts: Iterable[Contract], decided: Mapping[str, Decided], now: 
             known = decided.get(timetable_id(contract.tenant, contract.name))
             missed = [(at * 10**6, job) for at, job in known.missed] if known is not None else []
             coming = [*islice(slots(contract.expect, now), count)]
-            found.append(Outlook(contract.tenant, contract.name, coming, missed, known is not None))
+            unjudged = known.unjudged if known is not None else ()
+            found.append(Outlook(contract.tenant, contract.name, coming, missed, known is not None, unjudged))
     return found

@@ -14,21 +14,25 @@ from typing import Any
 import msgspec
 
 from finality.core.contracts.contract import Contract
+from finality.core.contracts.selectors import SelectorIndex
+from finality.core.errors import IntegrityFault
 from finality.core.interfaces import Clock
 from finality.core.job_key import job_key
 from finality.core.notes import Followed, note_key
-from finality.kafka.client.read_to_end import offsets_at
+from finality.core.plurals import counted
+from finality.kafka.client.read_to_end import offsets_at, start_offsets
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.open_site import OpenSite
 from finality.site.own_events import OwnEvents
 from finality.site.promises.admission import example_job
-from finality.site.promises.expected_runs import TIMETABLE, Decided, decided_in, moment, timetable_id
+from finality.site.promises.expected_runs import TIMETABLE, Decided, Unjudged, decided_in, moment, timetable_id
 from finality.validator.expected.input_runs import InputRuns
 from finality.validator.expected.timetable import Timetable
 
 __all__ = ["Minder", "missed_job"]
 
 _HOUR = 3_600 * 10**9
+_RETIRED = 600 * 10**9  # A forced failover removes all contracts for a moment, which must not lose their progress.
 _SHOWN = 10  # missed slots that a note names
 
 
@@ -51,7 +55,7 @@ def missed_job(contract: Contract, slot: int, over: int) -> dict[str, Any]:
 
 
 class Minder:
-    """site: that leads. notes: followed by their owner."""
+    """site: that leads. notes: followed by their owner. unjudged: how many slots it could not judge."""
 
     def __init__(self, site: OpenSite, notes: Followed, clock: Clock) -> None:
         self._site = site
@@ -64,6 +68,11 @@ class Minder:
         self._unsent: list[dict[str, Any]] = []
         self._unsaid: set[str] = set()
         self._said: dict[str, int] = {}  # how far the notes say that slots were decided
+        self._unjudged: dict[str, tuple[Unjudged, ...]] = {}
+        self._blind: dict[str, int] = {}  # the end of the gap that a contract's latest unjudged period belongs to
+        self._retired: set[str] = set()
+        self._selectors: dict[str, SelectorIndex] = {}
+        self.unjudged = 0
 
     @property
     def is_behind(self) -> bool:
@@ -85,29 +94,32 @@ class Minder:
                 if same.upto - self._said.get(ident, 0) > _HOUR:
                     self._unsaid.add(ident)
                 continue
-            note = decided.get(ident)
-            upto = same.upto if same is not None else note.upto * 10**6 if note is not None else self._now()
-            self._timetables[ident] = Timetable(contract, upto)
-            self._missed.setdefault(ident, note.missed if note is not None else ())
-            self._unsaid.add(ident)
+            self._timetables[ident] = self._resumed(ident, contract, same, decided.get(ident))
+        self._retire({ident: note for ident, note in decided.items() if ident not in self._timetables})
+        tenants: dict[str, list[Contract]] = {}
+        for contract in every:
+            tenants.setdefault(contract.tenant, []).append(contract)
+        self._selectors = {tenant: SelectorIndex(rows) for tenant, rows in tenants.items()}
         if not self._timetables:
             self.close()
-            return
-        if self._runs is None:
-            self._runs = self._begin()
-        self._runs.contracts = {}
-        for contract in every:
-            self._runs.contracts = {
-                **self._runs.contracts,
-                contract.tenant: (*self._runs.contracts.get(contract.tenant, ()), contract),
-            }
+        elif self._runs is None or any(known.get(ident) is not row for ident, row in self._timetables.items()):
+            self._read_again()  # The runs of a new or changed contract may have been read before it was known.
+        else:
+            self._runs.contracts = self._selectors
 
     def step(self) -> int:
         """Read, decide, tell; how many runs and misses there were. Raises `DependencyError`, and goes on after."""
         if self._runs is None:
             return 0
         found = 0
-        for tenant, contract, run in self._runs.step():
+        try:
+            begun = self._runs.step()
+        except IntegrityFault as fault:
+            if fault.name != "RETENTION_OVERTOOK":
+                raise
+            self._read_again()
+            return 0
+        for tenant, contract, run in begun:
             timetable = self._timetables.get(timetable_id(tenant, contract))
             slot = timetable.began(run) if timetable is not None else None
             if timetable is not None and slot is not None:
@@ -115,13 +127,16 @@ class Minder:
                 if timetable.contract.deadline is not None and not run.slot:
                     self._unsent.append({"job": run.job, "slot": str(slot)})
         for ident, timetable in self._timetables.items():
-            for slot in timetable.decide(self._runs.log_time):
+            for slot in timetable.decide(self._runs.log_time, self._runs.blind_until):
                 event = missed_job(timetable.contract, slot, slot + timetable.grace)
                 self._unsent.append(event)
                 self._missed[ident] = ((slot // 10**6, event["job"]), *self._missed[ident])[:_SHOWN]
                 self._unsaid.add(ident)
                 found += 1
                 SERVICE_LOG.event("run_missed", f"{event['job']}: {event['word']}", "warning")
+            if timetable.unjudged:
+                self._report_unjudged(ident, timetable.unjudged, self._runs.blind_until)
+                timetable.unjudged = []
         self._send()
         return found
 
@@ -132,16 +147,52 @@ class Minder:
         self._runs = None
         self._events.close()
 
-    def _now(self) -> int:
-        return self._runs.log_time if self._runs is not None and self._runs.log_time else self._clock.wall_ns()
+    def _resumed(self, ident: str, contract: Contract, earlier: Timetable | None, note: Decided | None) -> Timetable:
+        """A new contract owes nothing before now, even if the input is being read from days ago."""
+        now = max(self._clock.wall_ns(), self._runs.log_time if self._runs is not None else 0)
+        self._missed.setdefault(ident, note.missed if note is not None else ())
+        self._unjudged.setdefault(ident, note.unjudged if note is not None else ())
+        self._unsaid.add(ident)
+        self._retired.discard(ident)
+        return Timetable(contract, earlier.upto if earlier is not None else note.upto * 10**6 if note else now)
 
-    def _begin(self) -> InputRuns:
+    def _retire(self, notes: dict[str, Decided]) -> None:
+        """Let the notes of removed contracts expire, so that applying one again reports no runs from in between."""
+        now = self._clock.wall_ns()
+        for ident in notes.keys() - self._retired:
+            self._notes.notes.say(note_key(TIMETABLE, ident), msgspec.to_builtins(notes[ident]), now, now + _RETIRED)
+            for kept in (self._missed, self._unjudged, self._said, self._blind):
+                kept.pop(ident, None)
+        self._retired = set(notes)
+
+    def _read_again(self) -> None:
         """Read from before the first run that may fill an undecided slot."""
+        runs, self._runs = self._runs, None
+        if runs is not None:
+            runs.close()
         first = min(timetable.upto - timetable.grace for timetable in self._timetables.values()) - _HOUR
         partitions = self._site.genesis.partitions
         topic = self._site.names.topic("input")
         starts = offsets_at(self._site.kafka, topic, range(partitions), max(0, first // 10**6))
-        return InputRuns(self._site.reader("input", starts), partitions)
+        heads = start_offsets(self._site.kafka, topic, range(partitions))
+        at_head = [partition for partition, offset in starts.items() if offset <= heads[partition]]
+        self._runs = InputRuns(self._site.reader("input", starts), partitions, at_head)
+        self._runs.contracts = self._selectors
+
+    def _report_unjudged(self, ident: str, hidden: list[int], blind_until: int) -> None:
+        """Slots from the same gap in the input form one period, even if they are decided in several steps."""
+        periods = self._unjudged[ident]
+        period = Unjudged(hidden[0] // 10**6, hidden[-1] // 10**6, len(hidden))
+        if periods and self._blind.get(ident) == blind_until:
+            period, periods = Unjudged(periods[0].first, period.last, periods[0].slots + period.slots), periods[1:]
+        self._blind[ident], self._unjudged[ident] = blind_until, (period, *periods)[:_SHOWN]
+        self._unsaid.add(ident)
+        self.unjudged += len(hidden)
+        text = (
+            f"{ident}: {counted(len(hidden), 'expected run')} from {moment(hidden[0])} to {moment(hidden[-1])} cannot "
+            "be judged, because the input from that time is gone; check them with 'finality jobs list'"
+        )
+        SERVICE_LOG.event("runs_not_judged", text, "warning")
 
     def _send(self) -> None:
         self._events.send(self._unsent)
@@ -150,7 +201,8 @@ class Minder:
             timetable = self._timetables.get(ident)
             if timetable is not None:
                 contract = timetable.contract
-                says = Decided(contract.tenant, contract.name, timetable.upto // 10**6, self._missed[ident])
+                upto = timetable.upto // 10**6
+                says = Decided(contract.tenant, contract.name, upto, self._missed[ident], self._unjudged[ident])
                 self._said[ident] = timetable.upto
                 self._notes.notes.say(note_key(TIMETABLE, ident), msgspec.to_builtins(says), self._clock.wall_ns())
         self._unsaid.clear()

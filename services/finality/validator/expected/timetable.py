@@ -8,7 +8,7 @@ so that everything from before has been read; whoever was away finds that out la
 
 from __future__ import annotations
 
-from itertools import takewhile
+from itertools import islice
 from typing import NamedTuple
 
 from finality.core.contracts.contract import Contract
@@ -19,6 +19,7 @@ __all__ = ["Run", "Timetable"]
 
 _DAY = 86_400 * 10**9
 _KEPT = 1_000  # runs that are known one by one
+_AT_ONCE = 1_000  # slots that one call decides
 
 
 class Run(NamedTuple):
@@ -30,7 +31,7 @@ class Run(NamedTuple):
 
 
 class Timetable:
-    """upto: all slots at or before this were decided, ns UTC."""
+    """upto: all slots at or before this were decided, ns UTC. unjudged: see `decide`; the owner empties it."""
 
     def __init__(self, contract: Contract, upto: int) -> None:
         assert contract.expect is not None
@@ -40,6 +41,8 @@ class Timetable:
         self.grace = parse_duration(contract.expect.grace)
         self._filled: dict[int, str] = {}
         self._runs: dict[str, int] = {}
+        self._due: int | None = None  # the first slot after `upto`, once it is known
+        self.unjudged: list[int] = []
 
     def next(self, count: int) -> list[int]:
         """The slots that are not decided yet."""
@@ -47,34 +50,51 @@ class Timetable:
 
     def began(self, run: Run) -> int | None:
         """The slot that a run fills; None where it fills none, or its slot is known."""
-        if run.job in self._runs:
+        if run.job in self._runs or not self.upto < (run.slot or run.at + self.grace) <= run.at + self.grace:
             return None
-        for slot, early in self._between(run.at + self.grace):
-            is_meant = run.slot == slot if run.slot else slot - early <= run.at <= slot + self.grace
-            if is_meant and slot not in self._filled:
-                self._filled[slot] = run.job
-                self._runs[run.job] = slot
-                for job in list(self._runs)[: max(0, len(self._runs) - _KEPT)]:
-                    del self._runs[job]
-                return slot
-        return None
+        slot = self._named(run.slot) if run.slot else self._first_free(run.at)
+        if slot is not None:
+            self._filled[slot] = run.job
+            self._runs[run.job] = slot
+            for job in list(islice(self._runs, max(0, len(self._runs) - _KEPT))):
+                del self._runs[job]
+        return slot
 
-    def decide(self, log_time: int) -> list[int]:
-        """Slots that nobody has filled by now. log_time: everything from before was read."""
+    def decide(self, log_time: int, blind_until: int = 0) -> list[int]:
+        """Slots that nobody has filled by now. log_time: everything from before was read, except for input from before
+        `blind_until`. An empty slot whose run may have been in that input goes to `unjudged` instead.
+
+        One call decides a bounded number of slots, and later calls continue.
+        """
         over = log_time - self.grace
         if over <= self.upto:
             return []
-        missed = [slot for slot, _ in self._between(over) if slot not in self._filled]
+        due: list[int] = []
+        if self._due is None or self._due <= over:
+            self._due = None
+            for slot in slots(self._expect, self.upto):
+                if slot > over or len(due) == _AT_ONCE:
+                    self._due, over = slot, min(over, slot - 1)
+                    break
+                due.append(slot)
         self.upto = over
-        self._filled = {slot: job for slot, job in self._filled.items() if slot > over}
-        return missed
+        empty = [slot for slot in due if self._filled.pop(slot, None) is None]
+        hidden = [slot for slot in empty if blind_until and slot - self.grace <= blind_until]
+        self.unjudged += hidden
+        return empty[len(hidden) :]
 
-    def _between(self, upto: int) -> list[tuple[int, int]]:
-        """Undecided slots up to a time, each with how much earlier its run may begin."""
-        found = []
-        before = next(iter(slots(self._expect, self.upto - _DAY)), self.upto)
-        for slot in takewhile(lambda slot: slot <= upto, slots(self._expect, self.upto - _DAY)):
-            if slot > self.upto:
-                found.append((slot, min(self.grace, (slot - before) // 2) if before < slot else self.grace))
+    def _named(self, slot: int) -> int | None:
+        is_free = slot not in self._filled and next(slots(self._expect, slot - 1), None) == slot
+        return slot if is_free else None
+
+    def _first_free(self, at: int) -> int | None:
+        """Only the slots around the run are computed, however far it is from the decided ones."""
+        before: int | None = None
+        for slot in slots(self._expect, max(at - self.grace - 1, self.upto - _DAY)):
+            early = self.grace if before is None else min(self.grace, (slot - before) // 2)
+            if slot - early > at:
+                break
+            if slot > self.upto and slot not in self._filled:
+                return slot
             before = slot
-        return found
+        return None
