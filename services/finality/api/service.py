@@ -53,7 +53,8 @@ _PATIENCE_S = 2.0  # for brokers, when a request waits
 
 class ApiOptions(NamedTuple):
     """listen: where. noted: see `Given`. cert, key: PEM files for TLS, "" = none. file: of the index, None = a
-    temporary one. drills: the reports of earlier drills. more: further routes. closed: called at the end."""
+    temporary one. drills: the reports of earlier drills. more: further routes. closed: called at the end.
+    figures: the metrics of the further routes."""
 
     listen: Address
     noted: Noted
@@ -63,6 +64,7 @@ class ApiOptions(NamedTuple):
     drills: Callable[[], list[dict[str, Any]]] = list
     more: Sequence[Any] = ()
     closed: Callable[[], None] = lambda: None
+    figures: Callable[[], list[Figure]] = list
 
 
 class ApiService:
@@ -77,6 +79,7 @@ class ApiService:
         self._context = context
         self._name = site
         self._closed = options.closed
+        self._figures = options.figures
         self._shared = (shared or Shared(context, site, options.file)).retain()
         self._index = self._shared.index()
         self._feed = ChangeFeed()
@@ -111,6 +114,10 @@ class ApiService:
             raise FinalityError("the API server stopped unexpectedly; restart the service")
         return self._index.step()
 
+    def lacks_readiness(self) -> str:
+        """Why the API cannot answer for every job yet, or ""."""
+        return self._index.jobs.catching_up
+
     def figures(self) -> list[Figure]:
         """Numbers for whoever watches."""
         found = [Figure("finality_streams", self._feed.changes.streams), *self._index.figures()]
@@ -118,7 +125,7 @@ class ApiService:
             until = int(time.time()) if self._ticks() else self._index.jobs.newest_second() + 1
             for kind, row in list(self._index.jobs.achieved(until - _WINDOW_S, until).items())[:_KINDS]:
                 found.append(Figure("finality_met_ratio", row.met / row.all, (kind.tenant, kind.source, kind.contract)))
-        return found
+        return found + self._figures()
 
     def close(self) -> None:
         """End streams, answer what is under way, free files and connections."""

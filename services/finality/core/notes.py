@@ -25,6 +25,7 @@ __all__ = ["FORGOTTEN_NS", "Followed", "Note", "Notes", "note_key"]
 
 FORGOTTEN_NS = 400 * 86_400 * 10**9
 _Nanoseconds = Annotated[str, msgspec.Meta(pattern=r"^[0-9]{1,19}$")]
+_DROPPED_NS = 86_400 * 10**9  # after its end, a note leaves memory
 _SAID = ""  # the place of what was said here
 _T = TypeVar("_T")
 
@@ -72,6 +73,9 @@ class Notes:
         """The next record of a place. What is no note counts as if the place had none under that key."""
         if key is None:
             return
+        if value is None:
+            self._last.get(place, {}).pop(key, None)
+            return
         self._last.setdefault(place, {})[key] = value
         try:
             note = _decoder.decode(value or b"")
@@ -97,6 +101,21 @@ class Notes:
         there = self._last.get(place, {})
         wanted = ((key, None if word.note.has_ended(now) else word.value) for key, word in self._words.items())
         return {key: value for key, value in wanted if there.get(key) != value}
+
+    def drop_ended(self, now: int, home: str | None = None) -> list[bytes]:
+        """Free the memory of notes that ended over a day ago, and return their keys.
+
+        home: the place that the caller keeps up to date. A note stays until its empty record has been written there.
+        """
+        there = self._last.get(home, {}) if home is not None else {}
+        ended = [
+            key for key, word in self._words.items() if word.note.has_ended(now - _DROPPED_NS) and key not in there
+        ]
+        for key in ended:
+            del self._words[key]
+            for records in self._last.values():
+                records.pop(key, None)
+        return ended
 
     def say(self, key: bytes, says: dict[str, Any] | None, now: int, ends: int = 0, version: int = 1) -> None:
         """Overrule all that was said under this key; from now on every place lacks it. None takes the note back."""

@@ -26,6 +26,13 @@ class _Journal(Notes):
     def __init__(self) -> None:
         super().__init__()
         self._fresh: dict[bytes, bytes] = {}
+        self.dropped: tuple[int, list[bytes]] | None = None  # when ended notes were dropped, and their keys
+
+    def drop_ended(self, now: int, home: str | None = None) -> list[bytes]:
+        """See `Notes.drop_ended`."""
+        keys = super().drop_ended(now, home)
+        self.dropped = None if home is None else (now, [*(self.dropped[1] if self.dropped else ()), *keys])
+        return keys
 
     def read(self, place: str, key: bytes | None, value: bytes | None) -> None:
         """See `Notes.read`."""
@@ -48,6 +55,7 @@ class NotesHub:
         self.followed = follow(self._journal)
         self.lock = threading.Lock()
         self._latest: dict[bytes, bytes] = {}
+        self.dropped_at = 0  # when the consumer last dropped ended notes; each view then does the same
         self._views: WeakSet[NotesView] = WeakSet()
 
     def view(self, closed: Callable[[], None] = lambda: None) -> NotesView:
@@ -62,6 +70,10 @@ class NotesHub:
 
     def distribute(self) -> None:
         """Offer new notes to every view. The caller holds the lock."""
+        if self._journal.dropped is not None:
+            (self.dropped_at, keys), self._journal.dropped = self._journal.dropped, None
+            for key in keys:
+                self._latest.pop(key, None)
         if fresh := self._journal.take():
             self._latest |= fresh
             for view in self._views:
@@ -84,6 +96,7 @@ class NotesView:
         self._hub = hub
         self._closed: Callable[[], None] | None = closed
         self._journal = _Journal()
+        self._dropped_at = 0
         self.notes: Notes = self._journal
         self.inbox: dict[bytes, bytes] = {}  # guarded by the hub's lock
 
@@ -124,6 +137,9 @@ class NotesView:
         finally:
             hub.lock.release()
         self.receive(inbox)
+        if self._dropped_at != hub.dropped_at:
+            self._dropped_at = hub.dropped_at
+            self._journal.drop_ended(self._dropped_at)
         return True
 
     def receive(self, notes: dict[bytes, bytes]) -> None:

@@ -6,20 +6,28 @@ is shorter; what retention took from the log's beginning, the fold's flushed sta
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from hashlib import sha256
 from itertools import islice
 from pathlib import Path
 from typing import Protocol
 
+from finality.clock import show_moment
 from finality.core.interfaces import RecordReader
 from finality.core.log.read_entries import CertifiedEntry, LogStart, LogView
 from finality.core.results.achievement import Achieved
 from finality.core.results.read_model import Checkpoint, decode_checkpoint, encode_checkpoint
+from finality.core.results.remembered_jobs import entries_of_state
+from finality.index.backfill import Backfill
 from finality.index.tables import open_tables
-from finality.index.write_index import Change, Ended, IndexWriter, Mark, change_of, ended_of, remembered
+from finality.index.write_index import Change, Ended, IndexWriter, Mark, change_of, count_ended, remembered
 from finality.kafka.client.read_to_end import describe, end_offsets
-from finality.site.log_reader import LogReader, open_log, origin_of, start_at, view_of
+from finality.kafka.load_state import Verified
+from finality.runtime.service_log import SERVICE_LOG
+from finality.site.jobs import details_of
+from finality.site.log_reader import LogReader, open_log, saved_state, start_at, view_of
 from finality.site.open_site import OpenSite
 
 __all__ = ["LogFollower", "follow_site", "history_id"]
@@ -39,7 +47,7 @@ Other = Callable[[int, CertifiedEntry], None]
 
 class LogFollower:
     """See the module's head. views: at the place where the log is read on. other: takes entries, with their partition,
-    that say nothing of how a job stands."""
+    that say nothing of how a job stands. backfills: finished before anything newer is read."""
 
     def __init__(
         self,
@@ -48,7 +56,9 @@ class LogFollower:
         log: RecordReader,
         tell: Tell,
         other: Other = lambda partition, entry: None,
+        backfills: Iterable[Backfill] = (),
     ) -> None:
+        self._backfills = list(backfills)
         self._writer = writer
         self._log = LogReader(views, log)
         self._tell = tell
@@ -56,6 +66,10 @@ class LogFollower:
 
     def step(self, timeout_s: float = 0.25) -> int:
         """Read, write, tell. How many log records that were. Raises as `RecordReader.poll` does, and goes on after."""
+        if self._backfills:
+            count = self._backfills[0].step()
+            self._backfills = [row for row in self._backfills if not row.is_done]
+            return count
         count = 0
         newest: dict[str, Change] = {}
         marks: dict[int, Mark] = {}
@@ -67,10 +81,7 @@ class LogFollower:
                 if change is None:
                     self._other(record.partition, attested)
                     continue
-                if (found := ended_of(change.said)) is not None:
-                    place, more = found
-                    before = ended.get(place, Achieved())
-                    ended[place] = Achieved(before.met + more.met, before.missed + more.missed)
+                count_ended(ended, change.said)
                 newest.pop(change.said.job, None)
                 newest[change.said.job] = change
             mark = encode_checkpoint(Checkpoint("", record.offset + 1, tip))
@@ -79,6 +90,15 @@ class LogFollower:
             self._writer.write(newest.values(), marks, ended)
             self._tell(list(newest.values()), {partition: mark.number for partition, mark in marks.items()})
         return count
+
+    @property
+    def is_backfilling(self) -> bool:
+        """The index is still reading the log before the saved state that it started from."""
+        return bool(self._backfills)
+
+    def prune(self, retention_ms: int, now_ms: int) -> bool:
+        """Delete some finished jobs that are older than the retention. Returns whether more may be left."""
+        return self._writer.prune(retention_ms, now_ms, _ROWS) == _ROWS
 
     @property
     def rows(self) -> int:
@@ -99,7 +119,7 @@ class LogFollower:
 
     def behind(self) -> int:
         """Log records that are known to be there and not read, -1 when the end is not known."""
-        lag = self._log.lag()
+        lag = None if self._backfills else self._log.lag()
         return -1 if lag is None else lag
 
     def heard_s(self) -> float:
@@ -125,25 +145,59 @@ def follow_site(site: OpenSite, path: Path, tell: Tell, other: Other = lambda pa
     history = f"{site.genesis.nonce} {site.home.site} {site.home.generation} {site.names.topic('log')}"
     history += " " + describe(site.kafka, site.names.topic("log"))[0]  # A replaced cluster has other offsets.
     writer = IndexWriter(open_tables(path, history))
+    try:
+        return _follower_of(site, writer, tell, other)
+    except BaseException:
+        writer.close()
+        raise
+
+
+def _follower_of(site: OpenSite, writer: IndexWriter, tell: Tell, other: Other) -> LogFollower:
     partitions = range(site.genesis.partitions)
     known, ends = writer.marks(), end_offsets(site.kafka, site.names.topic("log"), partitions)
     starts: dict[int, LogStart | None] = {}
     for partition in partitions:
         mark = decode_checkpoint(known.get(partition, b""), view_of(site, partition).tip.stream)
         is_kept = mark is not None and (mark.offset <= ends[partition] or site.is_mirrored)
-        origin = origin_of(site, partition, mark.offset if mark is not None and is_kept else 0)
-        if origin is not None or not is_kept:
+        saved = saved_state(site, partition, mark.offset if mark is not None and is_kept else 0)
+        if saved is not None and is_kept:
+            text = f"partition {partition}: the job index is older than the retained log, so it is being rebuilt"
+            SERVICE_LOG.event("index_outdated", text, "warning")
+        if saved is not None or not is_kept:
             writer.forget(partition)
-            mark = None
-        if origin is not None:
-            mark = Checkpoint("", origin.offset, origin.tip)
-            changes = (remembered(job, word, partition) for job, word in origin.words)
-            for some in _parts(changes):
-                writer.write(some, {})
-            writer.write((), {partition: Mark(encode_checkpoint(mark), 0, mark.tip.index)})
+            mark = None if saved is None else _start_from(site, writer, partition, saved)
         starts[partition] = start_at(mark)
+    backfills = [
+        Backfill(site, writer, partition, place, partial(_report_head, partition))
+        for partition, text in writer.backfills().items()
+        if (place := decode_checkpoint(text, view_of(site, partition).tip.stream)) is not None
+    ]
     views, log = open_log(site, starts)
-    return LogFollower(writer, views, log, tell, other)
+    return LogFollower(writer, views, log, tell, other, backfills)
+
+
+def _start_from(site: OpenSite, writer: IndexWriter, partition: int, saved: Verified) -> Checkpoint:
+    """Index the jobs of a saved state. The position comes last, so an interrupted attempt is repeated."""
+    mark = Checkpoint("", saved.block.offset, saved.block.before)
+    earliest = (time.time_ns() - int(site.genesis.parameters.memory)) // 10**6
+    changes = (
+        remembered(job, word, partition, details_of(saved.state, job), earliest)
+        for job, word in entries_of_state(saved.state, saved.marker.index)
+    )
+    for some in _parts(changes):
+        writer.write(some, {})
+    text = encode_checkpoint(mark)
+    writer.write((), {partition: Mark(text, 0, mark.tip.index)}, backfills={partition: text})
+    return mark
+
+
+def _report_head(partition: int, oldest_ms: int) -> None:
+    since = f"before {show_moment(oldest_ms * 10**6)}" if oldest_ms > 0 else "before the saved state"
+    text = (
+        f"partition {partition}: the certified log from {since} has expired; of the jobs from that time, the index has "
+        "only those in the saved state, without history or proof"
+    )
+    SERVICE_LOG.event("index_incomplete", text)
 
 
 def _parts(changes: Iterable[Change]) -> Iterable[list[Change]]:

@@ -23,6 +23,7 @@ from typing import IO, NamedTuple
 from finality.core.errors import DependencyError, IntegrityFault, Retry
 from finality.core.figures import Figure
 from finality.core.log.read_entries import CertifiedEntry
+from finality.core.plurals import counted
 from finality.index.follow_log import LogFollower, follow_site
 from finality.index.read_index import IndexReader
 from finality.index.write_index import Change
@@ -33,6 +34,9 @@ __all__ = ["JobIndex", "Subscriber"]
 
 _LOOK_S = 30.0  # between two checks for new topics while the log is idle
 _PATIENCE_S = 2.0
+_PRUNE_S = 600.0  # between two checks for old jobs
+_NEAR = 1_000  # log records; an index that falls further behind is catching up again
+_CATCHING_UP = "the job index is catching up with the certified log"
 
 
 class Subscriber:
@@ -63,6 +67,7 @@ class JobIndex:
     def __init__(self, context: Context, site: str, file: Path | None) -> None:
         self._context = context
         self._name = site
+        self.retention_s = context.index.retention_days * 86_400
         self._folder = tempfile.TemporaryDirectory(prefix="finality-index-") if file is None else None
         self._path = file or Path(self._folder.name if self._folder else "") / "index.sqlite"
         self._claim: IO[bytes] | None = None
@@ -74,7 +79,10 @@ class JobIndex:
         self._running: Future[int] | None = None
         self._subscribers: tuple[Subscriber, ...] = ()
         self._started: list[Subscriber] = []
+        self._backlog: int | None = None  # records to read until it has caught up; None while that is unknown
+        self._prune_at = 0.0
         self.jobs = IndexReader(self._path)
+        self.jobs.catching_up = _CATCHING_UP
 
     def subscribe(self, subscriber: Subscriber) -> None:
         """Add a subscriber. The next step calls its `started` before anything else."""
@@ -144,6 +152,10 @@ class JobIndex:
 
     def _advance(self) -> int:
         follower = self._follower or self._follow()
+        if follower.is_backfilling:  # Subscribers start afterwards, because they rely on a complete index.
+            count = follower.step()
+            self._progress = _Progress(rows=follower.rows)
+            return count
         wanted = self._subscribers
         self._started = [row for row in self._started if row in wanted]
         for subscriber in wanted:
@@ -156,14 +168,33 @@ class JobIndex:
             self._restart()
             raise Retry(f"the job index is being compared with the log again: {fault}") from None
         self._progress = _Progress(follower.leads(), follower.behind(), follower.heard_s(), follower.rows)
+        self._track_backlog(count, self._progress.behind)
+        if time.monotonic() >= self._prune_at:
+            is_left = follower.prune(self.retention_s * 1_000, time.time_ns() // 10**6)
+            self._prune_at = 0.0 if is_left else time.monotonic() + _PRUNE_S
         if not count and self._has_moved():
             self._restart()
         return count
 
+    def _track_backlog(self, count: int, behind: int) -> None:
+        """It has caught up once it has read what was there when it fell behind. A busy log never stays at lag 0."""
+        if behind < 0:
+            return
+        if self._backlog is None or (not self._backlog and behind > _NEAR):
+            self._backlog = behind
+        else:
+            self._backlog = max(0, min(self._backlog - count, behind))
+        self.jobs.catching_up = f"{_CATCHING_UP} ({counted(behind, 'record')} left)" if self._backlog else ""
+
     def _follow(self) -> LogFollower:
         self._claim_file()
         self._site = open_site(self._context, self._name)
-        self._follower = follow_site(self._site, self._path, self._publish, self._publish_other)
+        try:
+            self._follower = follow_site(self._site, self._path, self._publish, self._publish_other)
+        except IntegrityFault as fault:
+            if fault.name != "RETENTION_OVERTOOK":
+                raise
+            raise Retry(f"the job index needs a saved state to start from: {fault.detail}") from None
         self._looked = time.monotonic()
         return self._follower
 
@@ -189,6 +220,7 @@ class JobIndex:
         if self._follower is not None:
             self._follower.close()
         self._follower, self._progress, self._started = None, _Progress(), []
+        self._backlog, self.jobs.catching_up = None, _CATCHING_UP
 
     def _has_moved(self) -> bool:
         """Whether the site now uses other topics than the ones being read."""

@@ -64,9 +64,13 @@ class _Found(NamedTuple):
 
 
 class IndexReader:
-    """See the module's head. connections: how many ask at once; others wait. most_s: for one answer."""
+    """See the module's head. connections: how many ask at once; others wait. most_s: for one answer.
+
+    catching_up: why the index may lack jobs that the log has, or "". Whoever writes the index sets it.
+    """
 
     def __init__(self, path: Path, connections: int = 8, most_s: float = 5.0) -> None:
+        self.catching_up = ""
         self._path = path
         self._most_s = most_s
         self._free: LifoQueue[sqlite3.Connection | None] = LifoQueue()

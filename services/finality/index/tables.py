@@ -2,7 +2,7 @@
 
 | table | a row is |
 | --- | --- |
-| `facts` | a name and its text: `form` of the tables, `history` that they tell |
+| `facts` | a name and its text: `form` of the tables, `history` that they tell, `backfill N` while one is unfinished |
 | `marks` | a partition: how far its log was read, and the time of the newest entry there |
 | `kinds` | what jobs have in common by which lists are filtered, and how many there are |
 | `jobs` | a job. place: its latest change, greater is newer; ended: ns, null = open or unknown |
@@ -100,7 +100,7 @@ def open_tables(path: Path, history: str) -> sqlite3.Connection:
             connection.close()
             raise UsageError(f"--index {path}: this database is not a Finality job index; choose another file")
         known = dict(connection.execute("select name, text from facts")) if names else {}
-        if known != {"form": FORM, "history": history}:
+        if (known.get("form"), known.get("history")) != (FORM, history):
             _begin(connection, history)
     except sqlite3.DatabaseError as error:
         connection.close()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -15,10 +15,11 @@ from finality.core.results.achievement import Achieved, verdict_of
 from finality.core.results.read_model import LatestEntry
 from finality.index.tables import END, place_of
 
-__all__ = ["Change", "Ended", "IndexWriter", "Mark", "Said", "change_of", "ended_of", "remembered"]
+__all__ = ["Change", "Ended", "IndexWriter", "Mark", "Said", "change_of", "count_ended", "ended_of", "remembered"]
 
 _WORDS = ("delta", "outcome", "amendment")
 _KEPT_S = 8 * 86_400  # seconds of log time whose jobs are counted
+_BACKFILL = "backfill "
 _encode = msgspec.json.Encoder().encode
 
 
@@ -99,8 +100,13 @@ def change_of(attested: CertifiedEntry, partition: int, changed: int) -> Change 
     return Change(partition, attested.number, changed, said, attested.entry, attested)
 
 
-def remembered(job: str, word: LatestEntry, partition: int) -> Change:
-    """The latest word on a job whose entry the log no longer holds."""
+def remembered(
+    job: str, word: LatestEntry, partition: int, details: Mapping[str, Any] = {}, earliest: int = 0
+) -> Change:
+    """The latest word on a job whose entry the log no longer holds. details: further members of the entry.
+
+    earliest: the earliest time at which a finished job can have got its outcome, ms UTC.
+    """
     document = {
         "kind": "remembered",
         "job": job,
@@ -110,10 +116,19 @@ def remembered(job: str, word: LatestEntry, partition: int) -> Change:
         "marks": word.marks,
         "outcome": word.outcome,
         "phase": word.phase,
+        **details,
     }
     entry = _encode(document)
-    changed = int(word.ended) // 1_000_000 if word.ended else 0
+    changed = max(int(word.ended or 0) // 1_000_000, earliest) if word.outcome else 0
     return Change(partition, word.index, changed, _said.decode(entry), entry, None)
+
+
+def count_ended(ended: dict[Ended, Achieved], said: Said) -> None:
+    """Add what an entry contributes to the share of met contracts."""
+    if (found := ended_of(said)) is not None:
+        place, more = found
+        before = ended.get(place, Achieved())
+        ended[place] = Achieved(before.met + more.met, before.missed + more.missed)
 
 
 class IndexWriter:
@@ -138,13 +153,21 @@ class IndexWriter:
         self._base.execute(f"delete from jobs where id in ({ids})", (partition,))
         self._base.execute("delete from entries where partition = ?", (partition,))
         self._base.execute("delete from marks where partition = ?", (partition,))
+        self._base.execute("delete from facts where name = ?", (f"{_BACKFILL}{partition}",))
         self._base.execute("update kinds set jobs = (select count(*) from jobs where kind = kinds.id)")
         self._base.execute("commit")
 
     def write(
-        self, changes: Iterable[Change], marks: Mapping[int, Mark], ended: Mapping[Ended, Achieved] | None = None
+        self,
+        changes: Iterable[Change],
+        marks: Mapping[int, Mark],
+        ended: Mapping[Ended, Achieved] | None = None,
+        backfills: Mapping[int, bytes] = {},
     ) -> None:
-        """All of it or nothing. changes: at most one of a job. ended: what jobs came to, by second."""
+        """All of it or nothing. changes: at most one of a job. ended: what jobs came to, by second.
+
+        backfills: the position from which each partition is still to be read backwards; empty when that is finished.
+        """
         base = self._base
         counts: Counter[int] = Counter()
         base.execute("begin immediate")
@@ -158,6 +181,9 @@ class IndexWriter:
             base.executemany(
                 "insert or replace into marks values (?, ?, ?, ?)", [(n, *row) for n, row in marks.items()]
             )
+            for partition, place in backfills.items():
+                base.execute("insert or replace into facts values (?, ?)", (f"{_BACKFILL}{partition}", place.decode()))
+                base.execute("delete from facts where text = ''")
             if ended:
                 self._count(ended)
             base.execute("commit")
@@ -165,6 +191,42 @@ class IndexWriter:
             base.execute("rollback")
             self._kinds = self._known_kinds()
             raise
+
+    def backfills(self) -> dict[int, bytes]:
+        """The positions of the unfinished backfills; see `write`."""
+        rows = self._base.execute("select name, text from facts where name like ?", (f"{_BACKFILL}%",))
+        return {int(name.removeprefix(_BACKFILL)): text.encode() for name, text in rows}
+
+    def is_proven(self, job: str) -> bool:
+        """Whether the index has an entry of this job from the certified log."""
+        sql = "select 1 from jobs join entries using (id) where key = ? and chain is not null"
+        return self._base.execute(sql, (job,)).fetchone() is not None
+
+    def prune(self, retention_ms: int, now_ms: int, limit: int) -> int:
+        """Delete up to `limit` finished jobs that have not changed within the retention, and return their number.
+
+        Ages count from the newest log record if that is earlier than `now_ms`, so one wrong clock deletes nothing.
+        """
+        base = self._base
+        (newest,) = base.execute("select coalesce(max(at), 0) from marks").fetchone()
+        rows = base.execute(
+            "select id, key, kind from jobs indexed by jobs_by_place "
+            "where place < ? and kind in (select id from kinds where outcome != '') limit ?",
+            (place_of(min(newest, now_ms) - retention_ms, 0), limit),
+        ).fetchall()
+        if not rows:
+            return 0
+        base.execute("begin immediate")
+        with base:
+            words = [(number, key + END) for number, key, _ in rows]
+            base.executemany("insert into words (words, rowid, key) values ('delete', ?, ?)", words)
+            for table in ("jobs", "entries"):
+                base.executemany(f"delete from {table} where id = ?", [row[:1] for row in rows])
+            fewer = Counter(kind for _, _, kind in rows)
+            base.executemany("update kinds set jobs = jobs - ? where id = ?", [row[::-1] for row in fewer.items()])
+            base.execute("delete from kinds where jobs = 0")
+        self._kinds = self._known_kinds()
+        return len(rows)
 
     def close(self) -> None:
         """Free the file."""

@@ -28,6 +28,7 @@ _TIMEOUT_S = 15.0
 _GREETING_S = 4.0
 _CALM_S = 5.0  # after an error, before the next attempt to write
 _LOOK_S = 60.0  # between two looks for what has ended meanwhile, while nobody says anything
+_DROP_S = 3_600.0  # between two removals of ended notes from memory
 _BATCH = 1_000
 
 
@@ -113,6 +114,7 @@ class FollowedNotes:
         self._appender = KafkaAppender(sites[home], names.notes)
         self._on_way: dict[int, bytes] = {}
         self._calm_until = 0.0
+        self._drop_at = monotonic() + _DROP_S
         self._looked = (-1, 0.0)  # at how many changes, and when, it was seen what the own site lacks
 
     def follow(self) -> None:
@@ -153,6 +155,9 @@ class FollowedNotes:
 
     def _write(self) -> None:
         self._looked = (self.notes.changes, monotonic())
+        if monotonic() >= self._drop_at and not self._on_way:
+            self._drop_at = monotonic() + _DROP_S
+            self.notes.drop_ended(time.time_ns(), self._home)
         for key, value in self.notes.lacking(self._home, time.time_ns()).items():
             try:
                 self._on_way[self._appender.append(0, key, value, ())] = key

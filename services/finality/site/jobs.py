@@ -11,9 +11,12 @@ all open jobs, and the finished ones of its memory.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from finality.core.errors import FinalityError
+from finality.core.jobs.job_item import text as time_text
+from finality.core.jobs.outcome import judge
+from finality.core.jobs.state import State
 from finality.core.log.accept_blocks import Block, decode_log_record
 from finality.core.log.read_entries import CertifiedEntry, LogStart, entries_of
 from finality.core.plurals import counted
@@ -26,13 +29,24 @@ from finality.core.results.read_model import (
     latest_entry_of,
     read_row,
 )
+from finality.core.results.remembered_jobs import entries_of_state
 from finality.kafka.client.read_to_end import RecordPicker, end_offsets
 from finality.kafka.read_backwards import blocks_before
 from finality.redis.read_model_store import Head, RedisReadModel
-from finality.site.log_reader import LogReader, PartitionScan, open_log, origin_of, start_at, view_of
+from finality.site.log_reader import LogReader, PartitionScan, open_log, origin_of, saved_state, start_at, view_of
 from finality.site.open_site import OpenSite, read_model_of
 
-__all__ = ["Coverage", "JobFeed", "LatestEntries", "certified_entries", "entries_left", "history_of", "latest_entries"]
+__all__ = [
+    "Coverage",
+    "JobFeed",
+    "LatestEntries",
+    "certified_entries",
+    "details_of",
+    "entries_left",
+    "history_of",
+    "latest_entries",
+    "saved_job",
+]
 
 _NONE = "it does not exist; start 'finality run projector' to maintain one"
 
@@ -143,6 +157,35 @@ def _remembered(site: OpenSite, partition: int) -> tuple[Checkpoint | None, dict
         return None, {}
     mark = Checkpoint("", origin.offset, origin.tip, origin.tip.index + 1)
     return mark, {job: (partition, word) for job, word in origin.words}
+
+
+def details_of(state: State, key: str) -> dict[str, Any]:
+    """What a saved state knows about a job in addition to its `LatestEntry`, named as in a certified entry."""
+    job = state.jobs.get(key) or state.revive(key)
+    assert job is not None
+    contract = job.contract
+    return {
+        "contract": [contract.name, contract.version],
+        "expected": contract.expected,
+        "actual": judge(job, contract)[0],
+        "attempts": job.attempts or None,
+        "created": time_text(job.created),
+        "start": time_text(job.start),
+        "reason": job.reason,
+    }
+
+
+def saved_job(site: OpenSite, key: str, order: list[int]) -> dict[str, Any] | None:
+    """The state of a job whose entries have expired, in the form of an entry. None if no saved state has the job."""
+    for partition in order:
+        saved = saved_state(site, partition)
+        if saved is None or (key not in saved.state.jobs and key not in saved.state.tombstones):
+            continue
+        for job, word in entries_of_state(saved.state, saved.marker.index):
+            if job == key:
+                said = {"phase": word.phase, "outcome": word.outcome, "delta": word.delta, "marks": list(word.marks)}
+                return {"job": key, **said, **details_of(saved.state, key)}
+    return None
 
 
 def speaks_of(attested: CertifiedEntry, name: bytes) -> bool:

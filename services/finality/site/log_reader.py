@@ -17,10 +17,21 @@ from finality.core.results.read_model import Checkpoint, ReadModelStart
 from finality.core.results.remembered_jobs import entries_of_state
 from finality.kafka.client.read_to_end import read_to_end, start_offsets
 from finality.kafka.client.reader import KafkaReader
+from finality.kafka.load_state import Verified
 from finality.kafka.log_start import last_state
 from finality.site.open_site import OpenSite
 
-__all__ = ["LogReader", "LogRecord", "PartitionScan", "certify", "open_log", "origin_of", "start_at", "view_of"]
+__all__ = [
+    "LogReader",
+    "LogRecord",
+    "PartitionScan",
+    "certify",
+    "open_log",
+    "origin_of",
+    "saved_state",
+    "start_at",
+    "view_of",
+]
 
 
 class LogRecord(NamedTuple):
@@ -41,11 +52,17 @@ def origin_of(site: OpenSite, partition: int, offset: int = 0) -> ReadModelStart
 
     Raises as `last_state` does.
     """
+    found = saved_state(site, partition, offset)
+    if found is None:
+        return None
+    return ReadModelStart(found.block.before, found.block.offset, entries_of_state(found.state, found.marker.index))
+
+
+def saved_state(site: OpenSite, partition: int, offset: int = 0) -> Verified | None:
+    """The saved state if the log no longer holds an offset, and None while it does. Raises as `last_state` does."""
     if site.is_mirrored or start_offsets(site.kafka, site.names.topic("log"), (partition,))[partition] <= offset:
         return None
-    found = last_state(site.kafka, site.names, site.genesis_value, site.home, partition, needed=True)
-    assert found is not None
-    return ReadModelStart(found.block.before, found.block.offset, entries_of_state(found.state, found.marker.index))
+    return last_state(site.kafka, site.names, site.genesis_value, site.home, partition, needed=True)
 
 
 def view_of(site: OpenSite, partition: int, start: LogStart | None = None) -> LogView:

@@ -11,13 +11,14 @@ import pytest
 from finality.core.errors import DependencyError, IntegrityFault, Retry
 from finality.index import job_index
 from finality.index.job_index import JobIndex, Subscriber
+from finality.settings import Context
 from support.waiting import until
 
 
 class Follower:
     """Stands in for the reader of the log. `work` is what its next step does."""
 
-    rows = 0
+    rows, is_backfilling = 0, False
 
     def __init__(self):
         self.work, self.steps, self.opened = lambda: 1, 0, 0
@@ -36,7 +37,7 @@ class Follower:
         return {0: self.steps}
 
     def __getattr__(self, name):
-        return lambda: 1
+        return lambda *_: 1
 
 
 class Calls(Subscriber):
@@ -60,7 +61,7 @@ def follower(monkeypatch):
 
 @pytest.fixture
 def index(follower, tmp_path):
-    made = JobIndex(None, "primary", tmp_path / "new" / "index")
+    made = JobIndex(Context(sites={}), "primary", tmp_path / "new" / "index")
     yield made
     made.close()
 
@@ -109,7 +110,7 @@ def test_subscribers_learn_where_they_start_also_after_the_index_started_over(fo
 
 def test_a_second_writer_of_a_file_waits_for_the_first(follower, index, tmp_path):
     index.step()
-    second = JobIndex(None, "primary", tmp_path / "new" / "index")
+    second = JobIndex(Context(sites={}), "primary", tmp_path / "new" / "index")
     with pytest.raises(DependencyError, match="another process is using"):
         second.step()
     index.close()

@@ -80,3 +80,17 @@ def test_a_note_is_kept_through_an_outage_and_a_busy_consumer():
     view.close()
     view.close()
     assert (sorted(hub.followed.records), closed) == ([b"kind/a", b"kind/b"], [True])
+
+
+def test_ended_notes_leave_the_memory_of_the_consumer_and_all_views():
+    day, hub = 86_400 * 10**9, NotesHub(Topic)
+    view, notes = hub.view(), hub.followed.notes
+    view.notes.say(note_key("kind", "ended"), {"n": 1}, 10, ends=20)
+    say(view.notes, "lasting", 2, 10)
+    view.follow()
+    assert notes.drop_ended(2 * day, "home") == [], "its empty record has not been written yet"
+    notes.read("home", b"kind/ended", None)
+    assert notes.drop_ended(day, "home") == []
+    assert notes.drop_ended(2 * day, "home") == [b"kind/ended"]
+    view.follow()
+    assert seen(view) == seen(hub.view()) == {"lasting": 2}

@@ -42,3 +42,12 @@ def test_a_job_that_is_told_again_takes_no_room() -> None:
             outcomes.add("acme", key)
     ((_, _, layer),) = outcomes.layers()
     assert layer.jobs == 100
+
+
+def test_the_filter_stops_growing_once_jobs_leave_the_retention() -> None:
+    now = 0
+    outcomes = OutcomeFilter(retention_s=2_000, clock=lambda: now)
+    for now in range(60_000):
+        outcomes.add("acme", f"job-{now}")
+    assert sum(layer.jobs for _, _, layer in outcomes.layers()) < 45_000
+    assert all(outcomes.may_hold("acme", f"job-{number}") for number in range(58_000, 60_000))

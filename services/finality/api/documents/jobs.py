@@ -63,7 +63,8 @@ class ContractState(msgspec.Struct, kw_only=True):
     """What a job owes, what it shows, and what it lacks. final: there is an outcome, which only an amendment changes.
 
     contract: name and version, both "" for none. reason: of the end, "" where its source gives none. probe: what the
-    contract's liveness probe answers, while that fails and the job is open, else "".
+    contract's liveness probe answers, while that fails and the job is open, else "". proven: false if the job's
+    entries have expired from the certified log. The state then comes from the saved state, and the proof is empty.
     """
 
     key: str
@@ -83,6 +84,7 @@ class ContractState(msgspec.Struct, kw_only=True):
     attempts: int | None
     proof: Proof
     probe: str = ""
+    proven: bool = True
 
 
 class OrderRow(msgspec.Struct, kw_only=True):

@@ -115,6 +115,13 @@ def state_of(entry: bytes, proof: Proof) -> ContractState:
     )
 
 
+def unproven_state_of(row: Row, site: str) -> ContractState:
+    """The same for a row from the saved state. The proof is empty, not null, so that typed clients can read it."""
+    numbers = {"partition": row.partition, "index": 0, "position": 0, "ordinal": 0, "epoch": 0, "term": 0}
+    empty = Proof(site=site, entry="", entry_hash="", previous_chain="", chain="", voters=[], **numbers)
+    return msgspec.structs.replace(state_of(row.entry, empty), proven=False)
+
+
 def order_of(ident: str, done: Done) -> OrderRow:
     """An action that was carried out."""
     return OrderRow(

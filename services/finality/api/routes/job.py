@@ -8,7 +8,7 @@ from typing import Annotated, Any
 
 import msgspec
 from litestar import Request, get, post
-from litestar.exceptions import NotFoundException, TooManyRequestsException
+from litestar.exceptions import NotFoundException, ServiceUnavailableException, TooManyRequestsException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
@@ -16,7 +16,7 @@ from finality.api.documents import ContractState, HistoryEntry, OrderRow, Verdic
 from finality.api.http.given import Given
 from finality.api.http.key_paths import readings_of
 from finality.api.http.problems import may_answer
-from finality.api.http.show_jobs import history_entry, order_of, proof_of, proof_of_row, state_of
+from finality.api.http.show_jobs import history_entry, order_of, proof_of, proof_of_row, state_of, unproven_state_of
 from finality.api.http.visitors import visitor_of
 from finality.api.visitor import Visitor
 from finality.core.job_key import is_job_key, parse_job_key
@@ -39,13 +39,23 @@ Ask = Request[Any, Any, Any]
 
 
 def visible_job(given: Given, visitor: Visitor, segment: str) -> tuple[str, Row]:
-    """The job that an address names. Raises 404, the same for what is not there and what is another tenant's."""
+    """The job that an address names. Raises 404, the same for what is not there and what is another tenant's.
+
+    While the index is catching up, it raises 503 instead.
+    """
+    catching_up = given.jobs.catching_up  # Read it first, because the index may catch up during the lookup.
     for key in readings_of(segment):
         if is_job_key(key) and visitor.sees(parse_job_key(key).tenant):
             row = given.jobs.job(key)
             if row is not None:
                 return key, row
+    _require_current(catching_up)
     raise NotFoundException(_NONE)
+
+
+def _require_current(catching_up: str) -> None:
+    if catching_up:
+        raise ServiceUnavailableException(f"{catching_up}; retry in a moment", headers={"Retry-After": "2"})
 
 
 def _with_probe(given: Given, state: ContractState) -> ContractState:
@@ -69,11 +79,14 @@ def job_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         job, row = visible_job(given, visitor_of(request), key)
         if row.chain is not None:
             return _with_probe(given, state_of(row.entry, proof_of_row(row, given.site)))
-        # the log had lost its first records when the index began; blocks that are left may still say it
+        _require_current(given.jobs.catching_up)  # It may still find the proof.
+        if b'"expected":' in row.entry:  # The index has already searched the retained log for it.
+            return _with_probe(given, unproven_state_of(row, given.site))
+        # An earlier release took this row from the saved state, and the retained log may still have its entry.
         partition, entries = given.history(job, row.partition)
         said = [one for one in entries if one.decoded()["kind"] in ("delta", "outcome", "amendment")]
         if not said:
-            raise NotFoundException("the certified log no longer contains this job's entries")
+            return _with_probe(given, unproven_state_of(row, given.site))
         return _with_probe(given, state_of(said[-1].entry, proof_of(said[-1], partition, given.site)))
 
     @get("/jobs/{key:str}/history", summary="Get a job's history", responses=may_answer(404), sync_to_thread=True)

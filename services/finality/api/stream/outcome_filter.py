@@ -1,13 +1,15 @@
 """A Bloom filter of the jobs that have an outcome: "not in it" is certain, so nobody need look such a job up.
 
-It grows by layers, each twice as large as the one before, so no job is ever read again. One for each tenant, because a
+It grows by layers, each as large as all others together, so no job is ever read again. One for each tenant, because a
 filter tells whoever has it whether a key may be there. `schemas/validator.proto` says how others read it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
 from hashlib import sha256
+from math import inf
 
 __all__ = ["HASHES", "Layer", "OutcomeFilter"]
 
@@ -18,11 +20,12 @@ _MOST = 1 << 26  # of one layer, 128 MB
 
 
 class Layer:
-    """jobs: that were put into it. content: its bits."""
+    """jobs: that were put into it. content: its bits. used_at: when its last job was added."""
 
     def __init__(self, room: int) -> None:
         self.room = room
         self.jobs = 0
+        self.used_at = 0.0
         self.content = bytearray(room * _BITS_OF_JOB // 8)
 
     @property
@@ -50,20 +53,25 @@ def _places(key: str) -> list[int]:
 
 
 class OutcomeFilter:
-    """See the module's head."""
+    """See the module's head. retention_s: as for the job index; a layer whose jobs are all older is dropped."""
 
-    def __init__(self) -> None:
+    def __init__(self, retention_s: float = inf, clock: Callable[[], float] = time.monotonic) -> None:
+        self._retention_s = retention_s
+        self._clock = clock
         self._layers: dict[str, list[Layer]] = {}
 
     def add(self, tenant: str, key: str) -> None:
         """The job has an outcome."""
         layers = self._layers.setdefault(tenant, [Layer(_FIRST)])
         places = _places(key)
-        if any(layer.holds(places) for layer in layers):
-            return
-        if layers[-1].jobs >= layers[-1].room:
-            layers.append(Layer(min(2 * layers[-1].room, _MOST)))
-        layers[-1].put(places)
+        now = self._clock()
+        if not layers[-1].holds(places):  # An older layer does not count, because it will be dropped sooner.
+            if layers[-1].jobs >= layers[-1].room:
+                kept = [layer for layer in layers if now - layer.used_at <= self._retention_s]
+                room = min(_FIRST + sum(layer.room for layer in kept), _MOST)
+                layers = self._layers[tenant] = [*kept, Layer(room)]
+            layers[-1].put(places)
+        layers[-1].used_at = now
 
     def may_hold(self, tenant: str, key: str) -> bool:
         """False: the job has no outcome, for certain."""

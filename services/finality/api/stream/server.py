@@ -82,12 +82,15 @@ class StreamServer(GrpcServer):
 
     async def _get_job(self, request: Any, context: Any) -> Any:
         visitor, _ = await self._visitor(context)
+        catching_up = self._given.jobs.catching_up
         try:
             row = await asyncio.to_thread(self._given.jobs.job, request.key)
         except FinalityError as error:
             await context.abort(grpc.StatusCode.UNAVAILABLE, str(error))
         job = job_of(row) if row is not None else None
         if job is None or not visitor.sees(job.tenant):
+            if catching_up:
+                await context.abort(grpc.StatusCode.UNAVAILABLE, f"{catching_up}; retry in a moment")
             await context.abort(grpc.StatusCode.NOT_FOUND, "there is no such job")
         assert job is not None
         return message_of(job)

@@ -29,10 +29,10 @@ _said = msgspec.json.Decoder(Said)
 class _FilteredFeed(ChangeFeed):
     """Adds each outcome to the filter before any stream receives the job, so that no client can miss one."""
 
-    def __init__(self, jobs: IndexReader) -> None:
+    def __init__(self, jobs: IndexReader, retention_s: float) -> None:
         super().__init__()
         self._jobs = jobs
-        self.outcomes = OutcomeFilter()
+        self.outcomes = OutcomeFilter(retention_s)
 
     def started(self, site: OpenSite, numbers: Mapping[int, int], epoch: int) -> None:
         """See `Subscriber`."""
@@ -57,7 +57,7 @@ class JobStream:
 
     def __init__(self, index: JobIndex, access: Access, listen: Address, cert: str = "", key: str = "") -> None:
         self._index = index
-        self._feed = _FilteredFeed(index.jobs)
+        self._feed = _FilteredFeed(index.jobs, index.retention_s)
         self.changes = self._feed.changes
         self._server = StreamServer(Streamed(index.jobs, self.changes, self._feed.outcomes), access, listen, cert, key)
         self.address = self._server.address

@@ -1,0 +1,83 @@
+"""Internal. Completes an index that had to start from the saved state, because the log's first records are gone.
+
+The saved state knows only open and recently finished jobs, and has no proofs. The hash chain leads backwards from it to
+the oldest retained block. The first entry of a job on that way is its latest one. The position is saved with each
+batch, so a restart continues there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec.structs import replace
+
+from finality.core.errors import IntegrityFault, Retry
+from finality.core.log.read_entries import leads_to
+from finality.core.records import Record
+from finality.core.results.achievement import Achieved
+from finality.core.results.read_model import Checkpoint, encode_checkpoint
+from finality.index.write_index import Change, Ended, IndexWriter, change_of, count_ended
+from finality.kafka.client.read_to_end import read_to_end, start_offsets
+from finality.site.open_site import OpenSite
+
+__all__ = ["Backfill"]
+
+_ENTRIES = 10_000  # of one step
+_FETCH_BYTES = 16_000_000
+_FETCH_RECORDS = 5_000
+
+
+class Backfill:
+    """Reads one partition backwards from `place`. `finished` is called with the time of the oldest block, ms or 0."""
+
+    def __init__(
+        self, site: OpenSite, writer: IndexWriter, partition: int, place: Checkpoint, finished: Callable[[int], None]
+    ) -> None:
+        self.is_done = False
+        self._site = site
+        self._writer = writer
+        self._partition = partition
+        self._place = place
+        self._finished = finished
+        self._fetched: list[Record] = []
+        self._count = 50
+        self._oldest = 0
+
+    def step(self) -> int:
+        """Index a few blocks, and return the number of records read. Raises `DependencyError`, and can be retried."""
+        records = self._fetched or self._fetch()
+        self._fetched = []  # If the write fails, they are fetched again.
+        changes: dict[str, Change] = {}
+        ended: dict[Ended, Achieved] = {}
+        tip, offset, count = self._place.tip, self._place.offset, 0
+        while records and self._place.tip.index - tip.index < _ENTRIES:
+            record = records.pop()
+            offset, count = record.offset, count + 1
+            entries = leads_to(record, tip.stream, tip.index, tip.chain)
+            if entries:
+                tip = replace(tip, index=entries[0].number - 1, chain=entries[0].previous)
+                self._oldest = record.timestamp
+            for entry in reversed(entries):
+                if (change := change_of(entry, self._partition, record.timestamp)) is not None:
+                    count_ended(ended, change.said)
+                    changes.setdefault(change.said.job, change)
+        place = Checkpoint("", offset, tip)
+        fresh = [change for job, change in changes.items() if not self._writer.is_proven(job)]
+        self._writer.write(fresh, {}, ended, {self._partition: encode_checkpoint(place) if count else b""})
+        self._place, self._fetched, self.is_done = place, records, not count
+        if self.is_done:
+            self._finished(self._oldest)
+        return count
+
+    def _fetch(self) -> list[Record]:
+        """The records just before the position, or none at the start of the retained log."""
+        site, partition, end = self._site, self._partition, self._place.offset
+        topic = site.names.topic("log")
+        begin = max(start_offsets(site.kafka, topic, (partition,))[partition], end - self._count)
+        try:
+            records = list(read_to_end(site.kafka, topic, partition, begin, upto=end))
+        except IntegrityFault as fault:
+            raise Retry(f"retention deleted records while the job index was reading them: {fault}") from None
+        size = sum(len(record.value or b"") for record in records)
+        self._count = max(1, min(_FETCH_RECORDS, _FETCH_BYTES * len(records) // max(size, 1)))
+        return records

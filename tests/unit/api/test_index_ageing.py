@@ -1,0 +1,183 @@
+"""The job index after a year: old jobs leave it, it starts on a log without a head, and it says when it is behind."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+from unittest.mock import patch
+
+import pytest
+from litestar.testing import TestClient
+from msgspec.structs import replace
+
+from finality.api.http.app import build_app
+from finality.api.http.live import Changes
+from finality.api.visitor import EVERYBODY
+from finality.core.errors import IntegrityFault, Retry
+from finality.core.event import Event
+from finality.core.log.genesis import decode_genesis
+from finality.core.log.read_entries import LogView
+from finality.core.names import Names
+from finality.core.quorum.replica import Replica
+from finality.index import backfill, follow_log, job_index
+from finality.index.job_index import JobIndex
+from finality.index.job_query import JobQuery
+from finality.options import IndexOptions
+from finality.settings import Context
+from finality.site import jobs, log_reader
+from support.api.api_case import CONTRACT, given_of
+from support.histories.borg_history import HOME, event_records, head, written
+from support.histories.log_history import MemoryLog, attested_log
+
+DAY_MS = 86_400_000
+FIRST_MS = 1_700_000_000_000
+OPEN, PREFIX = "acme/canonical/prod/run/open", "acme/canonical/prod/run/day-"
+DAYS = 40
+
+
+class Site:
+    """An `OpenSite` with a job that never ends, and then one finished job per day. head: the first retained offset."""
+
+    def __init__(self) -> None:
+        events = [Event(job=OPEN, phase="RUNNING", at="5", start="5")]
+        events += [Event(job=f"{PREFIX}{day}", phase="SUCCEEDED", at=str(10 + day)) for day in range(DAYS)]
+        rows = [written(event) for event in events]
+        self.genesis_value, records = attested_log(rows, 1, CONTRACT)
+        self.log = [replace(row, timestamp=FIRST_MS + row.offset * DAY_MS) for row in records]
+        self.genesis = decode_genesis(self.genesis_value)
+        self.home, self.names, self.kafka, self.is_mirrored, self.head = HOME, Names(), None, False, 0
+        replica, view = Replica(self.genesis_value, 0, HOME), LogView(self.genesis_value, 0, HOME)
+        for record in (*head(self.genesis_value, CONTRACT), *event_records(rows)):
+            replica.feed(record)
+        replica.fold.state.drop_tombstones([f"{PREFIX}{day}" for day in range(DAYS - 3)])
+        for record in self.log[:-1]:
+            view.read(record)
+        block = SimpleNamespace(offset=len(self.log) - 1, before=view.tip)
+        self.saved: Any = SimpleNamespace(block=block, state=replica.fold.state, marker=SimpleNamespace(index=999))
+
+    def reader(self, kind: str, starts: dict[int, int]) -> MemoryLog:
+        return MemoryLog(self.log)
+
+    def last_state(self, *_: object, needed: bool) -> Any:
+        if self.saved is None:
+            raise IntegrityFault("RETENTION_OVERTOOK", "no state covers the deleted records")
+        return self.saved
+
+    def cut_before(self, day: int) -> None:
+        self.head = next(row.offset for row in self.log if f"{PREFIX}{day}".encode() in (row.value or b""))
+
+
+@pytest.fixture
+def site(monkeypatch: pytest.MonkeyPatch) -> Site:
+    made = Site()
+    for module in (log_reader, backfill):
+        monkeypatch.setattr(module, "start_offsets", lambda *_: {0: made.head})
+    monkeypatch.setattr(log_reader, "last_state", made.last_state)
+    monkeypatch.setattr(backfill, "read_to_end", lambda *where, upto: made.log[where[-1] : upto])
+    monkeypatch.setattr(backfill, "_ENTRIES", 8)
+    monkeypatch.setattr(follow_log, "end_offsets", lambda *_: {0: len(made.log)})
+    monkeypatch.setattr(follow_log, "_RECORDS", 10)
+    monkeypatch.setattr(job_index, "open_site", lambda *_, **__: made)
+    monkeypatch.setattr(job_index, "_PRUNE_S", 0)
+    return made
+
+
+def index_in(folder: Path, days: int = 400) -> closing[JobIndex]:
+    return closing(JobIndex(Context(sites={}, index=IndexOptions(days)), "primary", folder / "index"))
+
+
+def catch_up(index: JobIndex) -> None:
+    for _ in range(100):
+        index.step()
+        if not index.jobs.catching_up:
+            return
+    raise AssertionError(index.jobs.catching_up)
+
+
+def days_in(index: JobIndex) -> list[int]:
+    found = [day for day in range(DAYS) if index.jobs.job(f"{PREFIX}{day}") is not None]
+    assert len(index.jobs.page(JobQuery(text="day-"), 100)[0]) == len(found)
+    assert index.jobs.counts(JobQuery()).total() == len(found) + 1, "and the open job"
+    return found
+
+
+def api_of(index: JobIndex) -> TestClient[Any]:
+    return TestClient(build_app(given_of(index.jobs, Changes()), SimpleNamespace(visitor=lambda *_: EVERYBODY)))
+
+
+def test_finished_jobs_leave_the_index_by_age_and_open_ones_stay(site: Site, tmp_path: Path) -> None:
+    with index_in(tmp_path) as index:
+        catch_up(index)
+        assert days_in(index) == list(range(DAYS)), "the wall clock alone deletes nothing"
+    with index_in(tmp_path, days=9) as index:
+        catch_up(index)
+        assert days_in(index) == list(range(30, DAYS))
+        assert index.jobs.job(OPEN) is not None
+    with closing(sqlite3.connect(tmp_path / "index")) as base:
+        assert base.execute("select count(*) from entries").fetchone() == (11,)
+        assert base.execute("select count(*) from words where words match 'day'").fetchone() == (10,)
+
+
+def test_an_unknown_job_is_503_until_the_index_has_caught_up(site: Site, tmp_path: Path) -> None:
+    with index_in(tmp_path) as index, api_of(index) as client:
+        index.step()
+        for part in ("contract-state", "history", "orders"):
+            answer = client.get(f"/api/v1/jobs/{PREFIX}39/{part}")
+            assert (answer.status_code, answer.headers["retry-after"]) == (503, "2")
+            assert "catching up" in answer.json()["detail"]
+        assert client.get(f"/api/v1/jobs/{PREFIX}0/contract-state").status_code == 200
+        catch_up(index)
+        assert client.get(f"/api/v1/jobs/{PREFIX}39/contract-state").status_code == 200
+        assert client.get(f"/api/v1/jobs/{PREFIX}40/contract-state").status_code == 404
+
+
+@pytest.fixture(params=["new", "outdated", "interrupted"])
+def aged(request: pytest.FixtureRequest, site: Site, tmp_path: Path) -> Iterator[JobIndex]:
+    """An index on a log that has lost its first 20 days."""
+    if request.param == "outdated":
+        with index_in(tmp_path) as index, patch.object(follow_log, "_RECORDS", 3):
+            index.step()
+            assert days_in(index) == []
+    site.cut_before(20)
+    if request.param == "interrupted":
+        with index_in(tmp_path) as index:
+            index.step()
+            assert index.jobs.catching_up
+    with index_in(tmp_path) as index:
+        catch_up(index)
+        yield index
+
+
+def test_the_whole_retained_log_is_indexed_when_its_head_is_gone(aged: JobIndex) -> None:
+    assert days_in(aged) == list(range(20, DAYS))
+    assert sum(row.all for row in aged.jobs.achieved(0, 2**40).values()) == 20, "each outcome counts once"
+    with api_of(aged) as client:
+        for day in (20, 38, 39):
+            assert client.get(f"/api/v1/jobs/{PREFIX}{day}/contract-state").json()["proof"]["chain"]
+        state = client.get(f"/api/v1/jobs/{OPEN}/contract-state").json()
+    assert (state["phase"], state["final"], state["proven"], state["proof"]["chain"]) == ("RUNNING", False, False, "")
+    assert (state["expected"]["metrics.accuracy"], state["actual"]["phase"]) == (">= 0.92", "RUNNING")
+
+
+def test_an_open_job_without_entries_comes_from_the_saved_state(site: Any) -> None:
+    assert jobs.saved_job(site, OPEN, [0]) is None, "a whole log needs no saved state"
+    site.cut_before(20)
+    found = jobs.saved_job(site, OPEN, [0])
+    assert found is not None
+    assert (found["phase"], found["outcome"], found["contract"][0]) == ("RUNNING", "", "nightly-models")
+    assert jobs.saved_job(site, f"{PREFIX}0", [0]) is None
+
+
+def test_the_index_waits_for_a_saved_state_instead_of_ending_its_service(site: Site, tmp_path: Path) -> None:
+    site.cut_before(20)
+    saved, site.saved = site.saved, None
+    with index_in(tmp_path) as index:
+        with pytest.raises(Retry, match="needs a saved state"):
+            index.step()
+        site.saved = saved
+        catch_up(index)
+        assert days_in(index) == list(range(20, DAYS))
