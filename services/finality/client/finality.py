@@ -24,6 +24,7 @@ __all__ = ["Finality"]
 T = TypeVar("T")
 Wanted = Literal["", "SATISFIED", "VIOLATED", "EXPIRED", "CANCELLED", "UNPROVEN", "OPEN"]
 _PAGE = 200  # jobs that are asked for at once
+_LIMITED_S = 3_600.0  # the longest wait for a rate limit between two requests of one call
 _BODY = 4_000_000  # bytes of events that are sent at once; the API takes twice that
 _VERIFY_S = 620.0  # the API gives up after ten minutes
 _IN_KEYS = "-._~:@!$'()*+,;=/%"
@@ -103,18 +104,21 @@ class Finality:
 
     def send(self, events: Mapping[str, Any] | Iterable[Mapping[str, Any]], source: str = "canonical") -> int:
         """Send events, as docs/sources has them; how many. When this returns, Kafka has them. After an error all may be
-        sent again: repeats change nothing."""
+        sent again: repeats change nothing.
+
+        Many events need several requests. After the first one, this waits whenever a rate limit asks it to.
+        """
         sent = 0
         lines: list[bytes] = []
         size = 0
         for event in [events] if isinstance(events, Mapping) else events:
             line = msgspec.json.encode(event)
             if lines and size + len(line) > _BODY:
-                sent += self._send(source, lines)
+                sent += self._send_in_turn(source, lines, sent)
                 lines, size = [], 0
             lines.append(line)
             size += len(line) + 1
-        return sent + (self._send(source, lines) if lines else 0)
+        return sent + (self._send_in_turn(source, lines, sent) if lines else 0)
 
     def changes(self, place: str = "") -> Changes:
         """Each job that changes from now on, or from a place that an earlier stream had."""
@@ -154,6 +158,17 @@ class Finality:
             return _read(server, server.ask(path, timeout or self._timeout, method), kind)
 
         return self._leader.ask(ask)
+
+    def _send_in_turn(self, source: str, lines: list[bytes], sent: int) -> int:
+        """A caller who started over after each 429 would spend the whole limit on the first request every time."""
+        deadline = time.monotonic() + _LIMITED_S
+        while True:
+            try:
+                return self._send(source, lines)
+            except Unavailable as error:
+                if not sent or error.status != 429 or time.monotonic() + error.retry_after > deadline:
+                    raise
+                time.sleep(max(1.0, error.retry_after))
 
     def _send(self, source: str, lines: list[bytes]) -> int:
         path, body = f"/events/{quote(source, safe='')}", b"\n".join(lines)

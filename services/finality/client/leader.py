@@ -54,6 +54,8 @@ class Leader:
                 troubles.append(error)
         if len(troubles) == 1:
             raise troubles[0]
+        if (limited := next((error for error in troubles if error.status == 429), None)) is not None:
+            raise limited
         raise Unavailable("no site is reachable: " + "; ".join(map(str, troubles)), retry_after=troubles[0].retry_after)
 
     def avoid(self, server: Server) -> None:

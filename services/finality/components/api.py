@@ -17,6 +17,7 @@ try:
     from finality.api.access.issuer_routes import issuer_routes
     from finality.api.access.session_routes import session_routes
     from finality.api.intake.outbox import Outbox
+    from finality.api.intake.rate_buckets import RateBuckets
     from finality.api.intake.routes import intake_routes
     from finality.api.routes.alerts import alert_routes
     from finality.api.service import ApiOptions, ApiService
@@ -34,14 +35,17 @@ def build(launch: Launch) -> ApiService:
     try:
         clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
         outbox = Outbox(clusters, Names.of(context.namespace), shared.active_site().name)
+        buckets = RateBuckets(context.tenants)
         more = [
             session_routes(gate),
             issuer_routes(gate, gate.issuer, context.api.oidc.callback),
-            intake_routes(context, gate, outbox),
+            intake_routes(context, gate, outbox, buckets),
             alert_routes(gate, gate.noted.listing),
         ]
         drills = partial(past_drills, launch.drills or REPORTS)
-        options = ApiOptions(address, gate.noted, launch.cert, launch.key, None, drills, more, gate.close)
+        options = ApiOptions(
+            address, gate.noted, launch.cert, launch.key, None, drills, more, gate.close, buckets.figures
+        )
         service = ApiService(context, shared.site, gate, options, shared)
     except BaseException:
         gate.close()

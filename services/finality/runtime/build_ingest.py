@@ -25,7 +25,7 @@ from finality.site.open_site import OpenSite
 from finality.sources.base import Headers, Source, SourceSettings
 from finality.sources.registry import build, pick, pin
 from finality.sources.unrevised import as_folded
-from finality.workers.ingest import Ingest, PartitionKey, Roles, by_job, by_root
+from finality.workers.ingest import Ingest, IngestOptions, PartitionKey, Roles, by_job, by_root
 
 __all__ = ["ingest_of", "sources_of"]
 
@@ -66,6 +66,7 @@ def ingest_of(
     def choose(topic: str, value: bytes, headers: Headers) -> Source | None:
         return as_folded(pick(sources, topic.removeprefix(prefix), value, headers), roles.fold)
 
+    rates = {name: row.events_per_second for name, row in site.context.tenants.items() if row.events_per_second}
     others = others_of(site, clock)
     over_gaps = roles.over_gaps if origin is None else _over_gaps_of(origin, roles.over_gaps)
     control = KafkaReader(site.kafka, site.names.control, {0: 0}, clock, dense=True)
@@ -88,6 +89,7 @@ def ingest_of(
         clock,
         probe if probe is not None else NoStepHook(),
         keys,
+        IngestOptions(rates=rates),
         roles=Roles(site.home, control, roles, others, is_open_at(site), origin is not None, reads_packs_at(site)),
         watch=reader,
         log=SERVICE_LOG,

@@ -26,11 +26,12 @@ class Foreign(UsageError):
 
 
 class Sent(NamedTuple):
-    """One record. key: decides its partition, so that a job's records stay in order."""
+    """One record. key: decides its partition, so that a job's records stay in order. tenants: of each event."""
 
     key: bytes
     value: bytes
     headers: Headers
+    tenants: tuple[str, ...] = ()
 
 
 def records_in(
@@ -53,7 +54,8 @@ def records_in(
             events = ()
         if sender is not None and not all(_is_of(sender, one) for one in events):
             raise Foreign(f"event {number}: {sender.name} does not have permission to send events for this tenant")
-        found.append(Sent(events[0].job.encode() if events else value[:64], value, carried))
+        tenants = tuple([one.job.partition("/")[0] for one in events])
+        found.append(Sent(events[0].job.encode() if events else value[:64], value, carried, tenants))
     if not found:
         raise UsageError("the request body contains no events")
     return found

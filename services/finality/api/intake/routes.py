@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -27,12 +28,14 @@ from finality.api.http.limits import Rate
 from finality.api.http.problems import PROBLEM, may_answer
 from finality.api.http.ways_in import SENDERS
 from finality.api.intake.outbox import Outbox
+from finality.api.intake.rate_buckets import RateBuckets
 from finality.api.intake.records import JSON, LINES, Foreign, Sent, records_in
 from finality.api.intake.signed import is_signed
 from finality.api.visitor import Visitor
 from finality.clock import SystemClock
-from finality.core.errors import Rejected, UsageError
+from finality.core.errors import DependencyError, Rejected, UsageError
 from finality.core.names import Names
+from finality.core.records import ADMITTED
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.other_sites import KafkaOtherSites
 from finality.settings import Context
@@ -76,14 +79,16 @@ class _WithEvents(Operation):
         )
 
 
-def intake_routes(context: Context, gate: Gate, outbox: Outbox | None = None) -> Router:
+def intake_routes(
+    context: Context, gate: Gate, outbox: Outbox | None = None, buckets: RateBuckets | None = None
+) -> Router:
     """The address, to be mounted beside the others; it has its own rule of who may come in. outbox: default the raw
     topics of the site that leads."""
     options = context.sources
     known = build({name: SourceSettings(row.tenant, row.instance, row.zone) for name, row in options.items()})
     sources = pin(known, {name: row.topics for name, row in options.items()})
     box = outbox if outbox is not None else _to_the_leader(context)
-    secrets, rate = context.api.webhooks, Rate()
+    secrets, rate, limits = context.api.webhooks, Rate(), buckets or RateBuckets(context.tenants)
 
     @post(
         "/{source:str}",
@@ -113,12 +118,31 @@ def intake_routes(context: Context, gate: Gate, outbox: Outbox | None = None) ->
             raise NotFoundException(f"source {source!r} does not exist; run 'finality sources list' to list them")
         records = await sync_to_thread(_records, found, media, dict(request.headers), body, sender)
         try:
-            await box.send(source, records)
+            await (box.send(source, records) if sender is None else _send_limited(box, limits, source, records))
         except Rejected as error:
             raise HTTPException(error.detail, status_code=413) from None
         return Accepted(len(records))
 
     return Router("/api/v1/events", route_handlers=[take], tags=["events"])
+
+
+async def _send_limited(box: Outbox, limits: RateBuckets, source: str, records: list[Sent]) -> None:
+    """Signed webhooks do not come here, because GitHub and GitLab never retry. Ingest limits them with dead letters."""
+    counts = Counter(tenant for record in records for tenant in record.tenants)
+    if not limits.covers(counts):
+        await box.send(source, records)
+        return
+    if (refusal := limits.take(counts)) is not None:
+        raise TooManyRequestsException(
+            f"tenant {refusal[0]} exceeded its events_per_second; no event was stored, so send them all again later",
+            headers={"Retry-After": str(refusal[1])},
+        )
+    try:
+        await box.send(source, [row._replace(headers=(*row.headers, (ADMITTED, b"api"))) for row in records])
+    except DependencyError:
+        limits.settle(counts, is_stored=False)
+        raise
+    limits.settle(counts, is_stored=True)
 
 
 def _to_the_leader(context: Context) -> Outbox:
