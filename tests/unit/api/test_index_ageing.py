@@ -80,6 +80,7 @@ def site(monkeypatch: pytest.MonkeyPatch) -> Site:
     monkeypatch.setattr(backfill, "read_to_end", lambda *where, upto: made.log[where[-1] : upto])
     monkeypatch.setattr(backfill, "_ENTRIES", 8)
     monkeypatch.setattr(follow_log, "end_offsets", lambda *_: {0: len(made.log)})
+    monkeypatch.setattr(follow_log, "describe", lambda *_: ("topic-id", 1))
     monkeypatch.setattr(follow_log, "_RECORDS", 10)
     monkeypatch.setattr(job_index, "open_site", lambda *_, **__: made)
     monkeypatch.setattr(job_index, "_PRUNE_S", 0)
