@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import cast
@@ -27,12 +28,13 @@ from finality.kafka.load_state import LoadedReplica, accepted_of, recover
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.seed_site import Seeder, Side
 from finality.kafka.setup.topic_plan import copy_limit, write_limit
+from finality.redis.server_clock import RedisClock
 from finality.runtime.build_ingest import ingest_of
 from finality.runtime.elsewhere import lag_watch_of, others_of, retention_watch_of
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_copier_start, require_start
 from finality.runtime.telemetry.traces import TracedInput, Traces
-from finality.site.open_site import OpenSite, vote_store_of
+from finality.site.open_site import OpenSite, redis_options, vote_store_of
 from finality.site.voter_keys import signer_of
 from finality.workers.copier import Copier, CopierInterfaces, Tails
 from finality.workers.learner import Learner
@@ -120,6 +122,7 @@ def _ports_of(
         alerts=KafkaAlerts(site.kafka, names, replica, SERVICE_LOG),
         others=others,
         retention=retention_watch_of(site),
+        reference_clock=RedisClock(site.redis.all, replace(redis_options(site.context, site.name), timeout_s=0.25)),
     )
 
 

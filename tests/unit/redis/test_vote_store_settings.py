@@ -92,7 +92,7 @@ def test_an_acl_file_names_each_voter_and_keeps_its_passwords_to_itself() -> Non
     assert lines[0] == "user default reset off"
     assert lines[1] == (
         "user n.primary.r1 reset on #7692c3ad3540bb803c020b3aee66cd8887123234ea0c6e7143c0add73ff431ed resetchannels "
-        "-@all +eval +evalsha +mget +get +set +pttl +pexpire +del +ping +select %R~{n:primary:g2:*}:* "
+        "-@all +eval +evalsha +mget +get +set +pttl +pexpire +del +ping +select +time %R~{n:primary:g2:*}:* "
         "~{n:primary:g2:*}:lease ~{n:primary:g2:*}:prop ~{n:primary:g2:*}:vote:r1"
     )
     assert len(lines) == 3

@@ -97,6 +97,7 @@ class ReconcilerInterfaces(NamedTuple):
     alerts: Alerts = NoAlerts()
     others: OtherSites = NoOtherSites()
     retention: Callable[[], Sequence[str]] = tuple
+    reference_clock: Callable[[], int | None] | None = None  # see `clocks.ReferenceClock`
 
 
 class Reconciler:
@@ -116,7 +117,7 @@ class Reconciler:
         self._me = me
         self._portion = Portion(self._options.batch)
         self._control = ControlLog()
-        self._writer = InputWriter(ports, self._control)
+        self._writer = InputWriter(ports, self._control, ports.reference_clock)
         self._places: dict[int, Place] = {}
         for partition, replica in replicas.items():
             feeds = (Liveness(ports.input, partition), Liveness(ports.log, partition))
@@ -370,7 +371,8 @@ class Reconciler:
         opened: list[Alert] = []
         for place in self._places.values():
             speaks = place.view is None or place.view.lease is None or place.claim.holds(place.view)
-            opened += place.alarms.look(place.view, place.clocks.moving(now), speaks, wall, now)
+            found = place.alarms.look(place.view, place.clocks.moving(now), speaks, wall, now)
+            opened += {row.key: row for row in self._writer.alerts(place, self._me.replica, now) + found}.values()
         first = self._places.get(0)  # The leader of this partition speaks for the site.
         if first is not None and first.seat.role is Role.LEADER and (lines := self._ports.retention()):
             cause, text = "READER", lines[0]
