@@ -87,6 +87,13 @@ groups:
           summary: "site {{ $labels.site }}: tenant {{ $labels.tenant }} sends more events than its rate limit allows"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
+      - alert: FinalityTenantJobLimit
+        expr: max by (site, tenant) (increase(finality_tenant_jobs_rejected_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "site {{ $labels.site }}: tenant {{ $labels.tenant }} has reached its limit on open jobs, and new jobs become dead letters"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
       - alert: FinalityRunsNotJudged
         expr: sum by (site) (increase(finality_unjudged_slots_total[1h])) > 0
         labels: {severity: warning}

@@ -1,6 +1,6 @@
 """Runs benches, each in a process of its own, and prints their tables. docs/EVIDENCE.md holds what counts of them.
 
-    .venv/bin/python tests/bench/run.py [--json FILE] [line] [serve] [copy] [api] [parts] [sources] [neighbours]
+    .venv/bin/python tests/bench/run.py [--json FILE] [line] [serve] [copy] [api] [parts] [sources] [neighbours] [year]
                                         [state] [recovery] [quorum] [backlog] [distance] [quiet] [growth]
 
 Without a name it runs those of the first row, which takes about a quarter of an hour on two cores: what a record costs
@@ -46,8 +46,9 @@ BENCHES = {
     "distance": "bench_copy:distance",
     "quiet": "bench_quiet:quiet",
     "growth": "bench_growth:growth",
+    "year": "bench_year:year",
 }
-USUAL = ("line", "serve", "copy", "api", "parts", "sources", "neighbours")
+USUAL = ("line", "serve", "copy", "api", "parts", "sources", "neighbours", "year")
 LIMIT_S = 1_800.0  # of one bench: it ends what hangs, and leaves time for slow machines
 
 
@@ -107,7 +108,7 @@ def main(words: list[str]) -> int:
         return 0
     parser = argparse.ArgumentParser(prog="bench", description=(__doc__ or "").partition("\n")[0])
     parser.add_argument(
-        "benches", nargs="*", metavar="BENCH", help=f"some of {', '.join(BENCHES)}; else the first seven"
+        "benches", nargs="*", metavar="BENCH", help=f"some of {', '.join(BENCHES)}; else the first eight"
     )
     parser.add_argument("--json", type=Path, metavar="FILE", help="also write the ratios to this file")
     chosen = parser.parse_args(words)

@@ -93,6 +93,13 @@ FIGURES: Mapping[str, Meaning] = {
     "finality_source_records_total": Meaning("counter", "Records read from the sources"),
     "finality_source_events_total": Meaning("counter", "Events produced from source records"),
     "finality_source_rejected_total": Meaning("counter", "Records that became dead letters"),
+    "finality_tenant_jobs_open": Meaning("gauge", "Open jobs of a tenant that has a limit", ("partition", "tenant")),
+    "finality_tenant_jobs_allowed": Meaning(
+        "gauge", "The partition's share of a tenant's limit on open jobs", ("partition", "tenant")
+    ),
+    "finality_tenant_jobs_rejected_total": Meaning(
+        "counter", "Events that became dead letters because of a limit on open jobs", ("partition", "tenant")
+    ),
     "finality_tenant_limited_events_total": Meaning(
         "counter", "Events over a tenant's rate limit, rejected with 429 or stored as dead letters", ("tenant",)
     ),

@@ -15,7 +15,7 @@ from confluent_kafka import KafkaException
 
 from finality.core.errors import DependencyError, FinalityError, Retry
 from finality.core.records import Headers, Record
-from finality.core.results.dead_letter import REPLAY, Letter, SourceOffset, is_event, raw_headers
+from finality.core.results.dead_letter import REPLAY, Letter, SourceOffset, is_event, limited_events, raw_headers
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.errors import translate
@@ -95,9 +95,10 @@ def _send(
             target = origin.partition % partitions
             places = tuple([letter.place for letter in group])
             record = records.find(origin) or _from_letters(group)
+            found = [record] if record is not None else _from_events(group)
             if origin.header in known:
                 done.append(Sent(places, topic, target, "it was already replayed; use --again to replay it once more"))
-            elif record is None:
+            elif not found:
                 done.append(
                     Sent(
                         places,
@@ -108,8 +109,8 @@ def _send(
                 )
             else:
                 own = [*more, (REPLAY, origin.header)]
-                headers = [pair for pair in record.headers if pair[0] not in dict(own)] + own
-                _append(appender, target, record, headers)
+                for one in found:
+                    _append(appender, target, one, [pair for pair in one.headers if pair[0] not in dict(own)] + own)
                 done.append(Sent(places, topic, target, ""))
         if appender.flush(_TIMEOUT_S) or any(report.error for report in appender.poll()):
             raise DependencyError(
@@ -177,6 +178,11 @@ class _SourceRecords:
         """Free the connections."""
         for picker in self._pickers.values():
             picker.close()
+
+
+def _from_events(group: Sequence[Letter]) -> list[Record]:
+    """Records for the valid events that were kept of a source record, each naming the canonical source."""
+    return [Record(0, -1, None, value, (("fn-source", b"canonical"),)) for value in limited_events(group)]
 
 
 def _from_letters(group: Sequence[Letter]) -> Record | None:

@@ -18,7 +18,7 @@ from finality.core.log.commands import CommandRecord, decode_command
 __all__ = ["bare", "matter_of", "to_give_again"]
 
 _Place = tuple[int, int]
-_LASTING = ("contract", "contract-delete", "voters", "fold", "namespace")
+_LASTING = ("contract", "contract-delete", "voters", "fold", "namespace", "limit")
 
 
 class _Metadata(msgspec.Struct):
@@ -69,6 +69,8 @@ def matter_of(command: CommandRecord) -> object:
         return "contract", command.tenant, command.name
     if command.op in ("quarantine", "release"):
         return "job", command.job
-    if command.op == "gap":
-        return command
+    if command.op == "limit":
+        return "limit", command.tenant
+    if command.op in ("gap", "close"):
+        return msgspec.json.encode(command)  # a command itself is not hashable
     return command.op

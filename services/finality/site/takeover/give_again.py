@@ -69,10 +69,10 @@ def _commands(inputs: KafkaPartition, first: int, upto: int) -> dict[tuple[int, 
 
 
 def _saved(site: OpenSite) -> list[CommandRecord]:
-    """What the saved state of a partition says of contracts, voters and fold version, as commands."""
+    """What the saved state of a partition says of contracts, voters, limits and fold version, as commands."""
     contents = Contents()
     for record in read_to_end(site.kafka, site.names.topic("state"), 0, isolation="read_committed"):
-        if record.key is not None and record.key[:2] in (b"c/", b"ma"):
+        if record.key is not None and record.key[:2] in (b"c/", b"l/", b"ma"):
             contents.read(record.key, record.value)
     marker = decode_commit(contents.marker or b"")
     if marker is None:
@@ -83,7 +83,10 @@ def _saved(site: OpenSite) -> list[CommandRecord]:
     if sites != site.genesis.sites:
         found.append(CommandRecord(0, 0, "voters", sites=sites))
     for item in sorted(contents.items()):
-        is_newest, document = msgspec.json.decode(item.partition(b"\0")[2])
-        if is_newest:
-            found.append(CommandRecord(0, 0, "contract", document=msgspec.Raw(document.encode())))
+        key, _, body = item.partition(b"\0")
+        row = msgspec.json.decode(body)
+        if key.startswith(b"l/"):
+            found.append(CommandRecord(0, 0, "limit", tenant=key[2:].decode(), upto=row[0]))
+        elif row[0]:  # the newest version of its contract
+            found.append(CommandRecord(0, 0, "contract", document=msgspec.Raw(row[1].encode())))
     return found

@@ -111,4 +111,5 @@ class Place:
             moving = self.clocks.moving(now)
             found["finality_voters_alive"] = sum(voter in moving for voter in voters.voters)
             found["finality_voters_needed"] = voters.quorum
-        return [Figure(name, value, (str(replica.partition),)) for name, value in found.items()]
+        figures = [Figure(name, value, (str(replica.partition),)) for name, value in found.items()]
+        return figures + state.tenants.figures(replica.partition)

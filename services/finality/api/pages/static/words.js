@@ -61,6 +61,8 @@ const MARKS = {
   LEASE_LOST: 'its worker lost it to another one',
   BOUND_MET: 'told more than is kept of one job',
   QUARANTINED: 'nothing is concluded from it until it is released',
+  CLOSED: 'an operator closed it before its ending was known',
+  STALE: 'it was closed because it had no event for too long',
 }
 
 /** An outcome, or the phase of a job that is open. */
