@@ -95,7 +95,9 @@ groups:
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
       - alert: FinalityRunsNotJudged
-        expr: sum by (site) (increase(finality_unjudged_slots_total[1h])) > 0
+        expr: >- # increase() would miss slots that are counted before a restarted validator is first scraped
+          count by (site) (finality_unjudged_slots_total > 0
+          unless finality_unjudged_slots_total == finality_unjudged_slots_total offset 1h)
         labels: {severity: warning}
         annotations:
           summary: "site {{ $labels.site }}: the validator could not tell whether some expected runs took place"

@@ -31,7 +31,7 @@ from finality.runtime.notes import note
 from finality.runtime.run_loop import patiently
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.site.await_command import Answers, await_command
-from finality.site.jobs import JobFeed, LatestEntries, history_of, latest_entries
+from finality.site.jobs import JobFeed, LatestEntries, history_of, latest_entries, saved_job
 from finality.site.leading import give_command
 from finality.site.open_site import OpenSite, read_model_of
 from finality.site.promises.orders import recorded_orders
@@ -39,6 +39,11 @@ from finality.site.promises.orders import recorded_orders
 __all__ = ["app", "checked_key", "proof_of"]
 
 app = typer.Typer(no_args_is_help=True, help="List and inspect jobs: outcomes, unmet requirements and proofs.")
+_NO_PROOF = {
+    **dict.fromkeys(("partition", "index", "position", "ordinal", "block_offset", "term", "epoch"), 0),
+    **dict.fromkeys(("entry", "entry_hash", "previous_chain", "chain"), ""),
+    "voters": [],
+}
 _SAYS = ("delta", "outcome", "amendment")
 
 
@@ -197,9 +202,9 @@ def show(
     order = sorted(range(handle.genesis.partitions), key=lambda number: number != home)
     partition, history, trouble = history_of(handle, key, order)
     said = [row for row in history if row.decoded()["kind"] in _SAYS]
-    if not said:
+    document = said[-1].decoded() if said else saved_job(handle, key, order)
+    if document is None:
         raise UsageError(f"job {key} is not in the certified log; run 'finality jobs list' to list the jobs")
-    document = said[-1].decoded()
     answer = {
         "key": key,
         "phase": document.get("phase", ""),
@@ -210,8 +215,10 @@ def show(
         "delta": document["delta"],
         "marks": document.get("marks", []),
         "history": [{"index": row.number, **row.decoded()} for row in history],
-        "proof": proof_of(said[-1], partition),
+        "proof": proof_of(said[-1], partition) if said else _NO_PROOF,
     }
+    if not said:
+        answer["proven"] = False
     if any(row.decoded()["kind"] == "command" for row in history):
         answer["orders"] = recorded_orders(handle.context, key)
     if json:
@@ -260,6 +267,9 @@ def _print_job(answer: dict[str, Any]) -> None:
             plain(f"{order['begun']}  {order['action']}: {order['state']}; {order['request']}; {order['answer']}")
         )
     proof = answer["proof"]
+    if not proof["chain"]:
+        typer.echo("no proof: this job's entries have expired from the certified log, so this is its saved state")
+        return
     typer.echo(
         f"proof: partition {proof['partition']}, index {proof['index']}, position {proof['position']}, "
         f"computed by {', '.join(proof['voters'])}\n"

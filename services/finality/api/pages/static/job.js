@@ -75,6 +75,7 @@ function verified() {
 }
 
 function proof({ proof: link }) {
+  if (!link.chain) return section('proof', 'Proof', element('p', {}, 'There is no proof: the entries of this job have expired from the certified log, so this is its saved state.'))
   const rows = [
     ['Entry', `${count(link.index)} of partition ${link.partition}, from input record ${count(link.position)}`],
     ['Computed alike by', link.voters.map((voter, at) => [at ? ', ' : '', users(voter)]), ' at ', users(link.site), ` (epoch ${link.epoch}, term ${link.term})`],
