@@ -1,0 +1,99 @@
+"""Today's services beside a voter of release 7594eb5. Both votes are needed, so any difference stops the site."""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import subprocess
+import sys
+import tarfile
+
+import pytest
+from confluent_kafka import Producer
+
+from finality.kafka.alerts_topic import read_alerts
+from support.cases.running import Running
+from support.tree import ROOT
+from support.waiting import until
+
+RELEASE = "7594eb5"
+JOB = "acme/canonical/prod/nightly/"
+
+
+@pytest.fixture
+def released_voter(tmp_path):
+    """Starts the voter r2 from that release's source, with today's packages."""
+    packed = subprocess.run(
+        ["git", "archive", RELEASE, "services", "deploy/rights"], cwd=ROOT, check=True, capture_output=True
+    )
+    with tarfile.open(fileobj=io.BytesIO(packed.stdout)) as archive:
+        archive.extractall(tmp_path / "old", filter="data")
+    variables, started = {**os.environ, "PYTHONPATH": str(tmp_path / "old" / "services")}, []
+
+    def start(config):
+        command = [sys.executable, "-m", "finality", "--config", str(config), "run", "reconciler", "--replica", "r2"]
+        started.append(
+            Running("old voter", command, tmp_path / f"old-{len(started)}.log", variables=variables, fresh=True)
+        )
+        return started[-1]
+
+    yield start
+    for voter in started:
+        voter.kill()
+
+
+def finish(here, name, count=40):
+    """Send jobs with and without a time, and wait for their outcomes."""
+    producer = Producer({"bootstrap.servers": here.kafka.servers})
+    jobs = [f"{JOB}{name}-{number}" for number in range(count)]
+    for number, job in enumerate(jobs):
+        event = {
+            "job": job,
+            "phase": "FAILED",
+            "labels": {"zone": "a"},
+            **({"at": 4_000_000_000} if number % 2 else {}),
+        }
+        producer.produce(here.site.names.raw("canonical"), json.dumps(event))
+    assert producer.flush(60) == 0
+
+    def are_decided():
+        here.watch.read()
+        return all(here.watch.said.get(job) == ("FAILED", "VIOLATED") for job in jobs)
+
+    until(are_decided, lambda: f"the outcomes of {name}: {read_alerts(here.kafka, here.site.names)}")
+
+
+def refusal(here, *words):
+    command = here.finality(*words)
+    until(lambda: command.code is not None, lambda: f"the end of {command}")
+    assert command.code in (1, 2), command
+    return command.said
+
+
+def test_a_site_stays_on_version_2_until_its_last_old_voter_is_upgraded(case, released_voter):
+    here = case(voters=("r1", "r2"), sources=("canonical",), fold_version=2, digest_every=10, partitions=1)
+    here.finality("run", "ingest")
+    new, old = here.finality("run", "reconciler", "--replica", "r1"), released_voter(here.config)
+    finish(here, "mixed")
+    assert "r2" in refusal(here, "site", "fold", "3")
+    assert "finality site fold 3" in refusal(here, "jobs", "close", JOB + "mixed-0")
+    assert "finality site fold 3" in refusal(here, "jobs", "limit", "acme", "10")
+
+    until(lambda: here.marker(0), "a saved state")
+    for voter in (new, old):
+        voter.stop()
+    new, old = here.finality("run", "reconciler", "--replica", "r1"), released_voter(here.config)
+    until(lambda: "1 from the state" in old.said, lambda: f"the start of {old}")  # It reads what r1 has saved.
+    finish(here, "restarted")
+
+    old.stop()
+    upgraded = here.finality("run", "reconciler", "--replica", "r2")
+    until(lambda: "recovered" in upgraded.said, lambda: f"the start of {upgraded}")
+    here.finality("site", "fold", "3").ends(0)
+    finish(here, "switched")
+    assert not [told for told in read_alerts(here.kafka, here.site.names).values() if told.alert.name == "QUARANTINED"]
+    here.finality("verify").ends(0)
+    late = released_voter(here.config)
+    until(lambda: late.code is not None, lambda: f"the end of {late}")
+    assert (late.code, "install a newer release" in late.said) == (2, True)
