@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
@@ -13,10 +14,14 @@ from unittest.mock import patch
 import pytest
 from litestar.testing import TestClient
 from msgspec.structs import replace
+from typer.testing import CliRunner
 
 from finality.api.http.app import build_app
 from finality.api.http.live import Changes
+from finality.api.noted import Noted
+from finality.api.service import ApiOptions, ApiService
 from finality.api.visitor import EVERYBODY
+from finality.cli import jobs as jobs_command
 from finality.core.errors import IntegrityFault, Retry
 from finality.core.event import Event
 from finality.core.log.genesis import decode_genesis
@@ -27,9 +32,13 @@ from finality.index import backfill, follow_log, job_index
 from finality.index.job_index import JobIndex
 from finality.index.job_query import JobQuery
 from finality.options import IndexOptions
+from finality.runtime.telemetry.collect import ServiceMetrics
+from finality.runtime.telemetry.pulse import Pulse
+from finality.runtime.telemetry.serve_pages import Address
 from finality.settings import Context
 from finality.site import jobs, log_reader
 from support.api.api_case import CONTRACT, given_of
+from support.command import faults_of
 from support.histories.borg_history import HOME, event_records, head, written
 from support.histories.log_history import MemoryLog, attested_log
 
@@ -136,6 +145,20 @@ def test_an_unknown_job_is_503_until_the_index_has_caught_up(site: Site, tmp_pat
         assert client.get(f"/api/v1/jobs/{PREFIX}40/contract-state").status_code == 404
 
 
+def test_the_api_is_not_ready_until_the_index_has_caught_up(site: Site, tmp_path: Path) -> None:
+    access: Any = None
+    options = ApiOptions(Address("127.0.0.1", 0), Noted(), file=tmp_path / "index")
+    with closing(ApiService(Context(sites={}), "primary", access, options)) as service:
+        pulse = Pulse()
+        ServiceMetrics({}, pulse, dict).watch(service)
+        service.step()
+        pulse.beat()
+        assert "catching up" in pulse.lacks_readiness()
+        while service.step():
+            pulse.beat()
+        assert pulse.lacks_readiness() == ""
+
+
 @pytest.fixture(params=["new", "outdated", "interrupted"])
 def aged(request: pytest.FixtureRequest, site: Site, tmp_path: Path) -> Iterator[JobIndex]:
     """An index on a log that has lost its first 20 days."""
@@ -182,3 +205,12 @@ def test_the_index_waits_for_a_saved_state_instead_of_ending_its_service(site: S
         site.saved = saved
         catch_up(index)
         assert days_in(index) == list(range(20, DAYS))
+
+
+def test_jobs_show_prints_the_saved_state_without_a_proof(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    site.cut_before(20)
+    monkeypatch.setattr(jobs_command, "chosen_site", lambda *_: site)
+    monkeypatch.setattr(jobs_command, "history_of", lambda *_: (0, [], ""))
+    assert "no proof" in CliRunner().invoke(jobs_command.app, ["show", OPEN], catch_exceptions=False).stdout
+    shown = json.loads(CliRunner().invoke(jobs_command.app, ["show", OPEN, "--json"]).stdout)
+    assert (shown["phase"], shown["proven"], faults_of("jobs-show", shown)) == ("RUNNING", False, [])
