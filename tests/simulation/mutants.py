@@ -78,7 +78,7 @@ MUTANTS = (
     Mutant(
         "a tick from the leader's clock alone",
         WRITER,
-        "at = quorum_clock(place.clocks.moving(now), voters.voters, voters.quorum)",
+        "at = place.clocks.checked.read(at, reference, state.log_time, now)",
         "at = self._ports.clock.wall_ns()",
         "skew",
     ),
