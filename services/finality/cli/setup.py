@@ -169,7 +169,7 @@ def redis_users(
     if len(others) == 1:
         raise UsageError(f"{passwords}: add a line for both {' and '.join(_TABLE_USERS)}, or for neither")
     table = read_model_lines(names, site, **others) if others else []
-    typer.echo("\n".join([*acl_lines(names, site, voters, serve), *table]))
+    typer.echo("\n".join([*acl_lines(names, site, voters, serve, reads_time=True), *table]))
 
 
 def _principals(rows: list[str] | None) -> dict[str, str]:

@@ -20,7 +20,7 @@ from finality.redis.vote_store import NAME
 __all__ = ["acl_lines", "read_model_lines", "redis_user"]
 
 # eval and evalsha need reading and writing on the key that they declare; the others are called inside the scripts.
-_COMMANDS = "+eval +evalsha +mget +get +set +pttl +pexpire +del +ping +select +time"
+_COMMANDS = "+eval +evalsha +mget +get +set +pttl +pexpire +del +ping +select"
 _READING = "+hget +hmget +hscan +ping +select"
 _EXTENDING = f"+eval +evalsha +hset +hlen +hrandfield +hdel +hincrby +unlink {_READING}"
 
@@ -30,14 +30,18 @@ def redis_user(names: Names, site: str, replica: str) -> str:
     return f"{names.namespace}.{site}.{replica}"
 
 
-def acl_lines(names: Names, site: str, passwords: Mapping[str, str], serves: bool = False) -> list[str]:
+def acl_lines(
+    names: Names, site: str, passwords: Mapping[str, str], serves: bool = False, reads_time: bool = False
+) -> list[str]:
     """Lines of an ACL file: each voter of `passwords` (voter id → password), and the default user switched off.
 
     With `serves`, a voter may also write the job table: `finality serve` has one login for voter and projector.
+    With `reads_time`, it may run TIME, against which a single voter checks its clock.
     Passwords stand in it as SHA-256. Other users (operators, `read_model_lines`) are for the caller to add.
     Raises `UsageError` for a name that would mean something else in a key pattern, and for an empty password.
     """
     partition = names.redis(site, 0, "").replace(":0}", ":*}")  # `*` for the partition; braces are plain letters here
+    commands = f"{_COMMANDS} +time" if reads_time else _COMMANDS
     lines = ["user default reset off"]
     for replica, password in passwords.items():
         for what, name in (("site", site), ("replica", replica)):
@@ -50,7 +54,7 @@ def acl_lines(names: Names, site: str, passwords: Mapping[str, str], serves: boo
         secret = hashlib.sha256(password.encode()).hexdigest()
         keys = " ".join(f"~{partition}{what}" for what in ("lease", "prop", f"vote:{replica}"))
         lines.append(
-            f"user {redis_user(names, site, replica)} reset on #{secret} resetchannels -@all {_COMMANDS}"
+            f"user {redis_user(names, site, replica)} reset on #{secret} resetchannels -@all {commands}"
             f" %R~{partition}* {keys}" + (f" ({_EXTENDING} ~{partition}jobs)" if serves else "")
         )
     return lines

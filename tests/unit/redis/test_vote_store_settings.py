@@ -88,7 +88,7 @@ def test_scripts_touch_the_one_key_that_they_declare() -> None:
 
 
 def test_an_acl_file_names_each_voter_and_keeps_its_passwords_to_itself() -> None:
-    lines = acl_lines(Names("n", 2), "primary", {"r1": "one", "r2": "two"})
+    lines = acl_lines(Names("n", 2), "primary", {"r1": "one", "r2": "two"}, reads_time=True)
     assert lines[0] == "user default reset off"
     assert lines[1] == (
         "user n.primary.r1 reset on #7692c3ad3540bb803c020b3aee66cd8887123234ea0c6e7143c0add73ff431ed resetchannels "
