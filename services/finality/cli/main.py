@@ -36,6 +36,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {  # in the order of help: where each 
     "jobs": ("jobs", "app"),
     "dead-letters": ("dead_letters", "app"),
     "verify": ("verify", "verify"),
+    "archive": ("archive", "app"),
     "simulate": ("simulate", "simulate"),
     "site": ("site", "app"),
     "api": ("api", "app"),

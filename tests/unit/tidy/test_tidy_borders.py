@@ -69,6 +69,7 @@ THREADS = {
     "services/finality/host/runner.py": "each component has a thread, so that one that waits stalls no other",
     "services/finality/host/shared.py": "locks: the first component that needs a resource creates it",
     "services/finality/index/job_index.py": "one component runs the step while the others wait for its result",
+    "services/finality/archive/service.py": "one write can take hours, and the health checks must not wait for it",
     "services/finality/executor/loop.py": "orders take as long as their targets",
     "services/finality/scaling/keda_server.py": "the server's own loop: streams look there for news",
     "services/finality/scaling/service.py": "a question to the site takes seconds",
