@@ -134,6 +134,12 @@ services:
     command: [run, executor]
     volumes: ["./deploy/compose/finality.toml:/etc/finality/finality.toml:ro", "./deploy/compose/actions:/etc/finality/actions:ro"]
     networks: [primary, dr]
+  archive: # copies the active site to the volume `archive`; see docs/VERIFY.md
+    <<: *service
+    profiles: [archive]
+    command: [run, archive]
+    volumes: ["./deploy/compose/finality.toml:/etc/finality/finality.toml:ro", "archive:/var/lib/finality"]
+    networks: [primary, dr]
 
   copier:
     <<: *service
@@ -150,5 +156,6 @@ networks:
   link:
 
 volumes:
+  archive:
   kafka-primary:
   kafka-dr:

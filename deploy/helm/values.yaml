@@ -71,6 +71,11 @@ executor: # carries out what contracts order (docs/ACTIONS.md); config needs act
   actions: {} # file name to text: {rerun.yaml: "apiVersion: …"}
   secrets: "" # a Secret whose entries are its environment, for {env: NAME}
   resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 512Mi}}
+archive: # copies the logs to archive.location in the config (docs/VERIFY.md); for a bucket, add its port to networkPolicy.ports
+  enabled: false
+  claim: "" # a PersistentVolumeClaim, mounted at /archive, if the location is a folder; with serve, all pods share it
+  secrets: "" # a Secret whose entries are its environment, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+  resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}
 
 drill: # a failover drill now and then (docs/DRILLS.md); its login must be allowed to create and delete topics
   schedule: "" # as cron has it, such as "15 3 * * *"; empty: none

@@ -38,6 +38,7 @@ USERS = (
     "validator",
     "scaler",
     "executor",
+    "archive",
     "serve",
     "people",
     "tools",

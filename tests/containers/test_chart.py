@@ -153,7 +153,7 @@ def test_the_api_has_an_address_and_a_place_for_its_index(tmp_path: Path) -> Non
     pod = deployment["template"]["spec"]
     assert refusals(pod) == []
     assert deployment["replicas"] == 2
-    assert pod["containers"][0]["readinessProbe"]["tcpSocket"] == {"port": 8080}
+    assert pod["containers"][0]["readinessProbe"]["httpGet"] == {"path": "/readyz", "port": "http"}
     assert {"name": "scratch", "mountPath": "/var/tmp"} in pod["containers"][0]["volumeMounts"]
     assert {"name": "scratch", "emptyDir": {}} in pod["volumes"]
     told = CliRunner().invoke(command_line(), [*pod["containers"][0]["args"], "--help"])
@@ -200,6 +200,19 @@ def test_the_executor_has_its_actions_and_their_secrets(tmp_path: Path) -> None:
     assert {"name": "actions", "mountPath": "/etc/actions", "readOnly": True} in container["volumeMounts"]
     assert {"name": "actions", "configMap": {"name": "try-actions"}} in pod["volumes"]
     assert next(row for row in rows if row["kind"] == "ConfigMap")["data"] == own["actions"]
+
+
+def test_the_archiver_gets_its_volume_and_credentials_alone_or_under_serve(tmp_path: Path) -> None:
+    own = {"archive": {"enabled": True, "claim": "audit", "secrets": "bucket"}}
+    found = documents(tmp_path, alone=own, served=own | example("small"))
+    for spec in (of_kind(found["alone"], "Deployment")["archive"], of_kind(found["served"], "StatefulSet")["serve"]):
+        pod = spec["template"]["spec"]
+        assert refusals(pod) == []
+        (container,) = pod["containers"]
+        assert container["envFrom"] == [{"secretRef": {"name": "bucket"}}]
+        assert {"name": "archive", "mountPath": "/archive"} in container["volumeMounts"]
+        assert {"name": "archive", "persistentVolumeClaim": {"claimName": "audit"}} in pod["volumes"]
+        assert CliRunner().invoke(command_line(), [*container["args"], "--help"]).exit_code == 0
 
 
 def test_a_drill_by_schedule_keeps_its_reports(tmp_path: Path) -> None:

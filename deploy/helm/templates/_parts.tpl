@@ -31,6 +31,7 @@ The pod of one service.
   claim    keeps what it writes, where it writes files
   scratch  whether it keeps a job index
   actions  whether it sees the files of actions
+  archive  the values of the archive, if it writes one
 */ -}}
 {{- define "finality.pod" -}}
 {{- $values := .root.Values -}}
@@ -76,8 +77,11 @@ spec:
       image: "{{ $values.image.repository }}:{{ $values.image.tag }}"
       imagePullPolicy: {{ $values.image.pullPolicy }}
       args: {{- toJson .args | nindent 8 }}
-      {{- if .own.secrets }}
-      envFrom: [{secretRef: {name: {{ .own.secrets }}}}]
+      {{- with compact (list .own.secrets (.archive).secrets) }}
+      envFrom:
+        {{- range . }}
+        - secretRef: {name: {{ . }}}
+        {{- end }}
       {{- end }}
       {{- if hasPrefix "voter" .name }}
       env:
@@ -87,7 +91,10 @@ spec:
       {{- if .probes }}
       ports: [{name: http, containerPort: 9464}]
       livenessProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
-      {{- if has .name (list "api" "serve") }}
+      {{- if eq .name "api" }}
+      # It gets requests once its job index has caught up. It then stays in the Service while Kafka is away, for up to a day.
+      readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 17280}
+      {{- else if eq .name "serve" }}
       readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 5} # it answers while Kafka is away, when /readyz says no
       {{- else if eq .name "validator" }}
       readinessProbe: {tcpSocket: {port: 8090}, periodSeconds: 5} # likewise
@@ -117,6 +124,9 @@ spec:
         {{- if .claim }}
         - {name: reports, mountPath: /reports}
         {{- end }}
+        {{- if (.archive).claim }}
+        - {name: archive, mountPath: /archive}
+        {{- end }}
         {{- if .scratch }}
         - {name: scratch, mountPath: /var/tmp}
         {{- end }}
@@ -129,6 +139,9 @@ spec:
     {{- end }}
     {{- if .actions }}
     - {name: actions, configMap: {name: {{ .root.Release.Name }}-actions}}
+    {{- end }}
+    {{- with (.archive).claim }}
+    - {name: archive, persistentVolumeClaim: {claimName: {{ . }}}}
     {{- end }}
     {{- with .claim }}
     - {name: reports, persistentVolumeClaim: {claimName: {{ . }}}}

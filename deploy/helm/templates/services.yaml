@@ -26,6 +26,11 @@ With serve.enabled, one workload replaces all others.
 {{- if .Values.executor.enabled }}
 {{- $_ := set $services "executor" (dict "own" .Values.executor "user" "executor" "kind" "Deployment" "more" list "actions" true) }}
 {{- end }}
+{{- $archive := dict }}
+{{- if (.Values.archive).enabled }}
+{{- $archive = .Values.archive }}
+{{- $_ := set $services "archive" (dict "own" (omit $archive "secrets") "user" "archive" "kind" "Deployment" "more" list "archive" $archive) }}
+{{- end }}
 {{- if .Values.standby }}
 {{- $more := list "--from" .Values.copyFrom }}
 {{- $_ := set $services "copier" (dict "own" .Values.copier "user" "copier" "kind" "Deployment" "more" $more) }}
@@ -41,7 +46,7 @@ With serve.enabled, one workload replaces all others.
 {{- if .Values.validator.enabled }}{{ $more = concat $more (list "--grpc-listen" "0.0.0.0:8090") }}{{ end }}
 {{- if .Values.scaler.enabled }}{{ $more = concat $more (list "--scaler-listen" "0.0.0.0:8091") }}{{ end }}
 {{- $own := merge (dict "secrets" (ternary .Values.executor.secrets "" .Values.executor.enabled)) .Values.serve }}
-{{- $services = dict "serve" (dict "own" $own "user" "serve" "kind" "StatefulSet" "more" $more "scratch" true "actions" .Values.executor.enabled) }}
+{{- $services = dict "serve" (dict "own" $own "user" "serve" "kind" "StatefulSet" "more" $more "scratch" true "actions" .Values.executor.enabled "archive" $archive) }}
 {{- end }}
 {{- $parts := list }}
 {{- range $name, $service := $services }}

@@ -8,21 +8,26 @@ from __future__ import annotations
 
 import os
 import signal
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import ExitStack
+from functools import partial
 from multiprocessing import get_context
 from typing import Annotated, Any
 
 import typer
 
+from finality.archive.check import require_streams, verify_archived
+from finality.archive.store import open_store
+from finality.cli.archive_option import archive_options
 from finality.cli.context import context_of
-from finality.cli.output import show_json, show_table
+from finality.cli.output import show_json
 from finality.cli.progress import Bar
 from finality.cli.site_option import chosen_site
-from finality.core.errors import IntegrityFault, UsageError
+from finality.cli.verify_report import raise_difference, show_comparison, show_verdicts
+from finality.core.errors import UsageError
 from finality.core.plurals import counted
-from finality.runtime.notes import note
+from finality.options import ArchiveOptions
 from finality.settings import Context
 from finality.site.compare import compare_sites
 from finality.site.open_site import open_site
@@ -33,16 +38,20 @@ __all__ = ["check_records", "compare_sites", "show_comparison", "verify", "verif
 
 def verify_site(context: Context, site: str, partitions: list[int]) -> list[dict[str, Any]]:
     """Verdicts of several partitions, on as many processes as there are cores."""
+    return _on_all_cores(site, partial(verify_partition, context, site), partitions)
+
+
+def _on_all_cores(subject: str, check: Callable[[int], dict[str, Any]], partitions: list[int]) -> list[dict[str, Any]]:
     total = len(partitions)
     workers = min(total, os.cpu_count() or 1)
     verdicts = []
     found: Iterator[dict[str, Any]]
-    with Bar(f"recomputing {site}", total) as bar, ExitStack() as open_ones:
+    with Bar(f"recomputing {subject}", total) as bar, ExitStack() as open_ones:
         if workers == 1:
-            found = map(verify_partition, [context] * total, [site] * total, partitions)
+            found = map(check, partitions)
         else:  # not by fork: a child that inherits a Kafka client, but not its threads, may wait for them for ever
             pool = open_ones.enter_context(ProcessPoolExecutor(workers, get_context("spawn"), _end_at_once))
-            found = pool.map(verify_partition, [context] * total, [site] * total, partitions)
+            found = pool.map(check, partitions)
         for verdict in found:
             verdicts.append(verdict)
             bar.show(len(verdicts), f"{len(verdicts)} of {counted(total, 'partition')}", total)
@@ -60,69 +69,55 @@ def verify(
     partition: Annotated[int, typer.Option(help="Only this partition. Default: all.")] = -1,
     against: Annotated[str, typer.Option(help="Compare with the certified log of this site instead.")] = "",
     json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    archive: Annotated[
+        str, typer.Option(help="Verify the archive in this folder or s3://BUCKET/PREFIX instead, without Kafka.")
+    ] = "",
 ) -> None:
     """Check that the certified log matches its input.
 
-    With --against, check that another site has the same certified log. Exits with 4 and shows the first difference if
-    there is one.
+    Checks the hash chain and quorum of the whole retained log, recomputes the entries whose input is retained, and
+    reports how many got each check. With --against, checks that another site has the same certified log. Exits with 4
+    and shows the first difference if there is one.
 
     Example: finality verify --site primary
     """
+    if archive:
+        if against:
+            raise UsageError("--archive and --against cannot be combined; use one of them")
+        _verify_archive(archive_options(ctx, archive), site, partition, json)
+        return
     context = context_of(ctx)
     handle = chosen_site(ctx, site)
     site = handle.name
-    total = handle.genesis.partitions
-    if partition >= total:
-        raise UsageError(f"there is no partition {partition}: {site} has 0 to {total - 1}")
-    chosen = [partition] if partition >= 0 else list(range(total))
+    chosen = _partitions(site, handle.genesis.partitions, partition)
     if against:
         show_comparison(site, against, compare_sites(handle, open_site(context, against), chosen), json)
         return
     verdicts = verify_site(context, site, chosen)
-    bad = [row for row in verdicts if not row["ok"]]
     if json:
-        show_json({"ok": not bad, "site": site, "partitions": verdicts})
+        show_json({"ok": all(row["ok"] for row in verdicts), "site": site, "partitions": verdicts})
     else:
-        rows = [
-            (
-                row["partition"],
-                row["entries"],
-                row["blocks"],
-                sum(row["ignored"].values()),
-                row["behind"],
-                "equal" if row["ok"] else "DIFFERS",
-            )
-            for row in verdicts
-        ]
-        show_table(("partition", "entries", "blocks", "ignored", "not yet published", "verdict"), rows)
-        if not bad:
-            note(f"every certified entry of {site} matches its input")
-    if bad:
-        first = bad[0]["difference"]
-        raise IntegrityFault(
-            "CHAIN_DIFFERS",
-            f"{site} partition {bad[0]['partition']} index {first['index']} (input position {first['position']}): the "
-            f"certified log does not match its input; class {first['class']}",
-        )
+        show_verdicts(site, verdicts)
+    raise_difference(site, verdicts)
 
 
-def show_comparison(site: str, against: str, verdicts: list[dict[str, Any]], json: bool) -> None:
-    """Print the verdicts. Raises `IntegrityFault` (COPY_DIFFERS) with the first difference."""
-    bad = [row for row in verdicts if not row["ok"]]
+def _partitions(site: str, total: int, partition: int) -> list[int]:
+    if partition >= total:
+        raise UsageError(f"there is no partition {partition}: {site} has 0 to {total - 1}")
+    return [partition] if partition >= 0 else list(range(total))
+
+
+def _verify_archive(options: ArchiveOptions, site: str, partition: int, json: bool) -> None:
+    results = []
+    for stream in require_streams(open_store(options), site):
+        chosen = _partitions(stream.site, stream.partitions, partition)
+        verdicts = _on_all_cores(stream.name, partial(verify_archived, options, stream), chosen)
+        results.append((stream, verdicts))
+        if not json:
+            show_verdicts(f"stream {stream.name}", verdicts)
     if json:
-        show_json({"ok": not bad, "site": site, "against": against, "partitions": verdicts})
-    else:
-        rows = [
-            (row["partition"], row["index"], row["behind"], row["reads"], "equal" if row["ok"] else "DIFFERS")
-            for row in verdicts
-        ]
-        show_table(("partition", "equal up to index", "not yet replicated", "records read", "verdict"), rows)
-        if not bad:
-            note(f"the certified log of {against} matches that of {site}, as far as it has been replicated")
-    if bad:
-        first = bad[0]["difference"]
-        raise IntegrityFault(
-            "COPY_DIFFERS",
-            f"partition {bad[0]['partition']} index {first['index']}: {against} differs from {site}; class "
-            f"{first['class']}",
-        )
+        rows = [{"stream": stream.name, "site": stream.site, "partitions": verdicts} for stream, verdicts in results]
+        is_ok = all(row["ok"] for _, verdicts in results for row in verdicts)
+        show_json({"ok": is_ok, "archive": options.location, "streams": rows})
+    for stream, verdicts in results:
+        raise_difference(f"stream {stream.name}", verdicts)

@@ -7,6 +7,7 @@ from finality.core.errors import DependencyError, UsageError
 from finality.runtime.build import copier_of, ingest_of, learner_of, reconciler_of, require_copy, slot_of
 from finality.runtime.build_projector import projector_of
 from finality.runtime.run_loop import Loop
+from finality.runtime.snapshot_keeper import SnapshotKeeper
 from finality.site.open_site import OpenSite, open_site
 
 __all__ = ["copier", "ingest", "learner", "projector", "voter"]
@@ -35,7 +36,8 @@ def ingest(launch: Launch) -> Loop:
 
 def voter(launch: Launch) -> Loop:
     """The reconciler. The same loop is the standby while another site is active."""
-    return reconciler_of(_own(launch), launch.replica, launch.slot, traces=launch.traces)
+    site = _own(launch)
+    return reconciler_of(site, launch.replica, launch.slot, SnapshotKeeper(site), traces=launch.traces)
 
 
 def learner(launch: Launch) -> Loop:

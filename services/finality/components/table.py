@@ -62,6 +62,10 @@ def _has_actions(context: Context) -> bool:
     return bool(context.actions.targets or context.actions.commands)
 
 
+def _has_archive(context: Context) -> bool:
+    return bool(context.archive.location)
+
+
 def _has_keda_fleet(context: Context) -> bool:
     return any(not row.command for row in context.fleets.values())
 
@@ -80,6 +84,7 @@ COMPONENTS: Mapping[str, Component] = {
     "api": Component("api:build", ("api",), port=8080, has_generation=False),
     "validator": Component("validator:build", ("validator",), "validator:check", 8090, has_generation=False),
     "executor": Component("executor:build", ("executor",), "executor:check", is_served=_has_actions),
+    "archive": Component("archive:build", ("archive",), "archive:check", is_served=_has_archive, has_generation=False),
     "scaler": Component(
         "scaling:build_scaler", ("scaler",), "scaling:check_scaler", 8091, _has_keda_fleet, has_generation=False
     ),

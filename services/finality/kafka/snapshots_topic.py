@@ -17,10 +17,11 @@ from finality.core.quorum.state_topic import Contents, decode_commit
 from finality.core.records import Record
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.read_to_end import describe, end_offsets, last_records, read_to_end
+from finality.kafka.client.read_to_end import describe, end_offsets, last_records, read_to_end, start_offsets
 from finality.kafka.setup.topic_plan import write_limit
 
 __all__ = [
+    "continued_snapshots",
     "last_snapshot_at",
     "read_checkpoint",
     "snapshots_in",
@@ -103,6 +104,21 @@ def stored_snapshots(settings: KafkaSettings, names: Names, partition: int) -> I
     """The snapshots in the topic, oldest first. There are none if the topic is unavailable."""
     if not why_unavailable(settings, names):
         yield from snapshots_in(read_to_end(settings, names.snapshots, partition), names.snapshots)
+
+
+def continued_snapshots(settings: KafkaSettings, names: Names, partition: int) -> Iterator[Snapshot]:
+    """The readable snapshots whose block and whose later input are retained, oldest first, and then the checkpoint."""
+    first = {kind: start_offsets(settings, names.topic(kind), (partition,))[partition] for kind in ("input", "log")}
+
+    def candidates() -> Iterator[Snapshot | Unreadable | None]:
+        yield from stored_snapshots(settings, names, partition)
+        yield read_checkpoint(settings, names, partition)
+
+    for found in candidates():
+        if not isinstance(found, Snapshot):
+            continue
+        if first["input"] <= found.marker.offset + 1 and first["log"] <= found.marker.block_offset:
+            yield found
 
 
 def snapshots_in(records: Iterable[Record], topic: str) -> Iterator[Snapshot | Unreadable]:

@@ -26,11 +26,13 @@ from finality.kafka.client.transaction import KafkaTransactionSink
 from finality.kafka.copy_start import Resume, resume_copy
 from finality.kafka.load_state import LoadedReplica, accepted_of, recover
 from finality.kafka.setup import create_topics as admin
+from finality.kafka.setup.rights import missing_rights, refuse_missing, required_rights
 from finality.kafka.setup.seed_site import Seeder, Side
 from finality.kafka.setup.topic_plan import copy_limit, write_limit
 from finality.redis.server_clock import RedisClock
 from finality.runtime.build_ingest import ingest_of
 from finality.runtime.elsewhere import lag_watch_of, others_of, retention_watch_of
+from finality.runtime.learner_start import learner_starts
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_copier_start, require_start
 from finality.runtime.telemetry.traces import TracedInput, Traces
@@ -171,13 +173,17 @@ def state_sink_of(site: OpenSite, partition: int, tell: Callable[[Held], None]) 
 
 def learner_of(site: OpenSite, name: str, slot: str) -> Learner:
     """A learner on the real drivers."""
-    require_start(site, "learner")
+    # Earlier releases granted a learner no permission on `state`, which it reads only once input has expired.
+    needed = [right for right in required_rights("learner", site.names) if right.name != site.names.topic("state")]
+    refuse_missing(site.kafka, missing_rights(site.kafka, needed))
     partitions = slot_of(slot, site.genesis.partitions)
-    starts = dict.fromkeys(partitions, 0)
-    readers = (site.reader("input", starts), site.reader("log", starts))
+    starts = learner_starts(site, partitions)
+    inputs = {one: starts[one].marker.offset + 1 if one in starts else 0 for one in partitions}
+    logs = {one: starts[one].marker.block_offset if one in starts else 0 for one in partitions}
+    readers = (site.reader("input", inputs), site.reader("log", logs))
     tell_troubles("kafka_away", site.name, *readers, site=site.name)
     alerts = KafkaAlerts(site.kafka, site.names, name, SERVICE_LOG)
-    return Learner(site.genesis_value, partitions, site.home, name, readers, alerts, SERVICE_LOG)
+    return Learner(site.genesis_value, partitions, site.home, name, readers, alerts, SERVICE_LOG, starts)
 
 
 def copier_of(source: OpenSite, target: OpenSite, slot: str, probe: StepHook | None = None) -> Copier:

@@ -8,8 +8,8 @@ from typing import Any
 from finality.core.errors import IntegrityFault
 from finality.core.log.copying import LogTail
 from finality.core.records import Record
-from finality.kafka.client.read_to_end import RecordPicker, end_offsets, read_to_end, start_offsets
-from finality.kafka.load_state import verified_state
+from finality.kafka.client.read_to_end import RecordPicker, end_offsets, start_offsets
+from finality.kafka.log_head import log_head
 from finality.site.open_site import OpenSite
 from finality.verify import FarLog, compare_logs
 
@@ -17,7 +17,7 @@ __all__ = ["compare_sites"]
 
 
 def compare_sites(site: OpenSite, other: OpenSite, partitions: list[int]) -> list[dict[str, Any]]:
-    """A verdict for each partition, as a document. The log of `other` is read whole, that of `site` by single records.
+    """A verdict for each partition, as a document. All that `other` retains is read, but few records of `site`.
 
     Raises `IntegrityFault` (GENESIS_DIFFERS) for sites of different histories.
     """
@@ -40,18 +40,6 @@ def _compare(site: OpenSite, other: OpenSite, partition: int) -> dict[str, Any]:
 
 
 def _log_of(site: OpenSite, partition: int) -> tuple[LogTail, Iterator[Record]]:
-    """A log from its beginning, or, where that is gone, from the block of the last verified state."""
-    topic = site.names.topic("log")
-    if not start_offsets(site.kafka, topic, (partition,))[partition]:
-        tail = site.tail("log", partition)
-        assert isinstance(tail, LogTail)
-        return tail, site.records("log", partition)
-    found = verified_state(site.kafka, site.names, site.genesis_value, site.home, partition)
-    if isinstance(found, str):
-        raise IntegrityFault(
-            "RETENTION_OVERTOOK",
-            f"topic {topic} at {site.kafka.servers}, partition {partition} has lost its first records, and no saved "
-            f"state covers them ({found}), so there is no starting point for the comparison",
-        )
-    block = found.block
-    return LogTail(site.home, block.before, block.log_records), read_to_end(site.kafka, topic, partition, block.offset)
+    """A log from its oldest retained block."""
+    head = log_head(site.kafka, site.names, site.genesis_value, site.home, partition)
+    return LogTail(site.home, head.tip, head.log_records), site.records("log", partition, head.offset)

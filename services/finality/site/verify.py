@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import Any
@@ -9,7 +10,7 @@ from typing import Any
 from finality.core.errors import IntegrityFault, Retry
 from finality.core.quorum.snapshot import Snapshot, Unreadable
 from finality.core.records import Record
-from finality.kafka.client.read_to_end import start_offsets
+from finality.kafka.client.read_to_end import end_offsets, start_offsets
 from finality.kafka.send_command import read_control
 from finality.kafka.snapshots_topic import read_checkpoint, stored_snapshots, why_unavailable
 from finality.settings import Context
@@ -18,13 +19,16 @@ from finality.verify.history import Run, Stored, verify_history
 
 __all__ = ["check_records", "verify_partition"]
 
+_REPLICATION_S = 3.0  # how long to wait for input that a standby has not received yet
+
 
 def verify_partition(context: Context, site: str, partition: int) -> dict[str, Any]:
     """The verdict on one partition, as a document. Raises `Retry` if retention deletes records that it is reading."""
     handle = open_site(context, site)
     firsts = _first_offsets(handle, partition)
     is_aged = any(firsts.values())
-    log, inputs = ([Run(firsts[kind], partial(handle.records, kind, partition))] for kind in ("log", "input"))
+    log = [Run(firsts["log"], partial(handle.records, "log", partition))]
+    inputs = [Run(firsts["input"], partial(handle.records, "input", partition), wait=partial(_wait, handle, partition))]
     commands = [row.value for row in read_control(handle.kafka, handle.names).commands] if firsts["log"] else []
     stored = Stored(log, inputs, _snapshots(handle, partition, with_checkpoint=is_aged), commands)
     try:
@@ -44,6 +48,15 @@ def check_records(site: OpenSite, partition: int, log: Iterable[Record], inputs:
     """The verdict on the given records of one partition. Both logs must be complete."""
     stored = Stored([Run(0, lambda offset: log)], [Run(0, lambda offset: inputs)])
     return verify_history(site.genesis_value, partition, site.home, stored)
+
+
+def _wait(site: OpenSite, partition: int, offset: int) -> bool:
+    deadline = time.monotonic() + _REPLICATION_S
+    while end_offsets(site.kafka, site.names.topic("input"), (partition,))[partition] <= offset:
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(0.2)
+    return True
 
 
 def _first_offsets(site: OpenSite, partition: int) -> dict[str, int]:

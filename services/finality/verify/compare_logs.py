@@ -43,6 +43,14 @@ class FarLog:
             self._known[offset] = found if isinstance(found, Block) else None
         return self._known[offset]
 
+    def first(self) -> int:
+        """The smallest index that is retained there. 1 if there is no block."""
+        for offset in range(self._start, self._end) if self._start else ():
+            block = self._at(offset)
+            if block is not None:
+                return block.first
+        return 1
+
     def last(self) -> int:
         """The greatest index that is published there."""
         for offset in range(self._end - 1, self._start - 1, -1):
@@ -91,19 +99,21 @@ class _Near(NamedTuple):
 
 
 def compare_logs(near: LogTail, records: Iterable[Record], far: FarLog) -> dict[str, Any]:
-    """The verdict as a document: ok, index (up to which both are equal), behind, reads, difference.
+    """The verdict as a document: ok, index (up to which both are equal), compared, missing, behind, reads, difference.
 
-    near: acceptance at the beginning. behind: entries that only the far log has. difference: None, or index and class:
+    near: acceptance before its first record. compared: how many of its entries are proven equal. missing, behind:
+    entries that only the far log has, before and after those of the near one. difference: None, or index and class:
     LOG (both have it and say different things), SHRUNK (only the near log has it), or why the near one ends early:
     FLIPPED, LOST, SWAPPED.
     """
     blocks: list[_Near] = []
     end = CopyEnd()
+    start, far_first = near.tip.index, far.first()
     for record in records:
         before = near.tip.index
         if near.take(record):
             end.refused(record, near.place)
-        elif near.tip.index != before:
+        elif near.tip.index != before and near.tip.index >= far_first:  # Later chain values cover the others.
             mark = decode_copy(dict(record.headers).get(COPY))
             hint = -1 if mark is None else mark.offset
             blocks.append(_Near(near.tip.index, near.tip.chain.hex(), hint, record))
@@ -114,12 +124,14 @@ def compare_logs(near: LogTail, records: Iterable[Record], far: FarLog) -> dict[
     difference = None
     if low < total:
         difference = _difference(far, blocks[low], equal, there)
-    elif there > equal and end.why(near.place):
-        difference = {"index": equal + 1, "class": end.why(near.place)}
+    elif there > near.tip.index and end.why(near.place):
+        difference = {"index": near.tip.index + 1, "class": end.why(near.place)}
     return {
         "ok": difference is None,
         "index": equal,
-        "behind": max(0, there - equal),
+        "compared": max(0, equal - start),
+        "missing": max(0, min(start, there) - far_first + 1),
+        "behind": max(0, there - (equal if blocks else near.tip.index)),
         "reads": far.reads,
         "difference": difference,
     }
@@ -146,9 +158,11 @@ def _difference(far: FarLog, near: _Near, equal: int, there: int) -> dict[str, A
     block = decode_log_record(near.record.value)
     assert isinstance(block, Block)
     for index, row in enumerate(block.entries, start=block.first):
+        if index < far.first():
+            continue
         other = far.holding(index, near.hint)
         if other is None:
             return {"index": index, "class": "SHRUNK" if index > there else "LOG"}
         if other.entries[index - other.first] != row:
             return {"index": index, "class": "LOG"}
-    return {"index": equal + 1, "class": "LOG"}
+    return {"index": max(equal + 1, block.first), "class": "LOG"}

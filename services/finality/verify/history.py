@@ -25,14 +25,18 @@ from finality.verify.snapshot_claims import Claims, snapshot_fault
 
 __all__ = ["Run", "Stored", "verify_history"]
 
+_WAITS = 5
+
 
 class Run(NamedTuple):
     """Records at consecutive offsets from `first`. read: yields them from an offset on. end: the offset at which a
-    known gap follows, or None for the last run."""
+    known gap follows, or None for the last run. wait: waits briefly for a record at an offset, and returns whether it
+    has arrived."""
 
     first: int
     read: Callable[[int], Iterable[Record]]
     end: int | None = None
+    wait: Callable[[int], bool] = lambda offset: False
 
     def continues(self, offset: int) -> bool:
         """Whether the run has everything from this offset to its own end."""
@@ -60,7 +64,16 @@ class _Recomputation:
     def __init__(self, refold: Refold, run: Run, offset: int) -> None:
         self.refold = refold
         self.run = run
-        self._records = iter(run.read(offset))
+        self._records = self._read(offset)
+
+    def _read(self, offset: int) -> Iterator[Record]:
+        """The input from an offset. A standby's log can be slightly ahead of it, so missing records are waited for."""
+        for _ in range(_WAITS):
+            for record in self.run.read(offset):
+                offset = record.offset + 1
+                yield record
+            if self.refold.input.position >= self.refold.log.position or not self.run.wait(offset):
+                return
 
     def take(self, rows: Sequence[LogRow]) -> None:
         """Compare an accepted block. The input is read only as far as needed, which bounds the memory."""

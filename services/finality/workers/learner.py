@@ -7,31 +7,47 @@ looks for; it needs no Redis and disturbs nobody.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
+from typing import NamedTuple
 
 from finality.core.alerts import Alert
 from finality.core.figures import Figure, by_label
 from finality.core.interfaces import Alerts, Log, RecordReader, log_of
 from finality.core.jobs.fold import Fold
+from finality.core.jobs.state import State
 from finality.core.log.accept_input import Home, InputTip, accept_input
 from finality.core.log.genesis import decode_genesis
-from finality.core.log.read_entries import LogView
+from finality.core.log.read_entries import LogStart, LogView
 from finality.core.plurals import counted
 from finality.core.portion import Portion
 from finality.core.quorum.compare_entries import Comparison
+from finality.core.quorum.state_topic import CommitRecord
 
-__all__ = ["Learner"]
+__all__ = ["Learner", "LearnerStart"]
 
 _WAITING = 100_000  # entries of one side that may wait for the other
 
 
-class _Place:
-    """One partition."""
+class LearnerStart(NamedTuple):
+    """A certified state to start from instead of the genesis, and its place in both logs."""
 
-    def __init__(self, genesis_value: bytes, partition: int, home: Home) -> None:
-        self.fold = Fold(decode_genesis(genesis_value))
-        self.input = InputTip()
-        self.log = LogView(genesis_value, partition, home)
+    state: State
+    marker: CommitRecord
+
+
+class _Place:
+    """One partition. skipped: how many entries precede the state that it started from."""
+
+    def __init__(self, genesis_value: bytes, partition: int, home: Home, start: LearnerStart | None) -> None:
+        genesis = decode_genesis(genesis_value)
+        if start is None:
+            self.fold, self.input, self.skipped = Fold(genesis), InputTip(), 0
+            self.log = LogView(genesis_value, partition, home)
+        else:
+            marker = start.marker
+            assert marker.tip is not None
+            self.fold, self.input, self.skipped = Fold(genesis, start.state), marker.after, marker.index
+            self.log = LogView(genesis_value, partition, home, LogStart(marker.tip, marker.block_offset))
         self.comparison = Comparison()
 
     @property
@@ -41,7 +57,7 @@ class _Place:
 
 
 class Learner:
-    """See the module's head. name: its replica id, for alerts."""
+    """See the module's head. name: its replica id, for alerts. starts: of partitions whose input has expired."""
 
     def __init__(
         self,
@@ -52,6 +68,7 @@ class Learner:
         readers: tuple[RecordReader, RecordReader],
         alerts: Alerts,
         log: Log | Callable[[str], None],
+        starts: Mapping[int, LearnerStart] | None = None,
     ) -> None:
         self._home = home
         self._name = name
@@ -60,7 +77,7 @@ class Learner:
         self._log = log_of(log)
         self._caught_up = False
         self._portion = Portion(1_000)
-        self.places = {partition: _Place(genesis_value, partition, home) for partition in partitions}
+        self.places = {one: _Place(genesis_value, one, home, (starts or {}).get(one)) for one in partitions}
 
     def step(self) -> int:
         """One round; how many records it read. Whichever log is far ahead of the other waits for it."""
@@ -69,7 +86,8 @@ class Learner:
         if certified <= _WAITING:
             for record in self._certified.poll(1_000, 0):
                 place = self.places[record.partition]
-                place.comparison.feed((), [(row.position, row.number, row.entry) for row in place.log.read(record)])
+                rows = [row for row in place.log.read(record) if row.number > place.skipped]
+                place.comparison.feed((), [(row.position, row.number, row.entry) for row in rows])
                 read += 1
         if own <= _WAITING or certified > _WAITING:
             records = self._input.poll(self._portion.count, 0.005)
@@ -103,7 +121,9 @@ class Learner:
             f"{self._name} compared {counted(counts.total(), 'entry', 'entries', grouped=True)} with the quorum's: "
             f"{told or 'none'}"
         )
-        self._log.event("compared", line, "info", entries=counts.total(), equal=counts["EQUAL"])
+        if skipped := sum(place.skipped for place in self.places.values()):
+            line += f"; it skipped {counted(skipped, 'earlier entry', 'earlier entries', grouped=True)}"
+        self._log.event("compared", line, "info", entries=counts.total(), equal=counts["EQUAL"], skipped=skipped)
 
     def _waiting(self) -> list[tuple[int, int]]:
         return [place.comparison.waiting for place in self.places.values()]

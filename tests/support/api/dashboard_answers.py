@@ -41,6 +41,8 @@ NIGHT = "2026-05-04T03:{:02}:07Z"
 ROOT = ("acme", "canonical", "nightly")
 OWED = {"metrics.accuracy": ">= 0.92", "metrics.throughput": ">= 1200 req/s", "phase": "SUCCEEDED"}
 SHOWN = {"metrics.accuracy": "0.907", "metrics.throughput": "MISSING", "phase": "FAILED"}
+_RANGES = [{"first": 1, "last": 13_501, "check": "recomputed"}]
+_VERDICT = Verdict(ok=True, partition=1, entries=13_501, difference=None, recomputed=13_501, ranges=_RANGES)
 
 
 def job(key: str, outcome: str = "", unmet: Iterable[str] = (), **other: Any) -> Job:
@@ -292,7 +294,7 @@ def _by_path(jobs: list[Job], **other: Any) -> Mapping[str, Any]:
             f"{at(row.key)}/orders": [msgspec.structs.replace(ORDERS[0], answer=row.name)] if row.delta else []
             for row in jobs
         },
-        **{f"{at(row.key)}/verify": Verdict(ok=True, partition=1, entries=13_501, difference=None) for row in jobs},
+        **{f"{at(row.key)}/verify": _VERDICT for row in jobs},
     } | {f"/{name.replace('_', '-')}": answer for name, answer in other.items()}
 
 

@@ -1,4 +1,4 @@
-"""Installs the Debian packages that the server tests need, before several workers look for them at the same time."""
+"""Installs the Debian packages and the S3 server that the server tests need, before several workers look for them."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))  # This file runs as a script.
 from support.engine.installing import install_programs
+from support.servers.minio import minio_program
 from support.web.chromium import chromium
 
 ATTEMPTS = 3  # A package mirror may be unavailable for a moment.
@@ -16,6 +17,7 @@ if __name__ == "__main__":
         try:
             print(chromium())
             install_programs()
+            print(minio_program())
             break
         except AssertionError as error:
             if attempt == ATTEMPTS:

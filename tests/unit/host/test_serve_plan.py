@@ -36,6 +36,7 @@ def configured(**tables):
         ({}, []),
         ({"sites": {"primary": SITE, "dr": SITE}}, ["copier"]),
         ({"actions": {"folder": "actions"}}, []),
+        ({"archive": {"location": "archive"}}, ["archive"]),
         ({"actions": {"commands": ["/bin/true"]}}, ["executor"]),
         ({"fleets": {"a": {}}}, ["scaler"]),
         ({"fleets": {"a": {"command": ["work"]}}}, ["fleet"]),

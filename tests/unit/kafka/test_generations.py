@@ -16,7 +16,9 @@ def test_a_new_generation_counts_with_its_last_topic_and_not_before() -> None:
     later = NAMES._replace(generation=2)
     there = dict(FIRST)
     made = [plan for step in generation_steps(later, 4, 3) for plan in step]
-    assert {plan.name for plan in made} == {later.topic(kind) for kind in ("input", "log", "state", *PLAIN_TOPICS)}
+    assert {plan.name for plan in made} == {
+        later.topic(kind) for kind in ("input", "log", "state", "snapshots", *PLAIN_TOPICS)
+    }
     for plan in made:
         assert NAMES.newest(there, 4) == NAMES, plan.name
         there[plan.name] = plan.partitions

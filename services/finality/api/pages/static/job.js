@@ -63,14 +63,27 @@ const orderPart = (orders) => (orders.length
         .map(([term, said]) => [element('dt', {}, term), element('dd', {}, element('code', {}, users(said)))])))))))
   : null)
 
-function verified() {
-  if (!checked) return 'Another program, which shares no code with the first, computes all of its partition again.'
-  if (checked.runs) return 'Computing all of its partition again …'
+// Says which check this job's entry got, because older entries can no longer be recomputed.
+function passed({ partition, recomputed, chain_only: chainOnly, ranges, note }, index) {
+  const entries = (number) => plural(number, 'entry', 'entries')
+  const [word, own] = {
+    recomputed: ['Equal.', 'This job’s entry was recomputed from its input.'],
+    chain: ['Chain intact.', 'This job’s entry was checked only by hash chain and quorum, because the earlier input has expired.'],
+    none: ['Not checked.', 'This job’s entry is not in the retained log that was checked.'],
+  }[ranges.find(({ first, last }) => first <= index && index <= last)?.check ?? 'none']
+  const older = chainOnly ? `, and checked ${entries(chainOnly)} by hash chain and quorum` : ''
+  return [element('strong', word === 'Not checked.' ? {} : { class: 'met' }, word),
+    ` ${own} A second program recomputed ${entries(recomputed)} of partition ${partition}${older}.`, note ? ` Note: ${note}.` : '']
+}
+
+function verified(index) {
+  if (!checked) return 'Another program, which shares no code with the first, checks this job’s partition and recomputes it as far as its input is retained.'
+  if (checked.runs) return 'Verifying the partition …'
   if (checked.refused) return [element('strong', {}, checked.refused.message), `. ${checked.refused.detail}`]
-  const { ok, partition, entries, difference } = checked
+  const { ok, partition, difference } = checked
   return ok
-    ? [element('strong', { class: 'met' }, 'Equal.'), ` A second program computed ${plural(entries, 'entry', 'entries')} of partition ${partition} again, this job’s too.`]
-    : [element('strong', { class: 'missed' }, 'Not equal.'), ` This is the first difference in partition ${partition}. Tell whoever runs the line.`,
+    ? passed(checked, index)
+    : [element('strong', { class: 'missed' }, 'Not equal.'), ` This is the first difference in partition ${partition}. Report it to the operator of this site.`,
       element('pre', { tabindex: '0' }, element('code', {}, JSON.stringify(difference, null, 1)))]
 }
 
@@ -86,7 +99,7 @@ function proof({ proof: link }) {
   return section('proof', 'Proof',
     element('p', { class: 'verify' },
       element('button', { type: 'button', 'data-do': 'verify', 'aria-disabled': checked?.runs ? 'true' : null }, 'Verify'),
-      element('span', { role: 'status' }, verified())),
+      element('span', { role: 'status' }, verified(link.index))),
     element('dl', { class: 'proof' }, rows.map(([term, ...said]) => [element('dt', {}, term), element('dd', {}, said)])),
     element('details', {}, element('summary', {}, 'The entry as it was hashed'), element('pre', { tabindex: '0' }, element('code', {}, link.entry))))
 }

@@ -1,0 +1,104 @@
+"""`finality archive`: keep the input, the certified log and snapshots outside Kafka, and restore a site from them."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+from typing import Annotated
+
+import typer
+
+from finality.archive.check import describe_stream, require_streams
+from finality.archive.restore import restore_site
+from finality.archive.store import open_store
+from finality.archive.writer import ArchiveWriter
+from finality.cli.archive_option import LOCATION_HELP, archive_options
+from finality.cli.context import context_of
+from finality.cli.output import note, show_json, show_table
+from finality.cli.progress import Bar
+from finality.cli.run import Service, run
+from finality.core.errors import Failed
+from finality.core.interfaces import log_of
+from finality.core.plurals import counted
+
+__all__ = ["app"]
+
+app = typer.Typer(
+    no_args_is_help=True,
+    help=(
+        "Keep the input, the certified log and state snapshots in a folder or bucket.\n\nExample: finality archive "
+        "write --once"
+    ),
+)
+Location = Annotated[str, typer.Option(help=LOCATION_HELP)]
+Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
+
+
+@app.command()
+def write(
+    ctx: typer.Context,
+    once: Annotated[bool, typer.Option("--once", help="Exit when the archive is up to date.")] = False,
+) -> None:
+    """Continuously copy the active site to the archive at archive.location, like `finality run archive`.
+
+    With --once, exits with 1 if retention deleted records before they could be archived.
+
+    Example: finality archive write --once
+    """
+    context = context_of(ctx)
+    if not once:
+        run(ctx, Service("archive"), next(iter(context.sites)))
+        return
+    store = open_store(archive_options(ctx, ""))
+    with Bar(f"archiving to {store.location}") as bar:
+        writer = ArchiveWriter(context, store, log_of(note), lambda: bar.show(0, f"{writer.written:,} bytes"))
+        sites = writer.write()
+    note(f"archived {', '.join(sites)} to {store.location}: {writer.written:,} new bytes")
+    if writer.gaps:
+        raise Failed(f"the archive has {counted(writer.gaps, 'new gap')}; write to it more often, or raise retention")
+
+
+@app.command()
+def status(ctx: typer.Context, location: Location = "", json: Json = False) -> None:
+    """List what an archive holds, and its gaps. This needs no Kafka.
+
+    Example: finality archive status --location s3://audit/finality
+    """
+    store = open_store(archive_options(ctx, location))
+    streams = [describe_stream(store, stream) for stream in require_streams(store)]
+    if json:
+        show_json({"location": store.location, "streams": streams})
+        return
+    parts = [(stream["stream"], row) for stream in streams for row in stream["partitions"]]
+    counts = ("partition", "input_records", "log_records", "snapshots")
+    rows = [(name, *(row[count] for count in counts), _time(row["newest"]), len(row["gaps"])) for name, row in parts]
+    show_table(("stream", "partition", "input records", "log records", "snapshots", "newest record", "gaps"), rows)
+    for name, row in parts:
+        for gap in row["gaps"]:
+            lost = f"the offsets {gap['first']} to {gap['last']} of the {gap['topic']} topic"
+            note(f"{name}, partition {row['partition']}: {lost} were found deleted at {_time(gap['found'])}")
+
+
+@app.command()
+def restore(ctx: typer.Context, location: Location = "", json: Json = False) -> None:
+    """Restore the last active site from an archive into the empty Kafka cluster that is configured for it.
+
+    The old site must be gone for good. If the command is interrupted, run it again.
+
+    Example: finality archive restore --location s3://audit/finality
+    """
+    context, store = context_of(ctx), open_store(archive_options(ctx, location))
+    with Bar(f"restoring from {store.location}") as bar:
+        done = restore_site(
+            context, store, lambda count, total: bar.show(count, f"{count} of {total} partitions", total)
+        )
+    if json:
+        show_json(done)
+        return
+    names = ("partition", "input_records", "log_records", "snapshot_index")
+    rows = [[row[name] for name in names] for row in done["partitions"]]
+    show_table(("partition", "input records", "log records", "snapshot at index"), rows)
+    note(f"restored site {done['site']}; start its services with an empty Redis, and create its API tokens again")
+
+
+def _time(milliseconds: int | None) -> str:
+    return "" if milliseconds is None else f"{datetime.fromtimestamp(milliseconds / 1000, UTC):%Y-%m-%dT%H:%M:%SZ}"

@@ -1,0 +1,21 @@
+"""Internal. The factory for the archiver."""
+
+from __future__ import annotations
+
+from finality.archive.service import Archiver
+from finality.archive.store import open_store, options_of
+from finality.components.launch import Launch
+from finality.runtime.run_loop import Loop
+from finality.settings import Context
+
+__all__ = ["build", "check"]
+
+
+def check(context: Context) -> None:
+    """Raise `UsageError` if no usable location is configured."""
+    open_store(options_of(context))
+
+
+def build(launch: Launch) -> Loop:
+    """The archiver. It follows the active site, whichever site it runs at."""
+    return Archiver(launch.shared.context)

@@ -1,0 +1,56 @@
+"""Internal. Where a learner starts when the input no longer reaches back to the genesis."""
+
+from __future__ import annotations
+
+from finality.core.contracts.check import ContractError
+from finality.core.errors import DependencyError
+from finality.core.jobs.state import State
+from finality.core.quorum.check_state import find_block
+from finality.core.quorum.snapshot import Snapshot
+from finality.kafka.client.read_to_end import read_to_end, start_offsets
+from finality.kafka.snapshots_topic import continued_snapshots
+from finality.runtime.service_log import SERVICE_LOG
+from finality.site.open_site import OpenSite
+from finality.workers.learner import LearnerStart
+
+__all__ = ["learner_starts"]
+
+
+def learner_starts(site: OpenSite, partitions: list[int]) -> dict[int, LearnerStart]:
+    """The oldest certified state that the retained input continues, for each partition that has lost records.
+
+    Raises `DependencyError` while a partition has none, because the next checkpoint will be one.
+    """
+    if site.is_mirrored:
+        return {}
+    firsts = [start_offsets(site.kafka, site.names.topic(kind), partitions) for kind in ("input", "log")]
+    return {one: _oldest(site, one) for one in partitions if any(first[one] for first in firsts)}
+
+
+def _oldest(site: OpenSite, partition: int) -> LearnerStart:
+    for snapshot in continued_snapshots(site.kafka, site.names, partition):
+        state = _certified_state(site, partition, snapshot)
+        if state is not None:
+            index = snapshot.marker.index
+            text = f"partition {partition}: earlier input has expired, so the comparison starts after entry {index}"
+            SERVICE_LOG.event("learner_resumed", text, "info", partition=partition, index=index)
+            return LearnerStart(state, snapshot.marker)
+    raise DependencyError(
+        f"partition {partition} of site {site.name} has no saved state that its retained input continues; waiting for "
+        "a reconciler to save one"
+    )
+
+
+def _certified_state(site: OpenSite, partition: int, snapshot: Snapshot) -> State | None:
+    marker = snapshot.marker
+    assert marker.tip is not None
+    block = read_to_end(
+        site.kafka, site.names.topic("log"), partition, marker.block_offset, upto=marker.block_offset + 1
+    )
+    if isinstance(find_block(block, marker.tip, marker.log_records, site.home, marker), str):
+        return None
+    try:
+        state = State.restore(site.genesis, snapshot.items(), marker.index)
+    except (ValueError, TypeError, LookupError, RecursionError, ContractError):
+        return None
+    return state if state.digest() == (marker.digest, marker.items) else None
