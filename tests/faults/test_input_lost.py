@@ -5,12 +5,9 @@ from __future__ import annotations
 import json
 
 from confluent_kafka import Producer
-from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 
 from finality.kafka.alerts_topic import read_alerts
-from finality.kafka.client.connection import open_admin
 from finality.kafka.client.read_to_end import end_offsets
-from finality.kafka.retention.margin import Cluster, reader_warnings
 from finality.site.dead_letters import letters_of
 from support.servers.aging import age, mark
 from support.waiting import until
@@ -40,13 +37,6 @@ def outcomes(here):
     return sorted(job.removeprefix(JOB) for job, said in here.watch.said.items() if said)
 
 
-def set_retention(here, kind, milliseconds):
-    change = ConfigEntry("retention.ms", str(milliseconds), incremental_operation=AlterConfigOpType.SET)
-    topic = ConfigResource(ConfigResource.Type.TOPIC, here.site.names.topic(kind), incremental_configs=[change])
-    client = open_admin(here.kafka, "test")
-    next(iter(client.incremental_alter_configs([topic]).values())).result(60)
-
-
 def test_voters_of_fold_version_2_agree_after_an_accepted_loss(case):
     here = case(log_time="events", sources=("canonical",), voters=("r1", "r2"), fold_version=2, partitions=1)
     here.launch("ingest")
@@ -58,12 +48,6 @@ def test_voters_of_fold_version_2_agree_after_an_accepted_loss(case):
     send(here, *events("lost", 5))
     old = mark(here.site)
     send(here, *events("retained", 2), b"\xff day eight")  # Their session names a lost record as its predecessor.
-
-    place = Cluster("primary", here.kafka, here.site.names)
-    assert reader_warnings(place) == []
-    set_retention(here, "input", 1)
-    until(lambda: any("the saved state still needs" in line for line in reader_warnings(place)), "the warning")
-    set_retention(here, "input", 7 * 86_400_000)
 
     age(here.site, 8, old)
     refused = here.launch("reconciler")

@@ -118,6 +118,7 @@ def test_failover_and_failback_in_an_aged_installation(installation):
     here = installation
     primary, dr = here.serve("primary"), here.serve("dr")
     here.finish(dr, "day-1")
+    here.run("jobs", "limit", "acme", "5000")
     dr.process.stop()
     here.finish(primary, "while-away")
     assert "the standby dr cannot take over" in here.run("site", "status", code=1).err
@@ -138,6 +139,7 @@ def test_failover_and_failback_in_an_aged_installation(installation):
     here.run("site", "failover", "--fenced", "killed")
     here.finish(dr, "after-failover")
     here.run("site", "fork")
+    assert "5000" in here.run("jobs", "limit").out.replace(",", "")
     dr.process.stop()
     old = mark(here.site("dr"))
     age(here.site("dr"), 8)
