@@ -60,10 +60,11 @@ class Backfill:
             for entry in reversed(entries):
                 if (change := change_of(entry, self._partition, record.timestamp)) is not None:
                     count_ended(ended, change.said)
-                    changes.setdefault(change.said.job, change)
+                    changes.setdefault(change.said.job, change).said.inherit(change.said)
         place = Checkpoint("", offset, tip)
-        fresh = [change for job, change in changes.items() if not self._writer.is_proven(job)]
-        self._writer.write(fresh, {}, ended, {self._partition: encode_checkpoint(place) if count else b""})
+        earlier = [changes.pop(job).said for job in list(changes) if self._writer.is_proven(job)]
+        position = {self._partition: encode_checkpoint(place) if count else b""}
+        self._writer.write(changes.values(), {}, ended, position, earlier)
         self._place, self._fetched, self.is_done = place, records, not count
         if self.is_done:
             self._finished(self._oldest)

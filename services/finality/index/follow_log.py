@@ -82,7 +82,8 @@ class LogFollower:
                     self._other(record.partition, attested)
                     continue
                 count_ended(ended, change.said)
-                newest.pop(change.said.job, None)
+                if (before := newest.pop(change.said.job, None)) is not None:
+                    change.said.inherit(before.said)
                 newest[change.said.job] = change
             mark = encode_checkpoint(Checkpoint("", record.offset + 1, tip))
             marks[record.partition] = Mark(mark, record.timestamp, tip.index)

@@ -20,6 +20,7 @@ from typing import NamedTuple
 from finality.core.errors import Retry
 from finality.core.results.achievement import Achieved
 from finality.index.job_query import Cursor, JobQuery
+from finality.index.said import Said, decode_said
 from finality.index.tables import connect
 
 __all__ = ["IndexReader", "JobKind", "Row"]
@@ -29,7 +30,7 @@ _LOOKED_AT = 10_000  # newest changes
 _STEPS = 100_000  # of SQLite's machine, between two looks at the time
 _COLUMNS = (
     "jobs.id, jobs.place, entries.partition, entries.number, entries.entry, entries.position, entries.ordinal, "
-    "entries.previous, entries.chain, entries.epoch, entries.term, entries.voters"
+    "entries.previous, entries.chain, entries.epoch, entries.term, entries.voters, entries.inherited"
 )
 
 
@@ -48,6 +49,12 @@ class Row(NamedTuple):
     epoch: int | None
     term: int | None
     voters: str | None
+    inherited: bytes | None = None
+
+    @property
+    def said(self) -> Said:
+        """The latest entry, with the name, series and other fields that only earlier entries had."""
+        return decode_said(self.entry, self.inherited)
 
 
 class JobKind(NamedTuple):

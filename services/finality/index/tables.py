@@ -5,10 +5,12 @@
 | `facts` | a name and its text: `form` of the tables, `history` that they tell, `backfill N` while one is unfinished |
 | `marks` | a partition: how far its log was read, and the time of the newest entry there |
 | `kinds` | what jobs have in common by which lists are filtered, and how many there are |
-| `jobs` | a job. place: its latest change, greater is newer; ended: ns, null = open or unknown |
-| `entries` | the latest entry on it, with what proves it |
+| `jobs` | a job. place: its latest change, greater is newer; ended: ns, null = open or unknown; the rest: see `Said` |
+| `entries` | the latest entry on it, with what proves it, and the fields that it inherits from earlier entries |
+| `series` | a recurring job of a tenant, with its latest run. rank: lower is more urgent |
+| `tags` | the token of a label or a parent, to the jobs that have it |
 | `seconds` | a second of log time: how many jobs ended in it that met their contract, and that missed it |
-| `words` | three characters in a row of keys, to the jobs that have them; `threes`: which there are |
+| `words` | three consecutive characters of keys, names and messages, to the jobs; `threes`: which there are |
 
 Any filter but time and text is a set of kinds. There are few, and each has its jobs in order of change: so a page costs
 one look into each, however many jobs there are.
@@ -21,10 +23,11 @@ from pathlib import Path
 from urllib.parse import quote
 
 from finality.core.errors import DependencyError, Retry, UsageError
+from finality.index.said import decode_said
 
-__all__ = ["END", "PLACE_BITS", "changed_ms", "connect", "open_tables", "place_of"]
+__all__ = ["END", "PLACE_BITS", "changed_ms", "connect", "open_tables", "place_of", "words_of"]
 
-FORM = "2"
+FORM = "3"
 PLACE_BITS = 21  # below the milliseconds of a place: tells jobs apart that changed in the same one
 _TABLES = """
 create table facts (name text primary key, text text not null) without rowid;
@@ -43,7 +46,6 @@ create table jobs (
 );
 create index jobs_by_place on jobs (place, kind, ended);
 create index jobs_by_kind on jobs (kind, place, ended);
-create index jobs_by_end on jobs (ended, kind, place) where ended is not null;
 create table entries (
   id integer primary key, partition integer not null, number integer not null, entry blob not null, position integer,
   ordinal integer, previous blob, chain blob, epoch integer, term integer, voters text
@@ -52,12 +54,41 @@ create index entries_by_number on entries (partition, number);
 create virtual table words using fts5 (key, content = '', detail = none, columnsize = 0, tokenize = 'trigram');
 create virtual table threes using fts5vocab (words, row);
 """
+# Form 3 adds these to form 2. A new file gets them in the same way, so that both have the same tables.
+_COLUMNS_3 = """
+alter table jobs add at integer not null default 0;
+alter table jobs add state text not null default '';
+alter table jobs add took integer;
+alter table jobs add series integer;
+alter table jobs add tags text not null default '';
+alter table jobs add text text not null default '';
+alter table entries add inherited blob;
+drop index if exists jobs_by_end;
+"""
+_TABLES_3 = """
+create index jobs_by_end on jobs (ended, kind, place, at) where ended is not null;
+create index jobs_by_time on jobs (at, kind, ended);
+create index jobs_by_kind_time on jobs (kind, at, ended);
+create index jobs_by_series on jobs (series, at, place, state, took, kind, ended);
+create table series (
+  id integer primary key, tenant text not null, name text not null, text text not null, latest integer, state text,
+  rank integer, contract text, unique (name, tenant)
+);
+create index series_by_contract on series (tenant, contract);
+create virtual table tags using fts5 (tokens, content = '', detail = none, columnsize = 0);
+"""
+_MIGRATED_AT_ONCE = 10_000
 END = "  "  # behind each key in `words`: so every character of a key begins a three
 
 
 def place_of(changed: int, number: int) -> int:
     """Where a job stands in the order of changes. changed: ms UTC. number: index of its latest entry."""
     return max(0, min(changed, 2**42 - 1)) << PLACE_BITS | number % (1 << PLACE_BITS)
+
+
+def words_of(key: str, text: str) -> str:
+    """What the table `words` holds for a job. Deleting the job there needs the same value."""
+    return key + END + (text + END if text else "")
 
 
 def changed_ms(place: int) -> int:
@@ -100,7 +131,8 @@ def open_tables(path: Path, history: str) -> sqlite3.Connection:
             connection.close()
             raise UsageError(f"--index {path}: this database is not a Finality job index; choose another file")
         known = dict(connection.execute("select name, text from facts")) if names else {}
-        if (known.get("form"), known.get("history")) != (FORM, history):
+        found = (known.get("form"), known.get("history"))
+        if found != (FORM, history) and not (found == ("2", history) and _migrate(connection)):
             _begin(connection, history)
     except sqlite3.DatabaseError as error:
         connection.close()
@@ -119,13 +151,41 @@ def _begin(connection: sqlite3.Connection, history: str) -> None:
     connection.execute("begin immediate")
     made = connection.execute(
         "select type, name from sqlite_master where type in ('table', 'index') and sql is not null "
-        "and name not like 'words_%'"
+        "and name not like 'words_%' and name not like 'tags_%'"
     ).fetchall()
     for kind, name in made:
         if kind == "table":
             connection.execute(f"drop table {name}")
-    for statement in _TABLES.split(";"):
-        if statement.strip():
-            connection.execute(statement)
+    _run(connection, _TABLES + _COLUMNS_3 + _TABLES_3)
     connection.executemany("insert into facts values (?, ?)", [("form", FORM), ("history", history)])
     connection.execute("commit")
+
+
+def _migrate(connection: sqlite3.Connection) -> bool:
+    """Convert form 2 in one transaction, because the file may hold jobs whose log entries have expired.
+
+    Returns False and changes nothing if an earlier release indexed entries with names, which need a rebuild.
+    """
+    connection.execute("begin immediate")
+    _run(connection, _COLUMNS_3)
+    last = 0
+    sql = "select id, entry from entries where id > ? order by id limit ?"
+    while rows := connection.execute(sql, (last, _MIGRATED_AT_ONCE)).fetchall():
+        found = [(number, decode_said(entry)) for number, entry in rows]
+        if any(said.search_text or said.tags for _, said in found):
+            connection.execute("rollback")
+            return False
+        values = [(said.began, said.state, said.took, number) for number, said in found]
+        connection.executemany("update jobs set at = ?, state = ?, took = ? where id = ?", values)
+        last = rows[-1][0]
+    _run(connection, _TABLES_3)
+    connection.execute("update facts set text = ? where name = 'form'", (FORM,))
+    connection.execute("commit")
+    return True
+
+
+def _run(connection: sqlite3.Connection, script: str) -> None:
+    """Unlike `executescript`, this stays within the open transaction."""
+    for statement in script.split(";"):
+        if statement.strip():
+            connection.execute(statement)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import msgspec
@@ -13,49 +13,25 @@ from finality.core.job_key import parse_job_key
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.achievement import Achieved, verdict_of
 from finality.core.results.read_model import LatestEntry
-from finality.index.tables import END, place_of
+from finality.index.said import Said, decode_said
+from finality.index.series_table import adopt_missed, refresh_series, series_id
+from finality.index.tables import place_of, words_of
 
 __all__ = ["Change", "Ended", "IndexWriter", "Mark", "Said", "change_of", "count_ended", "ended_of", "remembered"]
 
 _WORDS = ("delta", "outcome", "amendment")
 _KEPT_S = 8 * 86_400  # seconds of log time whose jobs are counted
 _BACKFILL = "backfill "
+_JOB = "kind, place, ended, at, state, took, series, tags, text"
+_MARKS = ", ".join("?" for _ in _JOB.split())
 _encode = msgspec.json.Encoder().encode
 
 
-class Said(msgspec.Struct, gc=False):
-    """What the index needs of an entry."""
-
-    kind: str
-    job: str = ""
-    contract: tuple[str, str] = ("", "")
-    delta: dict[str, str] = {}
-    expected: dict[str, str] = {}
-    actual: dict[str, str] = {}
-    end: str = ""
-    marks: tuple[str, ...] = ()
-    outcome: str = ""
-    phase: str = ""
-    time: str = ""
-    class_: str = msgspec.field(default="", name="class")
-
-    @property
-    def due(self) -> bool:
-        """What it lacks is due, not merely not there yet."""
-        return bool(self.delta) and (bool(self.outcome) or self.class_ == "due")
-
-    @property
-    def ended(self) -> int | None:
-        """When the job ended, ns; when its outcome was decided, where its source does not say."""
-        text = (self.end or self.time) if self.outcome else ""
-        return int(text) if text and abs(int(text)) < 2**63 else None
-
-
-_said = msgspec.json.Decoder(Said)
-
-
 class Change(NamedTuple):
-    """A new word on a job. changed: when it was certified, ms UTC. proof: None where the log no longer holds it."""
+    """A new entry of a job. changed: when it was certified, ms UTC. proof: None where the log no longer holds it.
+
+    Writing a change completes its `said` with the fields that only earlier entries of the job had.
+    """
 
     partition: int
     number: int
@@ -83,6 +59,19 @@ class Ended(NamedTuple):
     contract: str
 
 
+class _Known(NamedTuple):
+    """What the index holds of a job before a change."""
+
+    id: int
+    kind: int
+    place: int
+    series: int | None
+    text: str
+    tags: str
+    entry: bytes
+    inherited: bytes | None
+
+
 def ended_of(said: Said) -> tuple[Ended, Achieved] | None:
     """What an entry adds to the share of met contracts; None for nothing."""
     found = verdict_of(said.outcome, said.contract[0]) if said.kind == "outcome" else None
@@ -94,7 +83,7 @@ def ended_of(said: Said) -> tuple[Ended, Achieved] | None:
 
 def change_of(attested: CertifiedEntry, partition: int, changed: int) -> Change | None:
     """What an entry says of a job, None where it says nothing."""
-    said = _said.decode(attested.entry)
+    said = decode_said(attested.entry)
     if said.kind not in _WORDS or not said.job:
         return None
     return Change(partition, attested.number, changed, said, attested.entry, attested)
@@ -120,7 +109,7 @@ def remembered(
     }
     entry = _encode(document)
     changed = max(int(word.ended or 0) // 1_000_000, earliest) if word.outcome else 0
-    return Change(partition, word.index, changed, _said.decode(entry), entry, None)
+    return Change(partition, word.index, changed, decode_said(entry), entry, None)
 
 
 def count_ended(ended: dict[Ended, Achieved], said: Said) -> None:
@@ -138,6 +127,7 @@ class IndexWriter:
         self._base = connection
         self._kinds = self._known_kinds()
         self._pruned = 0
+        self._touched: set[int] = set()  # series whose latest run may have changed in this transaction
         self.rows = 0
 
     def marks(self) -> dict[int, bytes]:
@@ -147,11 +137,7 @@ class IndexWriter:
     def forget(self, partition: int) -> None:
         """Drop what is known of a partition."""
         self._base.execute("begin immediate")
-        ids = "select id from entries where partition = ?"
-        for number, key in self._base.execute(f"select id, key from jobs where id in ({ids})", (partition,)).fetchall():
-            self._base.execute("insert into words (words, rowid, key) values ('delete', ?, ?)", (number, key + END))
-        self._base.execute(f"delete from jobs where id in ({ids})", (partition,))
-        self._base.execute("delete from entries where partition = ?", (partition,))
+        self._delete(self._base.execute("select id from entries where partition = ?", (partition,)).fetchall())
         self._base.execute("delete from marks where partition = ?", (partition,))
         self._base.execute("delete from facts where name = ?", (f"{_BACKFILL}{partition}",))
         self._base.execute("update kinds set jobs = (select count(*) from jobs where kind = kinds.id)")
@@ -163,10 +149,12 @@ class IndexWriter:
         marks: Mapping[int, Mark],
         ended: Mapping[Ended, Achieved] | None = None,
         backfills: Mapping[int, bytes] = {},
+        earlier: Iterable[Said] = (),
     ) -> None:
         """All of it or nothing. changes: at most one of a job. ended: what jobs came to, by second.
 
         backfills: the position from which each partition is still to be read backwards; empty when that is finished.
+        earlier: older entries of indexed jobs, which only supply the fields that those still lack.
         """
         base = self._base
         counts: Counter[int] = Counter()
@@ -175,6 +163,9 @@ class IndexWriter:
             for change in changes:
                 self._put(change, counts)
                 self.rows += 1
+            for said in earlier:
+                self._complete(said)
+            self._refresh_series()
             base.executemany(
                 "update kinds set jobs = jobs + ? where id = ?", [(more, kind) for kind, more in counts.items() if more]
             )
@@ -210,7 +201,7 @@ class IndexWriter:
         base = self._base
         (newest,) = base.execute("select coalesce(max(at), 0) from marks").fetchone()
         rows = base.execute(
-            "select id, key, kind from jobs indexed by jobs_by_place "
+            "select id, kind from jobs indexed by jobs_by_place "
             "where place < ? and kind in (select id from kinds where outcome != '') limit ?",
             (place_of(min(newest, now_ms) - retention_ms, 0), limit),
         ).fetchall()
@@ -218,11 +209,8 @@ class IndexWriter:
             return 0
         base.execute("begin immediate")
         with base:
-            words = [(number, key + END) for number, key, _ in rows]
-            base.executemany("insert into words (words, rowid, key) values ('delete', ?, ?)", words)
-            for table in ("jobs", "entries"):
-                base.executemany(f"delete from {table} where id = ?", [row[:1] for row in rows])
-            fewer = Counter(kind for _, _, kind in rows)
+            self._delete([row[:1] for row in rows])
+            fewer = Counter(kind for _, kind in rows)
             base.executemany("update kinds set jobs = jobs - ? where id = ?", [row[::-1] for row in fewer.items()])
             base.execute("delete from kinds where jobs = 0")
         self._kinds = self._known_kinds()
@@ -247,30 +235,82 @@ class IndexWriter:
         rows = self._base.execute("select tenant, source, contract, outcome, owing, phase, id from kinds")
         return {(*words, bool(owing), phase): number for *words, owing, phase, number in rows}
 
+    def _delete(self, ids: Sequence[tuple[int]]) -> None:
+        base = self._base
+        for row in ids:
+            key, text, tags, series = base.execute(
+                "select key, text, tags, series from jobs where id = ?", row
+            ).fetchone()
+            self._reindex(row[0], (words_of(key, text), tags), ("", ""))
+            self._touched.add(series or 0)
+        for table in ("jobs", "entries"):
+            base.executemany(f"delete from {table} where id = ?", ids)
+        self._refresh_series()
+
+    def _refresh_series(self) -> None:
+        refresh_series(self._base, self._touched - {0})
+        self._touched.clear()
+
+    def _reindex(self, number: int, before: tuple[str, str], after: tuple[str, str]) -> None:
+        """Replace a job's values in the full-text tables `words` and `tags`."""
+        for table, column, old, new in zip(("words", "tags"), ("key", "tokens"), before, after, strict=True):
+            if old and old != new:
+                sql = f"insert into {table} ({table}, rowid, {column}) values ('delete', ?, ?)"
+                self._base.execute(sql, (number, old))
+            if new and old != new:
+                self._base.execute(f"insert into {table} (rowid, {column}) values (?, ?)", (number, new))
+
+    def _known(self, job: str) -> _Known | None:
+        row = self._base.execute(
+            "select id, kind, place, series, text, tags, entry, inherited from jobs join entries using (id) "
+            "where key = ?",
+            (job,),
+        ).fetchone()
+        return row and _Known(*row)
+
+    def _complete(self, earlier: Said) -> None:
+        known = self._known(earlier.job)
+        if known is not None and (said := decode_said(known.entry, known.inherited)).inherit(earlier):
+            self._put_job(said, known.kind, known.place, known)
+            self._base.execute("update entries set inherited = ? where id = ?", (said.encode_inherited(), known.id))
+
+    def _put_job(self, said: Said, kind: int, place: int, known: _Known | None) -> int:
+        base, text, tags, state = self._base, said.search_text, said.tags, said.state
+        tenant = parse_job_key(said.job).tenant
+        if state == "missed" and not said.series:
+            self._refresh_series()
+            adopt_missed(base, tenant, said)
+            text = said.search_text
+        series = series_id(base, tenant, said.group) if said.group else None
+        values = (kind, place, said.ended, said.began, state, said.took, series, tags, text)
+        if known is None:
+            number = base.execute(f"insert into jobs (key, {_JOB}) values (?, {_MARKS})", (said.job, *values)).lastrowid
+            assert number is not None
+            before = ("", "")
+        else:
+            number, before = known.id, (words_of(said.job, known.text), known.tags)
+            base.execute(f"update jobs set ({_JOB}) = ({_MARKS}) where id = ?", (*values, number))
+            self._touched.add(known.series or 0)
+        self._touched.add(series or 0)
+        self._reindex(number, before, (words_of(said.job, text), tags))
+        return number
+
     def _put(self, change: Change, counts: Counter[int]) -> None:
         base, said = self._base, change.said
-        kind = self._kind_of(said)
-        place = place_of(change.changed, change.number)
-        known = base.execute("select id, kind from jobs where key = ?", (said.job,)).fetchone()
-        if known is None:
-            row = base.execute("insert into jobs values (null, ?, ?, ?, ?)", (said.job, kind, place, said.ended))
-            number = row.lastrowid
-            base.execute("insert into words (rowid, key) values (?, ?)", (number, said.job + END))
-        else:
-            number = known[0]
-            counts[known[1]] -= 1
-            base.execute(
-                "update jobs set kind = ?, place = ?, ended = ? where id = ?", (kind, place, said.ended, number)
-            )
+        kind, known = self._kind_of(said), self._known(said.job)
+        if known is not None:
+            counts[known.kind] -= 1
+            said.inherit(decode_said(known.entry, known.inherited))
         counts[kind] += 1
+        number = self._put_job(said, kind, place_of(change.changed, change.number), known)
         proof = change.proof
         proved: tuple[object, ...] = (None,) * 7
         if proof is not None:
             links = (proof.position, proof.ordinal, proof.previous, proof.chain)
             proved = (*links, proof.epoch, proof.term, " ".join(proof.voters))
         base.execute(
-            "insert or replace into entries values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-            (number, change.partition, change.number, change.entry, *proved),
+            "insert or replace into entries values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+            (number, change.partition, change.number, change.entry, *proved, said.encode_inherited()),
         )
 
     def _kind_of(self, said: Said) -> int:

@@ -1,0 +1,149 @@
+"""Internal. What the index reads from a certified entry, and what follows from it for lists and series."""
+
+from __future__ import annotations
+
+from hashlib import blake2b
+from typing import Literal
+
+import msgspec
+
+from finality.core.job_key import parse_job_key
+
+__all__ = ["RunState", "Said", "decode_said", "searchable", "tag_of"]
+
+RunState = Literal["succeeded", "failed", "expired", "missed", "cancelled", "unproven", "overdue", "running"]
+
+_STATES: dict[str, RunState] = {
+    "SATISFIED": "succeeded",
+    "VIOLATED": "failed",
+    "EXPIRED": "expired",
+    "CANCELLED": "cancelled",
+}
+_KEPT = ("name", "series", "labels", "metrics", "parent", "slot", "message", "url", "created", "start", "attempts")
+_LATEST = 2**63 - 1
+
+
+class Said(msgspec.Struct, gc=False):
+    """A job's latest entry. Entries of fold versions 1 and 2 have none of the fields from `name` to `url`.
+
+    `inherited` names the fields whose values come from an earlier entry, because this one omits them.
+    """
+
+    kind: str
+    job: str = ""
+    contract: tuple[str, str] = ("", "")
+    delta: dict[str, str] = {}
+    expected: dict[str, str] = {}
+    actual: dict[str, str] = {}
+    end: str = ""
+    marks: tuple[str, ...] = ()
+    outcome: str = ""
+    phase: str = ""
+    time: str = ""
+    class_: str = msgspec.field(default="", name="class")
+    name: str = ""
+    series: str = ""
+    labels: dict[str, str] = {}
+    metrics: dict[str, str] = {}
+    parent: str = ""
+    slot: str = ""
+    message: str = ""
+    url: str = ""
+    created: str | None = ""
+    start: str | None = ""
+    attempts: int | None = None
+    reason: str = ""
+    inherited: tuple[str, ...] = ()
+
+    @property
+    def due(self) -> bool:
+        """Whether its unmet requirements are overdue, not merely pending."""
+        return bool(self.delta) and (bool(self.outcome) or self.class_ == "due")
+
+    @property
+    def ended(self) -> int | None:
+        """When the job ended in ns, or when its outcome was decided if its source does not say."""
+        return _time((self.end or self.time) if self.outcome else "")
+
+    @property
+    def display_name(self) -> str:
+        """Its name, else its series, else the last part of its key."""
+        return self.name or self.series or parse_job_key(self.job).id
+
+    @property
+    def group(self) -> str:
+        """The series under which the index lists it: its own, else its name. Empty for a job that has neither."""
+        return self.series or self.name
+
+    @property
+    def began(self) -> int:
+        """The event time by which runs are ordered, in ns: the start, or the best substitute. 0 if none is known."""
+        known = self.start or self.created or self.end or self.slot or self.time
+        return max(0, _time(known) or 0)
+
+    @property
+    def took(self) -> int | None:
+        """The duration of a finished run in ns, if its start and its end are known."""
+        start, end = _time(self.start), _time(self.end)
+        return end - start if self.outcome and start is not None and end is not None and 0 <= start <= end else None
+
+    @property
+    def state(self) -> RunState:
+        """One word for the run. An outcome that this release does not know counts as unproven."""
+        if self.outcome and self.outcome != "SATISFIED" and self.reason == "NEVER_BEGAN":
+            return "missed"
+        if self.outcome:
+            return _STATES.get(self.outcome, "unproven")
+        if self.due:
+            return "failed" if self.phase == "FAILED" else "overdue"
+        return "running"
+
+    @property
+    def search_text(self) -> str:
+        """What a text search matches in addition to the key."""
+        return searchable("\n".join(dict.fromkeys(filter(None, (self.name, self.series, self.message)))))
+
+    @property
+    def tags(self) -> str:
+        """One token for each label and for the parent; see `tag_of`."""
+        found = [tag_of(f"{name}={value}") for name, value in self.labels.items()]
+        return " ".join([*found, tag_of(self.parent, "parent")] if self.parent else found)
+
+    def inherit(self, earlier: Said) -> bool:
+        """Take the descriptive fields that this entry omits from an earlier one. Returns whether there were any."""
+        names = [name for name in _KEPT if not getattr(self, name) and getattr(earlier, name)]
+        for name in names:
+            setattr(self, name, getattr(earlier, name))
+        self.inherited += tuple(names)
+        return bool(names)
+
+    def encode_inherited(self) -> bytes | None:
+        """The inherited fields, which are stored beside the entry for `decode_said`."""
+        if not self.inherited:
+            return None
+        return msgspec.json.encode({"kind": "", **{name: getattr(self, name) for name in self.inherited}})
+
+
+_decode = msgspec.json.Decoder(Said).decode
+
+
+def decode_said(entry: bytes, inherited: bytes | None = None) -> Said:
+    """An entry, completed with the result of `Said.encode_inherited`."""
+    said = _decode(entry)
+    if inherited:
+        said.inherit(_decode(inherited))
+    return said
+
+
+def searchable(text: str) -> str:
+    """Text without case, and without the characters that SQLite cannot search for."""
+    return text.casefold().replace("\0", " ").encode(errors="replace").decode()
+
+
+def tag_of(text: str, kind: str = "label") -> str:
+    """A fixed-length token for a label (`name=value`) or a parent's key, which the full-text index finds exactly."""
+    return blake2b(text.encode(errors="replace"), digest_size=8, person=kind.encode()).hexdigest()
+
+
+def _time(text: str | None) -> int | None:
+    return int(text) if text and abs(int(text)) <= _LATEST else None

@@ -1,0 +1,42 @@
+"""Runs as hand-written entries of fold version 3, and an index that holds them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from finality.index.said import decode_said
+from finality.index.tables import open_tables
+from finality.index.write_index import Change, IndexWriter
+
+__all__ = ["HOUR", "T0", "change_of_entry", "index_runs", "run_entry"]
+
+HOUR = 3_600 * 10**9
+T0 = 1_772_409_600 * 10**9  # 2026-03-02T00:00:00Z
+
+
+def run_entry(ident: str, hour: float, outcome: str = "SATISFIED", tenant: str = "acme", **more: Any) -> dict[str, Any]:
+    """The latest entry of a run that starts so many hours after `T0` and takes a minute. Outcome "" is open."""
+    start = T0 + round(hour * HOUR)
+    entry = {"job": f"{tenant}/airflow/prod/run/{ident}", "contract": ["nightly", "v1"], "start": str(start)}
+    if not outcome:
+        return {**entry, "kind": "delta", "phase": "RUNNING", "delta": {"phase": "UNKNOWN"}, **more}
+    phase = "FAILED" if outcome == "VIOLATED" else "SUCCEEDED"
+    ending = {"kind": "outcome", "outcome": outcome, "phase": phase, "end": str(start + 60 * 10**9)}
+    return {**entry, **ending, "expected": {"phase": "SUCCEEDED"}, "actual": {"phase": phase}, **more}
+
+
+def change_of_entry(entry: dict[str, Any], number: int, partition: int = 0) -> Change:
+    """The change that an entry makes, certified `number` milliseconds after `T0`."""
+    text = msgspec.json.encode(entry)
+    return Change(partition, number, T0 // 10**6 + number, decode_said(text), text, None)
+
+
+def index_runs(path: Path, entries: Iterable[dict[str, Any]], first: int = 1) -> None:
+    """Add entries to the index in a file, in the given order."""
+    writer = IndexWriter(open_tables(path, "h"))
+    writer.write([change_of_entry(entry, number) for number, entry in enumerate(entries, first)], {})
+    writer.close()
