@@ -8,6 +8,7 @@ from hashlib import sha256
 from finality.core.errors import FinalityError, IntegrityFault
 from finality.core.log.input_loss import InputLoss
 from finality.core.log.packs import single_records
+from finality.core.quorum.state_topic import CommitRecord
 from finality.core.records import COPY, FAULT, KIND, SEED, Record, decode_copy
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import RecordPicker, read_to_end, start_offsets
@@ -25,12 +26,18 @@ class InputRecords:
     Every accepted record takes an offset, so it lies at offset position - 1 or behind it, as far as ignored records
     push it; how far is remembered, since it only grows. A site that began with a verified state holds no record of a
     lower position than its first copy, which says where that lies. loss_of: the latest accepted loss of a partition,
-    which moves all later records.
+    which moves all later records. checkpoint_of: a partition's commit record, which shows how far its offsets are below
+    its positions if the site was restored, or if that first copy has expired.
     """
 
     def __init__(
-        self, settings: KafkaSettings, topic: str, loss_of: Callable[[int], InputLoss | None] = lambda partition: None
+        self,
+        settings: KafkaSettings,
+        topic: str,
+        loss_of: Callable[[int], InputLoss | None] = lambda partition: None,
+        checkpoint_of: Callable[[int], CommitRecord | None] = lambda partition: None,
     ) -> None:
+        self._checkpoint_of = checkpoint_of
         self._loss_of = loss_of
         self._starts: dict[int, int] = {}
         self._settings = settings
@@ -45,8 +52,11 @@ class InputRecords:
         Raises `IntegrityFault` (INPUT_GONE) if it is missing for another reason.
         """
         if partition not in self._pickers:
-            self._pickers[partition] = RecordPicker(self._settings, self._topic, partition)
             self._pushed[partition] = self._least[partition] = self._least_push(partition)
+            marker = self._checkpoint_of(partition)
+            if marker is not None and (push := marker.offset - (marker.position - 1)) < self._least[partition]:
+                self._pushed[partition], self._least[partition] = push, push - _NEAR
+            self._pickers[partition] = RecordPicker(self._settings, self._topic, partition)
         first = position - 1 + self._pushed[partition]
         record = self._pick(partition, first, digest) if first >= self._starts.get(partition, 0) else None
         if record is None and first + _NEAR >= self._starts.get(partition, 0):
