@@ -66,6 +66,11 @@ spec:
                       maxLength: 256
                     maxProperties: 16
                     default: {}
+                  series:
+                    description: Pattern for the job's series, written like the one for its name. Needs fold version 3.
+                    type: string
+                    maxLength: 256
+                    minLength: 1
                 default:
                   labels: {}
               targetState:
@@ -332,3 +337,53 @@ spec:
                   - action
                 maxItems: 16
                 default: []
+              alerts:
+                description: When and where job alerts are sent. These rules never change an outcome. Needs fold version 3.
+                type: object
+                properties:
+                  groupBy:
+                    description: Open one alert for the contract, or one for each series.
+                    enum:
+                    - contract
+                    - series
+                    default: contract
+                    type: string
+                  failureThreshold:
+                    description: Open an alert only after this many runs in a row have failed.
+                    type: integer
+                    minimum: 1
+                    maximum: 1000
+                    default: 1
+                  remindEvery:
+                    description: Notify again at this interval while the alert is open. At least 1m.
+                    type: string
+                    maxLength: 64
+                    minLength: 2
+                    pattern: ^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?([0-9]+ms)?([0-9]+us)?([0-9]+ns)?$
+                  routes:
+                    description: The first matching route applies.
+                    type: array
+                    items:
+                      description: Alerts about jobs that have all of these labels go to these receivers. A route without
+                        labels matches all.
+                      type: object
+                      properties:
+                        receivers:
+                          type: array
+                          items:
+                            type: string
+                            maxLength: 128
+                            pattern: ^[A-Za-z0-9][-A-Za-z0-9_.:/]*$
+                          maxItems: 16
+                          minItems: 1
+                        labels:
+                          type: object
+                          additionalProperties:
+                            type: string
+                            maxLength: 256
+                          maxProperties: 16
+                          default: {}
+                      required:
+                      - receivers
+                    maxItems: 16
+                    default: []

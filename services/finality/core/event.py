@@ -19,9 +19,14 @@ from finality.core.job_key import is_job_key
 __all__ = [
     "ENDED",
     "MAX_EVENT_BYTES",
+    "MAX_MESSAGE",
+    "MAX_SERIES",
     "MAX_TIME",
+    "MAX_URL",
     "OPEN",
     "PHASES",
+    "TRIGGER",
+    "UNSCHEDULED",
     "Answer",
     "Event",
     "Lease",
@@ -31,6 +36,7 @@ __all__ = [
     "decode_event",
     "encode_event",
     "fault_of",
+    "has_version_3_field",
     "is_time",
     "phase_rank",
 ]
@@ -41,6 +47,11 @@ MAX_ATTEMPT = 1_000_000
 MAX_WORD = 256
 MAX_REASON = 64
 MAX_METRIC = 40  # characters of a metric's value
+MAX_SERIES = 256
+MAX_MESSAGE = 1_024
+MAX_URL = 1_024
+TRIGGER = "trigger"  # the label that says why a run started: scheduled, manual or backfill
+UNSCHEDULED = ("manual", "backfill")
 _REASON = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_")
 
 
@@ -120,6 +131,9 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fiel
     conditions: stage conditions and whether they hold. snapshot: the event is a full state from a poll.
     name, labels: for selectors. parent, root: job keys. deleted: the job was removed at its source.
     parts: ids of sub-results that are done. holder: who did this work, where job leases are used.
+
+    From fold version 3 on: series is what recurs, such as the DAG or the CronJob; message is the source's own error
+    text; url leads to the run in its own system.
     """
 
     answers: Answer | None = None
@@ -134,6 +148,7 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fiel
     labels: dict[str, str] = {}
     lease: Lease | None = None
     max_attempts: int = 0
+    message: str = ""
     metrics: dict[str, str] = {}
     name: str = ""
     parent: str = ""
@@ -144,20 +159,34 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fiel
     revision: str = ""
     revision_epoch: str = ""
     root: str = ""
+    series: str = ""
     slot: str = ""
     snapshot: bool = False
     start: str = ""
+    url: str = ""
     word: str = ""
+
+
+class _Version3(msgspec.Struct, gc=False):
+    message: str | None = None
+    series: str | None = None
+    url: str | None = None
 
 
 _NO_TIME = "a time is not decimal nanoseconds"
 _decoder = msgspec.json.Decoder(Event)
+_version_3 = msgspec.json.Decoder(_Version3)
 _encoder = msgspec.json.Encoder(order="deterministic")  # sorts dictionaries; the fields are in order
 
 
 def decode_event(value: bytes) -> Event:
     """Event from its JSON bytes. Raises msgspec.DecodeError or ValidationError."""
     return _decoder.decode(value)
+
+
+def has_version_3_field(value: bytes) -> bool:
+    """Whether a valid event has a field that fold versions 1 and 2 reject. An empty one counts too."""
+    return _version_3.decode(value) != _Version3()
 
 
 def encode_event(event: Event) -> bytes:
@@ -181,6 +210,10 @@ def check_event(event: Event, key_is_known: bool = False) -> None:
         raise Rejected("BAD_EVENT", "a metric is not a plain decimal number")
     if event.lease is not None and event.lease.op not in ("grant", "keep", "release"):
         raise Rejected("BAD_EVENT", "lease.op is none of grant, keep, release")
+    if len(event.series) > MAX_SERIES:
+        raise Rejected("BAD_EVENT", f"series is longer than {MAX_SERIES} characters")
+    if len(event.message) > MAX_MESSAGE or len(event.url) > MAX_URL:
+        raise Rejected("BAD_EVENT", f"message or url is longer than {MAX_MESSAGE} characters")
 
 
 def fault_of(event: Event) -> str:

@@ -197,6 +197,8 @@ class Check:
     def _list(self, kind: inspect.VarTupleType, value: Any, place: Place) -> Any:
         if not isinstance(value, list):
             return self._fault(place, f"{_shown(value)} is not a list", "write it as [a, b] or with leading dashes")
+        if kind.min_length and not value:
+            return self._fault(place, "is empty", "list at least one item")
         self._size(kind.max_length, value, place)
         return [self._value(kind.item_type, item, (*place, at)) for at, item in enumerate(value[: kind.max_length])]
 
@@ -295,6 +297,9 @@ class Check:
             self._fault(
                 ("spec", "ordering"), "holdMax and holdFor have no effect", "add revisions: contiguous", warning=True
             )
+        reminder = _at(spec, "alerts", "remindEvery")
+        if reminder and parse_duration(reminder) < 60 * 10**9:
+            self._fault(("spec", "alerts", "remindEvery"), f"{reminder} is too short", "use at least 1m")
         source = _at(spec, "selector", "source")
         if spec.get("settle") == "none" and (source is None or source in _REOPENING):
             which = f"the source {source!r} may" if source else "some of the selected sources may"

@@ -20,7 +20,7 @@ import msgspec
 
 from finality.core.cel import Predicate
 from finality.core.contracts.check import Check, ContractError, Fault
-from finality.core.contracts.document import API_VERSION, BUILT_IN, KIND, Document, Metadata, Selector, Spec
+from finality.core.contracts.document import API_VERSION, BUILT_IN, KIND, Alerts, Document, Metadata, Selector, Spec
 from finality.core.contracts.glob import Glob
 from finality.core.contracts.quantity import MAX_DURATION, Bound, format_duration, parse_bound, parse_duration
 from finality.core.event import PHASES
@@ -28,6 +28,7 @@ from finality.core.hashing import encode
 
 __all__ = [
     "MAX_DOCUMENT",
+    "AlertRules",
     "Compensation",
     "Contract",
     "ContractError",
@@ -38,6 +39,7 @@ __all__ = [
     "contract_of_tree",
     "default_contract",
     "select",
+    "version_faults",
 ]
 
 MAX_DOCUMENT = 262_144  # bytes
@@ -75,18 +77,33 @@ class LivenessCheck(NamedTuple):
     failure_threshold: int
 
 
+class AlertRules(NamedTuple):
+    """A contract's rules for job alerts. remind_every: ns, 0 = never. routes: pairs of labels and receiver names."""
+
+    group_by: Literal["contract", "series"] = "contract"
+    failure_threshold: int = 1
+    remind_every: int = 0
+    routes: tuple[tuple[Mapping[str, str], tuple[str, ...]], ...] = ()
+
+    def receivers_for(self, labels: Mapping[str, str]) -> tuple[str, ...] | None:
+        """The receivers of the first route whose labels a job has, or None if no route matches."""
+        return next((receivers for wanted, receivers in self.routes if wanted.items() <= labels.items()), None)
+
+
 class Contract:
     """One version of one contract. Immutable: nobody assigns to it, and copies are the same object.
 
     Times in ns. settle: 0 = none. hold_max, hold_for: None = the genesis parameter. expected: item to its text, sorted.
     items: each key of `expected` as (item, group, name). owes_times_only: nothing but a phase and durations is owed.
     expect: the schedule of its runs, from fold version 2 on.
+    series, alerts: the pattern for the series and the rules for job alerts, from fold version 3 on; None if not given.
     is_simple: a job's events need nothing but to be merged and judged.
     needs_labels: evaluation looks at the job's labels or name, so the fold must keep them.
     verdicts: what `evaluate` says of each phase when nothing but the phase is owed, else None.
     """
 
     __slots__ = (
+        "alerts",
         "bounds",
         "cascade",
         "compensations",
@@ -112,6 +129,7 @@ class Contract:
         "probe",
         "retries",
         "run_time",
+        "series",
         "settle",
         "source",
         "specificity",
@@ -147,6 +165,7 @@ class Contract:
             name: parse_bound(text) for name, text in sorted(spec.target_state.metrics.items())
         }
         self.predicates: dict[str, Predicate] = {row.name: predicates[row.cel] for row in spec.predicates}
+        self.alerts = None if spec.alerts is None else _alert_rules(spec.alerts)
         self._read_actions(spec)
         self._read_selector(spec.selector)
         self.expected = _expected(self)
@@ -178,17 +197,20 @@ class Contract:
         self.kind = selector.kind
         self.names = Glob(selector.job) if selector.job is not None else None
         self.labels = tuple(sorted(selector.labels.items()))
+        self.series = Glob(selector.series) if selector.series is not None else None
+        patterns = [pattern for pattern in (self.names, self.series) if pattern is not None]
         self.specificity = (
             self.names is not None and self.names.exact,
-            self.names.literal if self.names is not None else 0,
+            self.series is not None and self.series.exact,
+            sum(pattern.literal for pattern in patterns),
             len(self.labels),
             self.kind is not None,
             self.source is not None,
-            self.names is not None,
+            len(patterns),
         )
 
-    def selects(self, source: str, kind: str, name: str, labels: Mapping[str, str]) -> bool:
-        """True when a job of this source, kind, name and labels is selected."""
+    def selects(self, source: str, kind: str, name: str, labels: Mapping[str, str], series: str = "") -> bool:
+        """True when a job of this source, kind, name, labels and series is selected."""
         if self.source is not None and self.source != source:
             return False
         if self.kind is not None and self.kind != kind:
@@ -196,6 +218,8 @@ class Contract:
         for key, value in self.labels:
             if labels.get(key) != value:
                 return False
+        if self.series is not None and not (series and self.series.matches(series)):
+            return False
         return self.names is None or self.names.matches(name)
 
     def __copy__(self) -> Contract:
@@ -205,9 +229,9 @@ class Contract:
         return self
 
 
-def compile_contract(document: bytes, version: int = 2) -> Contract:
-    """A contract from JSON bytes (canonical or not: the contract's own `document` is). version: of the fold; the first
-    one knows no `expect`. Raises `ContractError`."""
+def compile_contract(document: bytes, version: int = 3) -> Contract:
+    """A contract from JSON bytes (canonical or not: the contract's own `document` is). version: of the fold; see
+    `version_faults`. Raises `ContractError`."""
     if len(document) > MAX_DOCUMENT:
         raise ContractError([Fault((), f"is {len(document)} bytes long", f"use at most {MAX_DOCUMENT}")])
     try:
@@ -217,11 +241,23 @@ def compile_contract(document: bytes, version: int = 2) -> Contract:
     contract, faults = contract_of_tree(tree)
     if contract is None:
         raise ContractError([fault for fault in faults if not fault.warning])
-    if contract.expect is not None and version == 1:
-        raise ContractError(
-            [Fault(("spec", "expect"), "needs fold version 2", "upgrade the site with 'finality site fold 2'")]
-        )
+    if faults := version_faults(contract, version):
+        raise ContractError(faults)
     return contract
+
+
+def version_faults(contract: Contract, version: int) -> list[Fault]:
+    """One fault for each field of the contract that this fold version does not know, the newest fields first."""
+    fields = (
+        (("spec", "selector", "series"), contract.series, 3),
+        (("spec", "alerts"), contract.alerts, 3),
+        (("spec", "expect"), contract.expect, 2),
+    )
+    return [
+        Fault(place, f"needs fold version {needed}", f"upgrade the site with 'finality site fold {needed}'")
+        for place, value, needed in fields
+        if value is not None and version < needed
+    ]
 
 
 def contract_of_tree(tree: Any, limit_cost: bool = False) -> tuple[Contract | None, list[Fault]]:
@@ -248,22 +284,27 @@ def default_contract(tenant: str, settle: int) -> Contract:
 
 
 def select(
-    contracts: Iterable[Contract], source: str, kind: str, name: str, labels: Mapping[str, str]
+    contracts: Iterable[Contract], source: str, kind: str, name: str, labels: Mapping[str, str], series: str = ""
 ) -> Contract | None:
     """The most specific of the contracts that select a job, None when none does.
 
-    More specific is, in this order: a whole job name before a glob; more literal characters in it; more labels; a kind;
-    a source; any glob. Among equals the contract whose name comes first.
+    More specific is, in this order: a whole job name; a whole series; more literal characters in the two patterns;
+    more labels; a kind; a source; more patterns. Among equals the contract whose name comes first.
     """
     best: Contract | None = None
     for contract in contracts:
-        if contract.selects(source, kind, name, labels) and (
+        if contract.selects(source, kind, name, labels, series) and (
             best is None
             or contract.specificity > best.specificity
             or (contract.specificity == best.specificity and contract.name < best.name)
         ):
             best = contract
     return best
+
+
+def _alert_rules(alerts: Alerts) -> AlertRules:
+    routes = tuple((route.labels, route.receivers) for route in alerts.routes)
+    return AlertRules(alerts.group_by, alerts.failure_threshold, _duration(alerts.remind_every) or 0, routes)
 
 
 def _canonical(document: Document) -> bytes:

@@ -18,6 +18,8 @@ __all__ = [
     "API_VERSION",
     "BUILT_IN",
     "KIND",
+    "AlertRoute",
+    "Alerts",
     "CompensationRule",
     "Document",
     "Expect",
@@ -76,7 +78,16 @@ Glob = Annotated[
         description="Pattern for the job's name: * matches any text, ? one character, and [a-z] a set.",
     ),
 ]
+SeriesGlob = Annotated[
+    str,
+    Meta(
+        min_length=1,
+        max_length=256,
+        description="Pattern for the job's series, written like the one for its name. Needs fold version 3.",
+    ),
+]
 LabelName = Annotated[str, Meta(pattern=r"^[!-~]+$", max_length=128, extra={"hint": "printable ASCII without spaces"})]
+Labels = Annotated[dict[LabelName, Annotated[str, Meta(max_length=256)]], Meta(max_length=16)]
 Duration = Annotated[
     str,
     Meta(
@@ -160,7 +171,8 @@ class Selector(Level, frozen=True):
     source: Word | None = None
     kind: Word | None = None
     job: Glob | None = None
-    labels: Annotated[dict[LabelName, Annotated[str, Meta(max_length=256)]], Meta(max_length=16)] = {}
+    labels: Labels = {}
+    series: SeriesGlob | None = None
 
 
 class TargetState(Level, frozen=True):
@@ -241,6 +253,29 @@ class Expect(Level, frozen=True):
     grace: Duration = "5m"
 
 
+class AlertRoute(Level, frozen=True):
+    """Alerts about jobs that have all of these labels go to these receivers. A route without labels matches all."""
+
+    receivers: Annotated[tuple[Word, ...], Meta(min_length=1, max_length=16)]
+    labels: Labels = {}
+
+
+class Alerts(Level, frozen=True):
+    """When and where job alerts are sent. These rules never change an outcome. Needs fold version 3."""
+
+    group_by: Annotated[
+        Literal["contract", "series"], Meta(description="Open one alert for the contract, or one for each series.")
+    ] = "contract"
+    failure_threshold: Annotated[
+        int, Meta(ge=1, le=1000, description="Open an alert only after this many runs in a row have failed.")
+    ] = 1
+    remind_every: (
+        Annotated[Duration, Meta(description="Notify again at this interval while the alert is open. At least 1m.")]
+        | None
+    ) = None
+    routes: Annotated[tuple[AlertRoute, ...], Meta(max_length=16, description="The first matching route applies.")] = ()
+
+
 class Metadata(Level, frozen=True):
     """Who this is."""
 
@@ -268,6 +303,7 @@ class Spec(Level, frozen=True):
     job_lease: JobLeaseTimes | None = None
     liveness_probe: LivenessProbe | None = None
     compensations: Annotated[tuple[CompensationRule, ...], Meta(max_length=16)] = ()
+    alerts: Alerts | None = None
 
 
 class Document(Level, frozen=True):

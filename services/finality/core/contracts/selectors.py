@@ -1,9 +1,9 @@
 """Internal. An index of a tenant's selectors, so that a new job is compared with a few contracts instead of all.
 
 Each contract is filed under one condition that every job it selects must meet: its whole name, a prefix, a suffix or a
-short part of the name, a label, its kind or its source. The index uses the condition that the fewest other contracts
-share. A lookup collects the contracts whose condition the job meets, and `select` chooses among them. The index can
-therefore only affect the speed of the choice.
+short part of the name, its whole series, a label, its kind or its source. The index uses the condition that the fewest
+other contracts share. A lookup collects the contracts whose condition the job meets, and `select` chooses among them.
+The index can therefore only affect the speed of the choice.
 """
 
 from __future__ import annotations
@@ -37,11 +37,13 @@ class SelectorIndex:
             sorted({len(key[1]) for key in self._filed if key[0] == kind}) for kind in ("prefix", "suffix", "part")
         )
 
-    def candidates(self, source: str, kind: str, name: str, labels: Mapping[str, str]) -> list[Contract]:
+    def candidates(
+        self, source: str, kind: str, name: str, labels: Mapping[str, str], series: str = ""
+    ) -> list[Contract]:
         """A subset of the contracts that includes all that select the job."""
         if not self._filed or len(name) * len(self._parts) > 20 * len(self._all):
             return self._all  # Splitting a very long name would cost more than the scan.
-        keys: list[_Key] = [_ANY, ("name", name), ("kind", kind), ("source", source)]
+        keys: list[_Key] = [_ANY, ("name", name), ("series", series), ("kind", kind), ("source", source)]
         keys += [("label", key, value) for key, value in labels.items()]
         keys += [("prefix", name[:size]) for size in self._prefixes if size <= len(name)]
         keys += [("suffix", name[-size:]) for size in self._suffixes if size <= len(name)]
@@ -50,9 +52,9 @@ class SelectorIndex:
         filed = self._filed
         return [contract for key in keys if key in filed for contract in filed[key]]
 
-    def select(self, source: str, kind: str, name: str, labels: Mapping[str, str]) -> Contract | None:
+    def select(self, source: str, kind: str, name: str, labels: Mapping[str, str], series: str = "") -> Contract | None:
         """The same result as `select` over all contracts."""
-        return select(self.candidates(source, kind, name, labels), source, kind, name, labels)
+        return select(self.candidates(source, kind, name, labels, series), source, kind, name, labels, series)
 
 
 class TenantContracts(dict[str, Contract]):
@@ -71,13 +73,13 @@ class TenantContracts(dict[str, Contract]):
         super().__delitem__(name)
         self._index = None
 
-    def select(self, source: str, kind: str, name: str, labels: Mapping[str, str]) -> Contract | None:
+    def select(self, source: str, kind: str, name: str, labels: Mapping[str, str], series: str = "") -> Contract | None:
         """The most specific contract that selects a job, or None."""
         if len(self) <= _FEW:
-            return select(self.values(), source, kind, name, labels)
+            return select(self.values(), source, kind, name, labels, series)
         if self._index is None:
             self._index = SelectorIndex(self.values())
-        return self._index.select(source, kind, name, labels)
+        return self._index.select(source, kind, name, labels, series)
 
 
 @lru_cache(4_096)
@@ -87,6 +89,8 @@ def _conditions(contract: Contract) -> tuple[_Key, ...]:
     runs = contract.names.literals() if contract.names is not None and not contract.names.exact else []
     if contract.names is not None and contract.names.exact:
         keys.append(("name", contract.names.pattern))
+    if contract.series is not None and contract.series.exact:
+        keys.append(("series", contract.series.pattern))
     if runs:
         keys += [(side, run) for side, run in (("prefix", runs[0]), ("suffix", runs[-1])) if run]
     keys += [("label", key, value) for key, value in contract.labels]

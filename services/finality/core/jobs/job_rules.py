@@ -71,7 +71,7 @@ class JobRules:
     def open(self, event: Event, at: int) -> str:
         """The first event of a job. Returns a rejection code or ""."""
         state = self.state
-        contract = self.contract_of(event.job, event.name, event.labels)
+        contract = self.contract_of(event.job, event.name, event.labels, event.series)
         job = Job(event.job, contract)
         if contract.cascade or contract.needs_labels:
             self._remember_family(job, event, contract)
@@ -131,7 +131,7 @@ class JobRules:
         self.settle(job, contract, moved)
         return code
 
-    def contract_of(self, key: str, name: str, labels: Mapping[str, str]) -> Contract:
+    def contract_of(self, key: str, name: str, labels: Mapping[str, str], series: str = "") -> Contract:
         """The contract that a new job gets."""
         tenant = key[: key.index("/")]
         contracts = self.state.latest.get(tenant)
@@ -139,7 +139,7 @@ class JobRules:
             return self.state.default(tenant)
         source, kind = source_and_kind(key.rpartition("/")[0])
         assert isinstance(contracts, TenantContracts)
-        chosen = contracts.select(source, kind, name, labels)
+        chosen = contracts.select(source, kind, name, labels, series)
         return chosen if chosen is not None else self.state.default(tenant)
 
     def _follow(self, job: Job, contract: Contract) -> Contract:

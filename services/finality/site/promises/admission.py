@@ -13,7 +13,7 @@ from collections.abc import Iterable
 import msgspec
 from msgspec import structs
 
-from finality.core.contracts.contract import Contract, Fault, select
+from finality.core.contracts.contract import Contract, Fault, select, version_faults
 from finality.core.contracts.cost import MAX_TENANT_SIZE, PatternCost, tenant_size
 from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.errors import UsageError
@@ -42,9 +42,9 @@ def faults_alone(contract: Contract) -> list[Fault]:
         field, reason, advice = fault_of(contract.expect)
         if field:
             found.append(Fault((_SPEC, "expect", field), reason, advice))
-        if contract.names is None:
+        if contract.names is None and contract.series is None:
             reason = "needs selector.job, or any job of the tenant would count as that run"
-            found.append(Fault((_SPEC, "expect"), reason, "specify the job that should run"))
+            found.append(Fault((_SPEC, "expect"), reason, "specify the job or the selector.series that should run"))
         grace = parse_duration(contract.expect.grace)
         if contract.deadline is not None and grace >= contract.deadline:
             reason = (
@@ -78,9 +78,10 @@ def faults_beside(contract: Contract, others: Iterable[Contract]) -> list[Fault]
             found.append(Fault((_SPEC, "selector"), reason, advice, warning=True))
     example = example_job(contract)
     if example is not None and contract.expect is not None:
-        ruling = select([*rest, contract], *example)
+        ruling = select([*rest, contract], *example, example_series(contract))
         if ruling is not contract and ruling is not None:
-            reason = f"cannot be checked: a job {example[2]!r} falls under {ruling.name!r}, which is more specific"
+            name = example[2] or example_series(contract)
+            reason = f"cannot be checked: a job {name!r} falls under {ruling.name!r}, which is more specific"
             found.append(Fault((_SPEC, "expect"), reason, f"move 'expect' to {ruling.name!r}"))
     return found
 
@@ -101,15 +102,20 @@ def _pattern_faults(contract: Contract, rest: list[Contract]) -> list[Fault]:
 
 
 def _selector(contract: Contract) -> tuple[object, ...]:
-    names = contract.names.pattern if contract.names is not None else None
-    return contract.source, contract.kind, names, contract.labels
+    patterns = [glob.pattern if glob is not None else None for glob in (contract.names, contract.series)]
+    return contract.source, contract.kind, patterns, contract.labels
 
 
 def example_job(contract: Contract) -> tuple[str, str, str, dict[str, str]] | None:
     """Source, kind, name and labels of a job that a contract selects, None where no name is found that fits."""
     name = contract.names.example() if contract.names is not None else ""
     found = (contract.source or "canonical", contract.kind or "run", name, dict(contract.labels))
-    return found if contract.selects(*found) else None
+    return found if contract.selects(*found, example_series(contract)) else None
+
+
+def example_series(contract: Contract) -> str:
+    """A series that a contract selects, or "" if it does not select by series."""
+    return (contract.series.example() or "x") if contract.series is not None else ""
 
 
 def _fold_version(site: OpenSite) -> int:
@@ -117,19 +123,17 @@ def _fold_version(site: OpenSite) -> int:
     version = site.genesis.fold_version
     for numbered in read_control(site.kafka, site.names).commands:
         command = msgspec.json.decode(numbered.value, type=CommandRecord)
-        version = command.fold if command.op == "fold" else version
+        version = max(version, command.fold) if command.op == "fold" else version
     return version
 
 
 def admit(site: OpenSite, contract: Contract, others: Iterable[Contract]) -> list[Fault]:
     """Warnings on a contract that is about to be applied. Raises `UsageError` for what refuses it."""
-    if contract.expect is not None:
-        if _fold_version(site) < 2:
-            raise UsageError(
-                f"{contract.name}: 'expect' needs fold version 2; upgrade the site with 'finality site fold 2'"
-            )
-        if site.genesis.parameters.log_time == "events":
-            raise UsageError(f"{contract.name}: 'expect' needs a site whose log time is 'ticks', not 'events'")
+    if version_faults(contract, 1) and (too_new := version_faults(contract, _fold_version(site))):
+        fault = too_new[0]
+        raise UsageError(f"{contract.name}: {fault.path.removeprefix('spec.')!r} {fault.reason}; {fault.suggestion}")
+    if contract.expect is not None and site.genesis.parameters.log_time == "events":
+        raise UsageError(f"{contract.name}: 'expect' needs a site whose log time is 'ticks', not 'events'")
     faults = [*faults_alone(contract), *faults_beside(contract, others)]
     refusing = [fault for fault in faults if not fault.warning]
     if refusing:

@@ -55,8 +55,10 @@ _FIELDS: dict[str, Any] = {
     "start": is_text,
     "word": is_text,
 }
+_LONGEST = {"message": 1024, "series": 256, "url": 1024}  # the texts that version 3 added
+_FIELDS_3: dict[str, Any] = {**_FIELDS, **dict.fromkeys(_LONGEST, is_text)}
 _EMPTY: dict[str, Any] = {
-    **dict.fromkeys(_FIELDS, ""),
+    **dict.fromkeys(_FIELDS_3, ""),
     "answers": None,
     "attempt": 0,
     "conditions": {},
@@ -88,12 +90,12 @@ def is_job_key(text: str) -> bool:
     return len(text) <= 512 and _KEY.fullmatch(text) is not None
 
 
-def read_event(value: bytes) -> dict[str, Any]:
-    """All fields of an event. Raises `Refused`."""
+def read_event(value: bytes, version: int = 3) -> dict[str, Any]:
+    """All fields of an event, as this fold version reads it. Raises `Refused`."""
     if len(value) > 65_536:
         raise Refused("EVENT_TOO_LARGE")
     try:
-        event = {**_EMPTY, **shaped(document_of(value), {}, _FIELDS)}
+        event = {**_EMPTY, **shaped(document_of(value), {}, _FIELDS_3 if version >= 3 else _FIELDS)}
     except BadJson:
         raise Refused("BAD_EVENT") from None
     sound = (
@@ -107,6 +109,7 @@ def read_event(value: bytes) -> dict[str, Any]:
         and all(0 <= event[name] <= 1_000_000 for name in ("attempt", "max_attempts"))
         and _REASON.fullmatch(event["reason"])
         and len(event["word"]) <= 256
+        and all(len(event[name]) <= longest for name, longest in _LONGEST.items())
         and all(len(text) <= 40 and _DECIMAL.fullmatch(text) for text in event["metrics"].values())
         and (event["lease"] is None or event["lease"]["op"] in ("grant", "keep", "release"))
     )

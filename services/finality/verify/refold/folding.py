@@ -192,7 +192,7 @@ class Folding:
 
     def _event(self, value: bytes) -> None:
         try:
-            event = read_event(value)
+            event = read_event(value, self.fold_version)
             if event["slot"] and self.fold_version < 2:
                 raise Refused("BAD_EVENT")
         except Refused as refusal:

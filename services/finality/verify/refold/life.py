@@ -36,7 +36,9 @@ class Life:
         key = event["job"]
         tenant, source, _, kind, _ = key.split("/")
         choice = self.world.contracts_of(tenant)
-        contract = most_specific(choice, unquote(source), unquote(kind), event["name"], event["labels"])
+        contract = most_specific(
+            choice, unquote(source), unquote(kind), event["name"], event["labels"], event["series"]
+        )
         job = Job(key, contract or self.world.default_of(tenant))
         contract = job.contract
         if contract.cascade or contract.needs_labels:

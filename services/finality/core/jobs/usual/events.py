@@ -180,7 +180,7 @@ class UsualEvents:
             return None
         tenant = key[: key.index("/")]
         chosen: Contract | None = None
-        if not any(row.labels or row.names is not None for row in self._state.latest.get(tenant, {}).values()):
+        if not any(row.labels or row.names or row.series for row in self._state.latest.get(tenant, {}).values()):
             chosen = self._rules.contract_of(key, "", {})
         if len(self._groups) >= _MOST_GROUPS:
             self._groups.clear()

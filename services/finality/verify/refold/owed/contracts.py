@@ -105,6 +105,7 @@ _settle = partial(_time, zero="none", none=True)
 _name = _word("[a-z0-9]([-a-z0-9]*[a-z0-9])?", 63)
 _plain = _word("[A-Za-z0-9][-A-Za-z0-9_.:/]*", 128)
 _any_text = _word("(?s:.*)", 256)
+_labels = _map(_word("[!-~]+", 128), _any_text, 16)
 
 _SELECTOR = _level(
     {},
@@ -112,7 +113,8 @@ _SELECTOR = _level(
         "source": _plain,
         "kind": _plain,
         "job": _word("(?s:.+)", 256),
-        "labels": _map(_word("[!-~]+", 128), _any_text, 16),
+        "labels": _labels,
+        "series": _word("(?s:.+)", 256),
     },
     {"labels": {}},
 )
@@ -160,9 +162,21 @@ _EXPECT = _level(
     {"zone": _word("[A-Za-z0-9_+-]+(/[A-Za-z0-9_+-]+)*", 64), "grace": _longer},
     {"zone": "UTC", "grace": "5m"},
 )
+_ROUTE = _level({"receivers": _at_most(16, list_of(_plain))}, {"labels": _labels}, {"labels": {}})
+_ALERTS = _level(
+    {},
+    {
+        "groupBy": _one_of("contract", "series"),
+        "failureThreshold": _between(1, 1000),
+        "remindEvery": _longer,
+        "routes": _at_most(16, list_of(_ROUTE)),
+    },
+    {"groupBy": "contract", "failureThreshold": 1, "routes": []},
+)
 _SPEC = _level(
     {},
     {
+        "alerts": _ALERTS,
         "expect": _EXPECT,
         "selector": _SELECTOR,
         "targetState": _TARGET,
@@ -241,7 +255,7 @@ class Contract:
         items |= {f"predicates.{name}": predicate.source for name, predicate in self.predicates.items()}
         return items
 
-    def selects(self, source: str, kind: str, name: str, labels: dict[str, str]) -> bool:
+    def selects(self, source: str, kind: str, name: str, labels: dict[str, str], series: str = "") -> bool:
         """The job is one that the selector means."""
         selector = self.spec["selector"]
         return (
@@ -249,22 +263,23 @@ class Contract:
             and selector.get("kind", kind) == kind
             and all(labels.get(key) == value for key, value in selector["labels"].items())
             and ("job" not in selector or fnmatchcase(name, selector["job"]))
+            and ("series" not in selector or (series != "" and fnmatchcase(series, selector["series"])))
         )
 
     @property
-    def rank(self) -> tuple[bool, int, int, bool, bool, bool]:
+    def rank(self) -> tuple[bool, bool, int, int, bool, bool, int]:
         """How specific the selector is."""
         selector = self.spec["selector"]
-        pattern: str | None = selector.get("job")
-        exact = pattern is not None and not any(sign in pattern for sign in "*?[")
-        literal = len(_SETS.sub("", pattern)) if pattern is not None else 0
+        patterns: dict[str, str] = {field: selector[field] for field in ("job", "series") if field in selector}
+        exact = [field for field, pattern in patterns.items() if not any(sign in pattern for sign in "*?[")]
         return (
-            exact,
-            literal,
+            "job" in exact,
+            "series" in exact,
+            sum(len(_SETS.sub("", pattern)) for pattern in patterns.values()),
             len(selector["labels"]),
             "kind" in selector,
             "source" in selector,
-            pattern is not None,
+            len(patterns),
         )
 
 
@@ -275,12 +290,19 @@ def _ns(text: str | None) -> int | None:
     return duration(text) if text is not None else None
 
 
-def compiled(tree: Any, version: int = 2) -> Contract:
+def compiled(tree: Any, version: int = 3) -> Contract:
     """The contract in a document that `document_of` read. version: of the fold. Raises ValueError."""
     document = _DOCUMENT(last_of_equals(tree))
     spec = document["spec"]
     if "expect" in spec and version < 2:
         raise BadJson("this version of the fold expects no runs")
+    if version < 3 and ("alerts" in spec or "series" in spec["selector"]):
+        raise BadJson("this version of the fold does not know the field")
+    alerts = spec.get("alerts", {})
+    if duration(alerts.get("remindEvery", "1m")) < duration("1m"):
+        raise BadJson("the reminders are too frequent")
+    if not all(route["receivers"] for route in alerts.get("routes", [])):
+        raise BadJson("a route has no receiver")
     if document["metadata"]["name"] == "default":
         raise BadJson("the name is taken")
     predicates = {row["name"]: compile_predicate(row["cel"]) for row in spec["predicates"]}
@@ -307,9 +329,9 @@ def built_in(tenant: str, settle: int) -> Contract:
 
 
 def most_specific(
-    contracts: Iterable[Contract], source: str, kind: str, name: str, labels: dict[str, str]
+    contracts: Iterable[Contract], source: str, kind: str, name: str, labels: dict[str, str], series: str = ""
 ) -> Contract | None:
     """The contract that selects a job, None when none does."""
-    fitting = [one for one in contracts if one.selects(source, kind, name, labels)]
+    fitting = [one for one in contracts if one.selects(source, kind, name, labels, series)]
     by_name: Callable[[Contract], str] = lambda one: one.name  # noqa: E731
     return max(sorted(fitting, key=by_name), key=lambda one: one.rank, default=None)
