@@ -30,9 +30,10 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Topic
 
 from finality.core.errors import DependencyError, FinalityError, Retry
 from finality.core.interfaces import Clock, Log, log_of
-from finality.kafka.client.connection import KafkaSettings, open_admin, open_consumer
+from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import translate
 from finality.kafka.client.reader import CONSUMER
+from finality.kafka.client.shared_admin import shared_admin
 from finality.kafka.client.watch import Edge, ask_offsets
 
 __all__ = ["KafkaLagWatch", "Unread"]
@@ -161,7 +162,7 @@ class _Round:
         self._prefix = prefix
         self._where = f"the offsets of {group} at {settings.servers}"
         self._clock = clock
-        self._admin = open_admin(settings, f"{group}.lag")
+        self._admin = shared_admin(settings)
         config = {**CONSUMER, **_FETCH, "group.id": group}  # asks for the group's offsets, never joins it
         self._consumer, _ = open_consumer(settings, f"{group}.lag", config)
         self._settings, self._peek = settings, {**config, "isolation.level": "read_uncommitted"}

@@ -17,9 +17,10 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 
 from finality.core.errors import DependencyError, IntegrityFault
 from finality.core.records import Record
-from finality.kafka.client.connection import KafkaSettings, open_admin, open_consumer
+from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import translate
 from finality.kafka.client.reader import CONSUMER, Isolation, Start, record_of
+from finality.kafka.client.shared_admin import shared_admin
 from finality.kafka.client.watch import Edge, ask, ask_offsets, describe_patiently, list_offsets
 
 __all__ = [
@@ -44,7 +45,7 @@ def describe(settings: KafkaSettings, topic: str, timeout_s: float = _TIMEOUT_S)
     That is Kafka's id (22 characters), or the name where the cluster gives no ids: two topics must never be one.
     """
     topic_id, partitions = describe_patiently(
-        open_admin(settings, f"{topic}.tail"), topic, f"topic {topic} at {settings.servers}", timeout_s
+        shared_admin(settings), topic, f"topic {topic} at {settings.servers}", timeout_s
     )
     return topic_id or topic, partitions
 
@@ -65,7 +66,7 @@ def offsets_at(settings: KafkaSettings, topic: str, partitions: Iterable[int], t
     wanted = list(partitions)
     ends = end_offsets(settings, topic, wanted)
     where = f"topic {topic} at {settings.servers}"
-    admin = open_admin(settings, f"{topic}.tail")  # answers come while it is held
+    admin = shared_admin(settings)  # answers come while it is held
     asked = list_offsets(admin, topic, wanted, time_ms, "read_uncommitted", _TIMEOUT_S)
     found = {partition: int(ask(future, where, _TIMEOUT_S + 1).offset) for partition, future in asked.items()}
     return {partition: offset if offset >= 0 else ends[partition] for partition, offset in found.items()}
@@ -207,7 +208,7 @@ def _offsets(
     isolation: Isolation,
     timeout_s: float,
 ) -> dict[int, int]:
-    admin = open_admin(settings, f"{topic}.tail")
+    admin = shared_admin(settings)
     where = f"topic {topic} at {settings.servers}"
     if partitions is None:
         partitions = range(describe_patiently(admin, topic, where, timeout_s)[1])

@@ -11,9 +11,10 @@ from confluent_kafka import TopicCollection
 from confluent_kafka.admin import AdminClient
 
 from finality.core.errors import Retry
-from finality.kafka.client.connection import KafkaSettings, open_admin
+from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.errors import TopicAbsent
 from finality.kafka.client.read_to_end import describe
+from finality.kafka.client.shared_admin import shared_admin
 from finality.kafka.client.watch import topic_ids
 
 __all__ = ["TopicIds"]
@@ -54,6 +55,6 @@ class TopicIds:
         if topics and not self._pending and monotonic() - self._asked_at >= _EVERY_S:
             self._asked_at = monotonic()
             if self._admin is None:
-                self._admin = open_admin(self._settings, "sources.watch")
+                self._admin = shared_admin(self._settings)
             self._pending = self._admin.describe_topics(TopicCollection(sorted(topics)), request_timeout=_REQUEST_S)
         return self._known

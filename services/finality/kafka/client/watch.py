@@ -25,8 +25,9 @@ from confluent_kafka.admin import AdminClient, OffsetSpec  # type: ignore[attr-d
 from finality.core.errors import Disposition, FinalityError, IntegrityFault, Retry, UsageError
 from finality.core.interfaces import Clock, End
 from finality.core.plurals import counted
-from finality.kafka.client.connection import KafkaSettings, open_admin
+from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.errors import TopicAbsent, error_of, meaning, translate
+from finality.kafka.client.shared_admin import shared_admin
 
 __all__ = ["GONE", "Edge", "TopicWatch", "ask", "ask_offsets", "describe_patiently", "list_offsets", "topic_ids"]
 
@@ -147,7 +148,7 @@ class TopicWatch:
         clock: Clock,
         isolation: str,
     ) -> None:
-        self._admin = open_admin(settings, f"{topic}.watch")
+        self._admin = shared_admin(settings)
         self._where = f"topic {topic} at {settings.servers}"
         self._topic = topic
         self._partitions = sorted(partitions)

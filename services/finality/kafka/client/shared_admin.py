@@ -1,0 +1,35 @@
+"""Internal. One admin client per cluster for the short questions of a whole process: offsets and topic ids.
+
+A client of its own for each question costs two connections and their handshakes. One for each reader costs four threads
+and a metadata request every second. Slow requests, such as creating topics, must not use this client, because a broker
+answers the requests of one connection in order.
+"""
+
+from __future__ import annotations
+
+from time import monotonic
+from weakref import WeakValueDictionary
+
+from confluent_kafka.admin import AdminClient
+
+from finality.kafka.client.connection import KafkaSettings, open_admin
+
+__all__ = ["shared_admin"]
+
+_KEEP_S = 5.0
+_Key = tuple[tuple[str, str], ...]
+_in_use: WeakValueDictionary[_Key, AdminClient] = WeakValueDictionary()
+_recent: dict[_Key, tuple[float, AdminClient]] = {}  # keeps a client open between two questions
+
+
+def shared_admin(settings: KafkaSettings) -> AdminClient:
+    """The cluster's client. Any thread may call this; two that race get one client each, which does no harm."""
+    key, now = tuple(sorted(settings.options.items())), monotonic()
+    for known, (used_at, _) in list(_recent.items()):
+        if now - used_at > _KEEP_S:
+            _recent.pop(known, None)
+    client = _in_use.get(key)
+    if client is None:
+        client = _in_use[key] = open_admin(settings, "finality.questions")
+    _recent[key] = (now, client)
+    return client
