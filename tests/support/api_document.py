@@ -30,7 +30,7 @@ def api_document() -> dict[str, Any]:
             session_routes(nobody),
             issuer_routes(nobody, None),
             intake_routes(Context(sites={}), nobody, nobody),
-            alert_routes(nobody, nobody),
+            alert_routes(nobody, nobody, nobody),
         ]
         case = ApiCase(Path(folder), (), more=more)
         with case.client() as client:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from finality.alerting.listing import Listing
 from finality.core.notes import Notes
+from finality.site.promises.acknowledgements import Acknowledgement, acknowledgements_in
 from finality.site.promises.decisions import DECISION, FLEET, Decision, FleetState, decisions_in
 from finality.site.promises.expected_runs import Decided, decided_in
 from finality.site.promises.orders import ORDER, Done, orders_in
@@ -22,6 +23,7 @@ class Noted:
 
     def __init__(self) -> None:
         self.listing = Listing()
+        self.acknowledgements: Mapping[str, Acknowledgement] = {}
         self.timetables: Mapping[str, Decided] = {}
         self._orders: Mapping[str, list[tuple[str, Done]]] = {}
         self.fleets: Mapping[str, FleetState] = {}
@@ -31,6 +33,7 @@ class Noted:
     def take(self, notes: Notes, now: int) -> None:
         """To be called whenever the notes have changed. now: ns UTC."""
         self.listing.take(notes, now)
+        self.acknowledgements = acknowledgements_in(notes, now)
         self.timetables = decided_in(notes, now)
         orders, decisions = notes.changes_of(ORDER), notes.changes_of(DECISION)  # there may be many of them
         if decisions != self._seen[1]:

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from heapq import nlargest
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -48,6 +49,7 @@ _TAKEOVERS = 5  # the newest
 _TAKEOVERS_S = 60.0  # between two looks: each reads what both sites have behind the fork
 _WINDOW_S = 120  # of the share of met contracts, as a metric
 _KINDS = 1_000  # of contracts that it names
+_SOON_S = 0.5  # A list of series does not wait longer for the schedules in the contracts.
 _PATIENCE_S = 2.0  # for brokers, when a request waits
 
 
@@ -94,6 +96,7 @@ class ApiService:
             verify=self._verify,
             sites=KeptAnswer("sites", self._read_sites, self._pool, 5),
             contracts=self._contracts,
+            contracts_soon=partial(self._contracts, _SOON_S),
             apply=self._apply,
             drills=options.drills,
             noted=options.noted,

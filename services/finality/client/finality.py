@@ -12,7 +12,17 @@ from urllib.parse import quote, urlencode
 
 import msgspec
 
-from finality.api.documents import ContractState, HistoryEntry, Job, JobPage, SiteRow, Summary, Verdict
+from finality.api.documents import (
+    ContractState,
+    HistoryEntry,
+    Job,
+    JobPage,
+    Series,
+    SeriesPage,
+    SiteRow,
+    Summary,
+    Verdict,
+)
 from finality.client.changes import Changes
 from finality.client.errors import NotEnded, Refused, Unavailable
 from finality.client.leader import Leader
@@ -69,15 +79,30 @@ class Finality:
         since: datetime | str = "",
         until: datetime | str = "",
         text: str = "",
+        series: str = "",
+        labels: Mapping[str, str] | None = None,
+        order: Literal["change", "time"] = "change",
     ) -> Iterator[Job]:
         """Jobs that meet all conditions, newest change first, page by page. since, until: when they ended, with a zone.
-        text: any part of the key."""
+        text: any part of the key, name, series or message. order: "time" lists the newest by event time first."""
         asked = {"tenant": tenant, "source": source, "contract": contract, "outcome": outcome, "text": text}
         asked |= {"owing": "" if owing is None else str(owing).lower(), "since": _time(since), "until": _time(until)}
-        question = {"limit": str(_PAGE), **{name: said for name, said in asked.items() if said}}
+        asked |= {"series": series, "order": "" if order == "change" else order}
+        question: dict[str, Any] = {"limit": _PAGE, **{name: said for name, said in asked.items() if said}}
+        question["label"] = [f"{name}={value}" for name, value in (labels or {}).items()]
         while True:
-            page = self._ask(f"/jobs?{urlencode(question)}", JobPage)
+            page = self._ask(f"/jobs?{urlencode(question, doseq=True)}", JobPage)
             yield from page.jobs
+            if page.next is None:
+                return
+            question["cursor"] = page.next
+
+    def series(self, *, tenant: str = "", status: str = "", text: str = "") -> Iterator[Series]:
+        """Recurring jobs, most urgent first. status: failing, late, running or ok. text: any part of the name."""
+        question = {"limit": str(_PAGE), "tenant": tenant, "status": status, "text": text}
+        while True:
+            page = self._ask(f"/series?{urlencode(question)}", SeriesPage)
+            yield from page.series
             if page.next is None:
                 return
             question["cursor"] = page.next

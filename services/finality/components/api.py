@@ -40,7 +40,7 @@ def build(launch: Launch) -> ApiService:
             session_routes(gate),
             issuer_routes(gate, gate.issuer, context.api.oidc.callback),
             intake_routes(context, gate, outbox, buckets),
-            alert_routes(gate, gate.noted.listing),
+            alert_routes(gate, gate.noted.listing, gate),
         ]
         drills = partial(past_drills, launch.drills or REPORTS)
         options = ApiOptions(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 from urllib.parse import quote
 
 from finality.core.errors import UsageError
@@ -12,6 +12,7 @@ from finality.core.jobs.outcome import OUTCOMES
 __all__ = ["CURSOR", "OPEN", "Cursor", "JobQuery", "decode_cursor", "encode_cursor", "text_of"]
 
 OPEN = "OPEN"  # stands for jobs without an outcome
+_UNMET = ("VIOLATED", "EXPIRED", "UNPROVEN")
 _ENCODED = re.compile(r"%[0-9A-Fa-f]{2}")
 _IN_KEYS = "-._~:@!$'()*+,;=/"
 CURSOR = "^[0-7][0-9a-f]{15}-[0-9a-f]{1,12}$"
@@ -19,7 +20,7 @@ _CURSOR = re.compile(CURSOR)
 
 
 class Cursor(NamedTuple):
-    """The last job of a page: its place, and its row where several have the same."""
+    """The last job of a page: its place (or its event time, in that order), and its row to break ties."""
 
     place: int
     row: int
@@ -30,6 +31,9 @@ class JobQuery(NamedTuple):
 
     tenants: those whose jobs exist for who asks, None = everybody's. outcome: one of the five, or OPEN. owing: it is
     open and its delta is due. since, until: when it ended, ns UTC, the latter excluded. text: any part of its key.
+    phrase: the same search as `searchable` text, which may instead be part of its name, series or message.
+    series: see `Said.group`. ungrouped: it is in no series. labels: each as `name=value`. parent: a job's key.
+    unmet: it is violated, expired, unproven or overdue. order: by latest change, or by event time (`Said.began`).
     """
 
     tenants: frozenset[str] | None = None
@@ -41,6 +45,13 @@ class JobQuery(NamedTuple):
     since: int | None = None
     until: int | None = None
     text: str = ""
+    phrase: str = ""
+    series: str = ""
+    ungrouped: bool = False
+    labels: tuple[str, ...] = ()
+    parent: str = ""
+    unmet: bool = False
+    order: Literal["change", "time"] = "change"
 
     def takes(self, kind: tuple[str, str, str, str, int]) -> bool:
         """Jobs of this kind meet all conditions but time and text. kind: tenant, source, contract, outcome, owing."""
@@ -52,6 +63,7 @@ class JobQuery(NamedTuple):
             and self.contract in ("", contract)
             and self.outcome in ("", outcome or OPEN)
             and self.owing in (None, bool(owing))
+            and (not self.unmet or bool(owing) or outcome in _UNMET)
         )
 
 

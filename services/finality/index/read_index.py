@@ -1,32 +1,38 @@
 """Answers from the index: pages of jobs, one job, counts. Any number of threads may ask at once.
 
-A page is put together from the newest jobs of each kind that fits. For a time or a text, the newest changes are looked
-through first, for a page of what many jobs have is found soon; then all that fit are sorted.
+`find_jobs.py` holds the queries for lists of jobs, and `find_series.py` those for series.
 """
 
 from __future__ import annotations
 
-import heapq
 import sqlite3
 import time
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
-from itertools import islice
 from pathlib import Path
 from queue import Empty, LifoQueue
 from typing import NamedTuple
 
 from finality.core.errors import Retry
 from finality.core.results.achievement import Achieved
+from finality.index.find_jobs import Found, find_jobs, kinds_of, span_of, sql_list
+from finality.index.find_series import (
+    Period,
+    Run,
+    SeriesQuery,
+    SeriesRow,
+    count_series,
+    find_series,
+    periods_of,
+    recent_runs,
+)
 from finality.index.job_query import Cursor, JobQuery
-from finality.index.said import Said, decode_said
+from finality.index.said import RunState, Said, decode_said
 from finality.index.tables import connect
 
-__all__ = ["IndexReader", "JobKind", "Row"]
+__all__ = ["IndexReader", "JobKind", "Row", "SeriesRuns"]
 
-_MOST_KINDS = 300  # more are not asked one by one
-_LOOKED_AT = 10_000  # newest changes
 _STEPS = 100_000  # of SQLite's machine, between two looks at the time
 _COLUMNS = (
     "jobs.id, jobs.place, entries.partition, entries.number, entries.entry, entries.position, entries.ordinal, "
@@ -65,9 +71,13 @@ class JobKind(NamedTuple):
     contract: str
 
 
-class _Found(NamedTuple):
-    place: int
-    id: int
+class SeriesRuns(NamedTuple):
+    """A series with its latest run by event time, and its recent runs, newest first."""
+
+    tenant: str
+    name: str
+    latest: Row
+    runs: list[Run]
 
 
 class IndexReader:
@@ -110,9 +120,9 @@ class IndexReader:
             self._free.put(base)
 
     def page(self, query: JobQuery, limit: int, after: Cursor | None = None) -> tuple[list[Row], Cursor | None]:
-        """Jobs, newest change first, and where the next page begins; None on the last one."""
+        """Jobs in the query's order, newest first, and where the next page begins; None on the last one."""
         with self._asking() as base:
-            found = _find(base, query, limit + 1, after)
+            found = find_jobs(base, query, limit + 1, after)
             rows = _rows(base, found[:limit])
         return rows, Cursor(found[limit - 1].place, found[limit - 1].id) if len(found) > limit else None
 
@@ -121,7 +131,7 @@ class IndexReader:
         with self._asking(most_s) as base:
             after: Cursor | None = None
             while True:
-                found = _find(base, query, each, after)
+                found = find_jobs(base, query, each, after)
                 if found:
                     yield _rows(base, found)
                 if len(found) < each:
@@ -135,6 +145,19 @@ class IndexReader:
                 f"select {_COLUMNS} from jobs join entries on entries.id = jobs.id where jobs.key = ?", (key,)
             ).fetchone()
         return Row(*row) if row else None
+
+    def series(self, query: SeriesQuery, limit: int, offset: int = 0) -> tuple[list[SeriesRuns], Counter[RunState]]:
+        """Some series, most urgent first, and the number of series by the state of their latest run.
+
+        The numbers ignore the query's status, so that they describe every choice of status.
+        """
+        with self._asking() as base:
+            return _series(base, find_series(base, query, limit, offset)), count_series(base, query)
+
+    def periods(self, tenant: str, series: str, bounds: Sequence[int]) -> list[Period]:
+        """The runs of a series between each two consecutive event times, in ns."""
+        with self._asking() as base:
+            return periods_of(base, tenant, series, bounds)
 
     def since(self, numbers: dict[int, int], limit: int) -> list[Row]:
         """Jobs whose latest entry has a greater index than the one named for its partition, in order of these."""
@@ -175,16 +198,16 @@ class IndexReader:
         """Jobs by outcome, "" = open."""
         found: Counter[str] = Counter()
         with self._asking() as base:
-            kinds = _kinds(base, query)
+            kinds = kinds_of(base, query)
             if query.since is None and query.until is None:
-                for outcome, jobs in base.execute(f"select outcome, jobs from kinds where id in ({_list(kinds)})"):
+                for outcome, jobs in base.execute(f"select outcome, jobs from kinds where id in ({sql_list(kinds)})"):
                     found[outcome] += jobs
                 return found
             outcomes = dict(base.execute("select id, outcome from kinds"))
             wanted = frozenset(kinds)
             for kind, jobs in base.execute(
                 "select kind, count(*) from jobs indexed by jobs_by_end where ended >= ? and ended < ? group by kind",
-                _span(query),
+                span_of(query),
             ):
                 if kind in wanted:
                     found[outcomes[kind]] += jobs
@@ -194,7 +217,7 @@ class IndexReader:
         """How many jobs each contract has with one of these outcomes, by tenant and name."""
         found: Counter[tuple[str, str]] = Counter()
         with self._asking() as base:
-            chosen = frozenset(_kinds(base, query))
+            chosen = frozenset(kinds_of(base, query))
             rows = base.execute("select id, tenant, contract, outcome, jobs from kinds where jobs > 0")
             for number, tenant, contract, outcome, jobs in rows:
                 if number in chosen and outcome in outcomes:
@@ -237,118 +260,17 @@ class IndexReader:
                 base.close()
 
 
-def _kinds(base: sqlite3.Connection, query: JobQuery) -> list[int]:
-    rows = base.execute("select id, tenant, source, contract, outcome, owing from kinds where jobs > 0")
-    return [number for number, *kind in rows if query.takes(tuple(kind))]
-
-
-def _rows(base: sqlite3.Connection, found: Sequence[_Found]) -> list[Row]:
+def _rows(base: sqlite3.Connection, found: Sequence[Found]) -> list[Row]:
     rows = base.execute(
         f"select {_COLUMNS} from jobs join entries on entries.id = jobs.id "
-        f"where jobs.id in ({_list([row.id for row in found])})"
+        f"where jobs.id in ({sql_list([row.id for row in found])})"
     )
     known = {row[0]: Row(*row) for row in rows}
     return [known[row.id] for row in found]
 
 
-def _list(numbers: Sequence[int]) -> str:
-    return ",".join(map(str, numbers))
-
-
-def _span(query: JobQuery) -> tuple[int, int]:
-    least = query.since if query.since is not None else -(2**63)
-    return least, query.until if query.until is not None else 2**63 - 1
-
-
-def _find(base: sqlite3.Connection, query: JobQuery, limit: int, after: Cursor | None) -> list[_Found]:
-    """The newest jobs of a query behind a cursor."""
-    kinds = _kinds(base, query)
-    if not kinds:
-        return []
-    after = after or Cursor(2**63 - 1, 0)
-    if not query.text and query.since is None and query.until is None:
-        return list(islice(_by_change(base, kinds, after), limit))
-    found, last = _among_newest(base, query, kinds, limit, after)
-    if len(found) == limit or last is None:
-        return found
-    older = _with_text if query.text else _by_end
-    return found + older(base, query, kinds, limit - len(found), last)
-
-
-def _some(base: sqlite3.Connection, kinds: list[int]) -> str:
-    """The condition that a job is of these kinds, "" where all are."""
-    every = base.execute("select count(*) from kinds where jobs > 0").fetchone()[0]
-    return "" if len(kinds) == every else f" and kind in ({_list(kinds)})"
-
-
-def _by_change(base: sqlite3.Connection, kinds: list[int], after: Cursor) -> Iterator[_Found]:
-    """Jobs of some kinds, the newest change first."""
-    some = _some(base, kinds)
-    behind = "(place, id) < (?, ?)"
-    if not some or len(kinds) > _MOST_KINDS:
-        sql = f"select place, id from jobs indexed by jobs_by_place where {behind}{some} order by place desc, id desc"
-        return map(_Found._make, base.execute(sql, after))
-    sql = f"select place, id from jobs indexed by jobs_by_kind where kind = ? and {behind} order by place desc, id desc"
-    each = [map(_Found._make, base.execute(sql, (kind, *after))) for kind in kinds]
-    return heapq.merge(*each, reverse=True)
-
-
-def _fitting(base: sqlite3.Connection, query: JobQuery, kinds: list[int]) -> tuple[str, list[object]]:
-    """The conditions of a query, with their values. Keys are ASCII, which is all that SQLite's `lower` knows.
-
-    Sifting in Python would wait for the interpreter at each row, and searches side by side would hold each other up.
-    """
-    conditions = _some(base, kinds)
-    values: list[object] = []
-    if query.since is not None or query.until is not None:
-        conditions += " and ended >= ? and ended < ?"
-        values += _span(query)
-    if query.text:
-        conditions += " and instr(lower(jobs.key), ?)"
-        values.append(query.text.lower())
-    return conditions, values
-
-
-def _among_newest(
-    base: sqlite3.Connection, query: JobQuery, kinds: list[int], limit: int, after: Cursor
-) -> tuple[list[_Found], Cursor | None]:
-    """What the newest changes have of a query, and the last of these changes; None when they are all."""
-    newest = "select place, id from jobs indexed by jobs_by_place where (place, id) < (?, ?)"
-    last = base.execute(f"{newest} order by place desc, id desc limit 1 offset ?", (*after, _LOOKED_AT - 1)).fetchone()
-    conditions, values = _fitting(base, query, kinds)
-    rows = base.execute(
-        f"{newest} and (place, id) >= (?, ?){conditions} order by place desc, id desc limit ?",
-        (*after, *(last or (0, 0)), *values, limit),
-    )
-    return list(map(_Found._make, rows)), Cursor(*last) if last else None
-
-
-def _by_end(base: sqlite3.Connection, query: JobQuery, kinds: list[int], limit: int, after: Cursor) -> list[_Found]:
-    """The newest of all jobs that ended in a time; SQLite sorts them."""
-    rows = base.execute(
-        "select place, id from jobs indexed by jobs_by_end where ended >= ? and ended < ? and (place, id) < (?, ?)"
-        f"{_some(base, kinds)} order by place desc, id desc limit ?",
-        (*_span(query), *after, limit),
-    )
-    return list(map(_Found._make, rows))
-
-
-def _with_text(base: sqlite3.Connection, query: JobQuery, kinds: list[int], limit: int, after: Cursor) -> list[_Found]:
-    """The newest of all jobs whose key has a text in it."""
-    conditions, values = _fitting(base, query, kinds)
-    rows = base.execute(
-        "select place, id from words cross join jobs on jobs.id = words.rowid "
-        f"where words match ? and (place, id) < (?, ?){conditions} order by place desc, id desc limit ?",
-        (_threes(base, query.text.lower()), *after, *values, limit),
-    )
-    return list(map(_Found._make, rows))
-
-
-def _threes(base: sqlite3.Connection, text: str) -> str:
-    """What `words` is asked for a text: all its threes, or for a shorter one any that begins with it."""
-    if len(text) >= 3:
-        parts, how = [text[at : at + 3] for at in range(len(text) - 2)], " AND "
-    else:
-        rows = base.execute("select term from threes where term >= ? and term < ?", (text, text + "\x7f"))
-        parts, how = [term for (term,) in rows] or [text], " OR "
-    return how.join(['"' + part.replace('"', '""') + '"' for part in dict.fromkeys(parts)])
+def _series(base: sqlite3.Connection, rows: Sequence[SeriesRow]) -> list[SeriesRuns]:
+    latest = _rows(base, [Found(0, row.latest) for row in rows])
+    return [
+        SeriesRuns(row.tenant, row.name, job, recent_runs(base, row.id)) for row, job in zip(rows, latest, strict=True)
+    ]

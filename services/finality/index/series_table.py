@@ -4,19 +4,21 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable
+from typing import Literal
 
 from finality.index.said import RunState, Said, searchable
 
-__all__ = ["STATUSES", "STATUS_OF", "adopt_missed", "refresh_series", "series_id"]
+__all__ = ["STATUSES", "STATUS_OF", "Status", "adopt_missed", "refresh_series", "series_id"]
 
-STATUSES = ("failing", "late", "running", "ok")  # The most urgent comes first.
-STATUS_OF: dict[RunState, str] = {
+Status = Literal["failing", "late", "running", "ok"]
+STATUSES: tuple[Status, ...] = ("failing", "late", "running", "ok")  # The most urgent comes first.
+STATUS_OF: dict[RunState, Status] = {  # The worst state comes first.
     "failed": "failing",
     "expired": "failing",
     "missed": "late",
     "overdue": "late",
-    "running": "running",
     "unproven": "ok",
+    "running": "running",
     "cancelled": "ok",
     "succeeded": "ok",
 }

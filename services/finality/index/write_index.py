@@ -15,9 +15,20 @@ from finality.core.results.achievement import Achieved, verdict_of
 from finality.core.results.read_model import LatestEntry
 from finality.index.said import Said, decode_said
 from finality.index.series_table import adopt_missed, refresh_series, series_id
-from finality.index.tables import place_of, words_of
+from finality.index.tables import END, place_of, words_of
 
-__all__ = ["Change", "Ended", "IndexWriter", "Mark", "Said", "change_of", "count_ended", "ended_of", "remembered"]
+__all__ = [
+    "END",
+    "Change",
+    "Ended",
+    "IndexWriter",
+    "Mark",
+    "Said",
+    "change_of",
+    "count_ended",
+    "ended_of",
+    "remembered",
+]
 
 _WORDS = ("delta", "outcome", "amendment")
 _KEPT_S = 8 * 86_400  # seconds of log time whose jobs are counted

@@ -35,7 +35,7 @@ def client(tmp_path_factory: pytest.TempPathFactory) -> Iterator[TestClient[Any]
         session_routes(gate.gate),
         issuer_routes(gate.gate, None),
         intake_routes(Context(sites={}), gate.gate, Outbox({}, Names(), lambda: "")),
-        alert_routes(gate.gate, gate.gate.noted.listing),
+        alert_routes(gate.gate, gate.gate.noted.listing, gate.gate),
     ]
     case = ApiCase(tmp_path_factory.mktemp("index"), (), more=more)
     with case.client() as found:

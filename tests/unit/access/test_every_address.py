@@ -27,6 +27,8 @@ from support.api.gate_case import GateCase
 
 OPEN_TO_ALL = {("post", "/api/v1/session"), ("delete", "/api/v1/session")}
 FOR_OPERATORS = {("put", "/api/v1/contracts"), ("get", "/api/v1/dead-letters"), ("post", "/api/v1/events/{source}")}
+FOR_OPERATORS |= {("post", "/api/v1/silences"), ("delete", "/api/v1/silences/{ident}")}
+FOR_OPERATORS |= {(method, "/api/v1/job-alerts/{ident}/acknowledgement") for method in ("put", "delete")}
 ENDLESS = "/api/v1/events/stream"
 JOB = "acme/canonical/nightly/training/churn-0309"
 
@@ -43,6 +45,7 @@ class Door(NamedTuple):
         """text: a token."""
         place = path.replace("{key}", self.job.replace("%", "%25")).replace("{source}", "canonical")
         bodies = {"/api/v1/contracts": {"text": str(CONTRACT)}, "/api/v1/events/{source}": {"job": self.job}}
+        bodies["/api/v1/silences"] = {"tenant": "acme", "contract": "c", "reason": "r", "minutes": 1}
         sent = {"authorization": f"Bearer {text}"} if text else {}
         body = None if method == "get" else bodies.get(path, {})
         return self.client.request(method, place, json=body, headers=sent | headers)
@@ -69,7 +72,7 @@ def door(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Door]:
     for routes in (
         session_routes(gate.gate),
         intake_routes(Context(sites={}), gate.gate, outbox),
-        alert_routes(gate.gate, gate.gate.noted.listing),
+        alert_routes(gate.gate, gate.gate.noted.listing, gate.gate),
     ):
         case.app.register(routes)
     with case.client() as client:

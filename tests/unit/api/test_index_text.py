@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from finality.index import read_index
+from finality.index import find_jobs
 from finality.index.job_query import JobQuery, text_of
 from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
@@ -26,7 +26,7 @@ def said(name: str, number: int) -> Change:
 
 @pytest.fixture
 def reader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[IndexReader]:
-    monkeypatch.setattr(read_index, "_LOOKED_AT", 20)  # newest jobs that are looked through first
+    monkeypatch.setattr(find_jobs, "_LOOKED_AT", 20)  # newest jobs that are looked through first
     writer = IndexWriter(open_tables(tmp_path / "i", "h"))
     writer.write([said(name, number) for number, name in enumerate([*IDS, *map(str, range(1000, 1100))])], {})
     made = IndexReader(tmp_path / "i")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import binascii
 from collections.abc import Mapping
-from typing import NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol
 
 import msgspec
 
@@ -136,6 +136,10 @@ class Gate:
         if self._keeper.register.session(text, self._clock.wall_ns()) is not None:
             ident, _ = parts_of(text) or ("", "")
             self._keeper.say(SESSION, ident, None)
+
+    def say(self, kind: str, ident: str, says: dict[str, Any] | None, ends: int = 0) -> None:
+        """Write a note for a caller, and return when the site has stored it. Raises `DependencyError`."""
+        self._keeper.say(kind, ident, says, ends)
 
     def close(self) -> None:
         """Free what is open."""

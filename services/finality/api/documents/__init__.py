@@ -8,7 +8,14 @@ from __future__ import annotations
 
 import msgspec
 
-from finality.api.documents.alerts import AlertedJob, JobAlert, SilenceRow
+from finality.api.documents.alerts import (
+    Acknowledged,
+    AcknowledgementAsked,
+    AlertedJob,
+    JobAlert,
+    SilenceAsked,
+    SilenceRow,
+)
 from finality.api.documents.contracts import (
     CheckedContract,
     ContractFault,
@@ -23,6 +30,7 @@ from finality.api.documents.contracts import (
 )
 from finality.api.documents.jobs import ContractState, HistoryEntry, Job, JobPage, OrderRow, Proof, Verdict
 from finality.api.documents.scaling import AchievedRow, Achievement, DecisionRow, FleetRow, RuleRow
+from finality.api.documents.series import Limit, Series, SeriesAction, SeriesDay, SeriesDetail, SeriesPage, SeriesRun
 from finality.api.documents.sites import (
     Alert,
     BrokenContract,
@@ -38,6 +46,8 @@ from finality.api.documents.sites import (
 __all__ = [
     "AchievedRow",
     "Achievement",
+    "Acknowledged",
+    "AcknowledgementAsked",
     "Alert",
     "AlertedJob",
     "BrokenContract",
@@ -55,6 +65,7 @@ __all__ = [
     "Job",
     "JobAlert",
     "JobPage",
+    "Limit",
     "MissedRun",
     "OrderRow",
     "Partition",
@@ -64,6 +75,13 @@ __all__ = [
     "RehearsalAsked",
     "RehearsedJob",
     "RuleRow",
+    "Series",
+    "SeriesAction",
+    "SeriesDay",
+    "SeriesDetail",
+    "SeriesPage",
+    "SeriesRun",
+    "SilenceAsked",
     "SilenceRow",
     "SiteRow",
     "Summary",

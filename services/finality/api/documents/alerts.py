@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import msgspec
 
-__all__ = ["AlertedJob", "JobAlert", "SilenceRow"]
+__all__ = ["Acknowledged", "AcknowledgementAsked", "AlertedJob", "JobAlert", "SilenceAsked", "SilenceRow"]
 
 
 class AlertedJob(msgspec.Struct, kw_only=True):
@@ -19,11 +21,39 @@ class AlertedJob(msgspec.Struct, kw_only=True):
     attempts: int | None
     proof: str = ""
     text: str = ""
+    name: str = ""
+    series: str = ""
+    message: str = ""
+    url: str = ""
+
+
+class Acknowledged(msgspec.Struct, kw_only=True):
+    """Who has taken on an alert, and when."""
+
+    owner: str
+    at: str
+    comment: str
+
+
+class AcknowledgementAsked(msgspec.Struct, forbid_unknown_fields=True):
+    """A request to acknowledge an alert."""
+
+    comment: Annotated[str, msgspec.Meta(max_length=200)] = ""
+
+
+class SilenceAsked(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
+    """A request for a silence that starts now. Give a contract, a series or both. All names are exact, not patterns."""
+
+    tenant: Annotated[str, msgspec.Meta(min_length=1, max_length=200)]
+    reason: Annotated[str, msgspec.Meta(min_length=1, max_length=200)]
+    minutes: Annotated[int, msgspec.Meta(ge=1, le=30 * 24 * 60)]
+    contract: Annotated[str, msgspec.Meta(max_length=200)] = ""
+    series: Annotated[str, msgspec.Meta(max_length=256)] = ""
 
 
 class JobAlert(msgspec.Struct, kw_only=True):
     """An open alert on jobs: one for each contract and cause (docs/ALERTS.md). jobs: how many. silence: the id of the
-    one that covers it now, ""."""
+    one that covers it now, "". series: set if the alert is grouped by series."""
 
     id: str
     cause: str
@@ -33,11 +63,13 @@ class JobAlert(msgspec.Struct, kw_only=True):
     opened: str
     silence: str
     worst: list[AlertedJob]
+    series: str = ""
+    acknowledged: Acknowledged | None = None
 
 
 class SilenceRow(msgspec.Struct, kw_only=True):
     """A silence that is not over. tenant, contract: patterns. every, zone, lasts: when it comes back, and for how long;
-    "" for one that does not."""
+    "" for one that does not. series: the only series that it covers, or "" for all."""
 
     id: str
     tenant: str
@@ -50,3 +82,4 @@ class SilenceRow(msgspec.Struct, kw_only=True):
     ends: str
     lasts: str
     is_on: bool
+    series: str = ""

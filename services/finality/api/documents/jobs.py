@@ -6,15 +6,22 @@ from typing import Any, Literal
 
 import msgspec
 
-__all__ = ["ContractState", "HistoryEntry", "Job", "JobPage", "OrderRow", "Proof", "Verdict"]
+__all__ = ["ContractState", "HistoryEntry", "Job", "JobPage", "OrderRow", "Proof", "RunState", "Verdict"]
 
 Outcome = Literal["SATISFIED", "VIOLATED", "EXPIRED", "CANCELLED", "UNPROVEN", ""]
+RunState = Literal["succeeded", "failed", "expired", "missed", "cancelled", "unproven", "overdue", "running", ""]
 
 
 class Job(msgspec.Struct, kw_only=True):
     """The last word on a job, as lists have it. outcome "": it is open. delta: what it still lacks, item to UNMET,
     UNKNOWN or ERROR; expected and actual: what was owed and what is shown of these items. due: the delta is due, not
-    merely not there yet. changed: when that was certified."""
+    merely not there yet. changed: when that was certified.
+
+    name: the last part of the key. display_name: the name that its source gave it, else its series, else `name`.
+    group: the series under which it is listed, which is `series`, else the name from its source, else "". message, url:
+    its source's error text and link; treat both as untrusted. time: the event time that orders runs, normally its
+    start. Jobs from before fold version 3 have no series, labels, message, url, metrics or parent.
+    """
 
     key: str
     tenant: str
@@ -33,10 +40,22 @@ class Job(msgspec.Struct, kw_only=True):
     changed: str
     partition: int
     index: int
+    display_name: str = ""
+    series: str = ""
+    labels: dict[str, str] = {}
+    message: str = ""
+    url: str = ""
+    group: str = ""
+    state: RunState = ""
+    time: str = ""
+    duration_s: float | None = None
+    attempts: int | None = None
+    metrics: dict[str, str] = {}
+    parent: str = ""
 
 
 class JobPage(msgspec.Struct, kw_only=True):
-    """Some jobs, newest change first. next: cursor of the next page, null on the last one."""
+    """Some jobs, newest first. next: cursor of the next page, null on the last one."""
 
     jobs: list[Job]
     next: str | None
@@ -65,6 +84,7 @@ class ContractState(msgspec.Struct, kw_only=True):
     contract: name and version, both "" for none. reason: of the end, "" where its source gives none. probe: what the
     contract's liveness probe answers, while that fails and the job is open, else "". proven: false if the job's
     entries have expired from the certified log. The state then comes from the saved state, and the proof is empty.
+    slot: the time for which it was scheduled. The other fields from `display_name` on are those of `Job`.
     """
 
     key: str
@@ -85,6 +105,16 @@ class ContractState(msgspec.Struct, kw_only=True):
     proof: Proof
     probe: str = ""
     proven: bool = True
+    display_name: str = ""
+    series: str = ""
+    labels: dict[str, str] = {}
+    message: str = ""
+    url: str = ""
+    group: str = ""
+    state: RunState = ""
+    metrics: dict[str, str] = {}
+    parent: str = ""
+    slot: str = ""
 
 
 class OrderRow(msgspec.Struct, kw_only=True):

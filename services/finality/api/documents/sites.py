@@ -67,10 +67,10 @@ class Alert(msgspec.Struct, kw_only=True):
 
 class Summary(msgspec.Struct, kw_only=True):
     """The first page. outcomes: jobs that ended in the last 24 hours, by outcome. broken: by contract, the jobs whose
-    last word is a missed contract, newest first, at most five each; more: how many there are in all. owing: the newest
-    20 open jobs whose delta is due, of `all_owing`. unproven: jobs with that outcome, of any day. sites: empty while
-    they cannot be asked; then `alerts` is not known either. behind: seconds since the newest certified entry that this
-    answer knows, null without any."""
+    last word is a missed contract, at most five each, newest first by event time; more: how many there are in all.
+    owing: the newest 20 open jobs whose delta is due, of `all_owing`. unproven: jobs with that outcome, of any day.
+    sites: empty while they cannot be asked; then `alerts` is not known either. behind: seconds since the newest
+    certified entry that this answer knows, null without any."""
 
     outcomes: dict[str, int]
     open: int

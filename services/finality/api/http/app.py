@@ -11,7 +11,7 @@ from litestar.openapi.plugins import JsonRenderPlugin
 from litestar.openapi.spec import Components
 
 from finality.api.access.session_routes import SignIn
-from finality.api.documents import ContractText, RehearsalAsked
+from finality.api.documents import AcknowledgementAsked, ContractText, RehearsalAsked, SilenceAsked
 from finality.api.http.given import Given
 from finality.api.http.key_paths import KeyPaths
 from finality.api.http.limits import BODY
@@ -26,6 +26,7 @@ from finality.api.routes.job import job_routes
 from finality.api.routes.jobs import jobs_routes
 from finality.api.routes.pages import page_routes
 from finality.api.routes.scaling import scaling_routes
+from finality.api.routes.series import series_routes
 from finality.api.routes.sites import site_routes
 from finality.api.routes.streams import stream_routes
 from finality.api.routes.summary import summary_routes
@@ -38,7 +39,7 @@ ROOT = "/api/v1"
 
 def build_app(given: Given, access: Access, more: Sequence[Any] = ()) -> KeyPaths:
     """The API. more: further route handlers or routers, such as the dashboard's."""
-    about_jobs = (jobs_routes, job_routes, export_routes, stream_routes, summary_routes)
+    about_jobs = (series_routes, jobs_routes, job_routes, export_routes, stream_routes, summary_routes)
     parts = (*about_jobs, site_routes, drill_routes, contract_routes, expected_routes, scaling_routes)
     handlers = [handler for part in parts for handler in part(given)]
     app = KeyPaths(
@@ -60,7 +61,8 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = ()) -> KeyPath
         logging_config=None,
     )
     schemas = app.openapi_schema.components.schemas
-    for kind in (ContractText, RehearsalAsked, SignIn):  # Litestar leaves out that they forbid unknown members
+    # Litestar leaves out that these forbid unknown members.
+    for kind in (AcknowledgementAsked, ContractText, RehearsalAsked, SignIn, SilenceAsked):
         if kind.__name__ in schemas:
             schemas[kind.__name__].additional_properties = False
     return app

@@ -25,6 +25,7 @@ class Given(NamedTuple):
     seconds. apply: the number of its command, and warnings. drills: as `past_drills` has them. takeovers: as
     `takeovers_of` has them. letters: the newest first, each with its source's topic. noted: what others say of jobs.
     ticks: the site's log time goes on by itself. fleets: of the configuration.
+    contracts_soon: like `contracts`, but gives up quickly; None if `contracts` never waits.
     """
 
     site: str
@@ -41,3 +42,4 @@ class Given(NamedTuple):
     noted: Noted
     ticks: Callable[[], bool]
     fleets: Mapping[str, FleetOptions]
+    contracts_soon: Callable[[], list[Applied]] | None = None

@@ -5,11 +5,12 @@
 | requests of one visitor | 500 a second, 1,000 at once after a quiet time | 429 with `Retry-After` |
 | body of a request | 1 MB; events to try a contract on: 8 MB | 413 |
 | time for an answer from the index | 5 s | 503 |
-| jobs of a page | 1,000 | 400 |
+| jobs of a page; series of a page | 1,000; 200 | 400 |
 | contracts tried on events at once | 1 | 429 |
 | jobs of a dry run, dead letters that are shown | 1,000 | the rest is counted, or left out |
 | exports at once; time of one | 4; 10 minutes | 429; it breaks off |
 | streams at once | 1,000 | 503 |
+| silences of a tenant | 500 | 400 |
 | partitions computed again at once; time of one | 1; 10 minutes | 429; 503 |
 """
 
@@ -28,6 +29,8 @@ __all__ = [
     "PAGE",
     "PAGE_MOST",
     "REHEARSED",
+    "SERIES_MOST",
+    "SILENCES",
     "STREAMS",
     "VERIFY_S",
     "Rate",
@@ -41,6 +44,8 @@ LETTERS = 1_000
 PAGE = 50
 PAGE_MOST = 1_000
 REHEARSED = 1_000
+SERIES_MOST = 200
+SILENCES = 500
 STREAMS = 1_000
 VERIFY_S = 600.0
 _EACH_SECOND = 500.0

@@ -13,18 +13,17 @@ from finality.core.hashing import entry_hash
 from finality.core.job_key import parse_job_key
 from finality.core.log.read_entries import CertifiedEntry
 from finality.index.read_index import Row
+from finality.index.said import Said, decode_said
 from finality.index.tables import changed_ms, place_of
-from finality.index.write_index import Change, Said
+from finality.index.write_index import Change
 from finality.site.promises.orders import Done
 
-__all__ = ["history_entry", "job_of", "job_of_change", "order_of", "proof_of", "proof_of_row", "state_of"]
-
-_said = msgspec.json.Decoder(Said)
+__all__ = ["history_entry", "job_of", "job_of_change", "order_of", "proof_of", "proof_of_row", "seconds_of", "state_of"]
 
 
 def job_of(row: Row) -> Job:
     """A job as lists have it."""
-    return _job(_said.decode(row.entry), row.place, row.partition, row.number)
+    return _job(row.said, row.place, row.partition, row.number)
 
 
 def job_of_change(change: Change) -> Job:
@@ -53,7 +52,21 @@ def _job(said: Said, place: int, partition: int, number: int) -> Job:
         changed=time_of_ms(changed_ms(place)),
         partition=partition,
         index=number,
+        time=time_of(said.began or None),
+        duration_s=seconds_of(said.took),
+        attempts=said.attempts,
+        **_described(said),
     )
+
+
+def seconds_of(nanoseconds: float | None) -> float | None:
+    """A duration in seconds, to the millisecond."""
+    return None if nanoseconds is None else round(nanoseconds / 1e9, 3)
+
+
+def _described(said: Said) -> dict[str, Any]:
+    names = ("display_name", "series", "labels", "message", "url", "group", "state", "metrics", "parent")
+    return {name: getattr(said, name) for name in names}
 
 
 def _of(items: Mapping[str, str], delta: Mapping[str, str]) -> dict[str, str]:
@@ -91,10 +104,10 @@ def proof_of(one: CertifiedEntry, partition: int, site: str) -> Proof:
     return _proof(site, partition, one.number, one.entry, *rest)
 
 
-def state_of(entry: bytes, proof: Proof) -> ContractState:
-    """What a job owes, shows and lacks, by its latest entry."""
+def state_of(entry: bytes, proof: Proof, inherited: bytes | None = None) -> ContractState:
+    """A job's requirements and results, from its latest entry and the fields of `Row.inherited`."""
     document = msgspec.json.decode(entry)
-    said = _said.decode(entry)
+    said = decode_said(entry, inherited)
     return ContractState(
         key=said.job,
         phase=said.phase,
@@ -107,11 +120,13 @@ def state_of(entry: bytes, proof: Proof) -> ContractState:
         due=said.due,
         marks=list(said.marks),
         reason=document.get("reason", ""),
-        created=time_of(document.get("created")),
-        started=time_of(document.get("start")),
+        created=time_of(said.created),
+        started=time_of(said.start),
         ended=time_of(said.ended),
-        attempts=document.get("attempts"),
+        attempts=said.attempts,
         proof=proof,
+        slot=time_of(said.slot),
+        **_described(said),
     )
 
 
@@ -119,7 +134,7 @@ def unproven_state_of(row: Row, site: str) -> ContractState:
     """The same for a row from the saved state. The proof is empty, not null, so that typed clients can read it."""
     numbers = {"partition": row.partition, "index": 0, "position": 0, "ordinal": 0, "epoch": 0, "term": 0}
     empty = Proof(site=site, entry="", entry_hash="", previous_chain="", chain="", voters=[], **numbers)
-    return msgspec.structs.replace(state_of(row.entry, empty), proven=False)
+    return msgspec.structs.replace(state_of(row.entry, empty, row.inherited), proven=False)
 
 
 def order_of(ident: str, done: Done) -> OrderRow:

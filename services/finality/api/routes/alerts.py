@@ -1,34 +1,61 @@
-"""Alerts on jobs, and silences, for those who see their tenants."""
+"""Job alerts, their acknowledgements, and silences. A caller sees and changes only those of its own tenants."""
 
 from __future__ import annotations
 
+import re
 import time
-from typing import Any
+from collections.abc import Mapping
+from secrets import token_hex
+from typing import Annotated, Any, Protocol
 
 import msgspec
-from litestar import Request, Router, get
+from litestar import Request, Router, delete, get, post, put
+from litestar.exceptions import NotFoundException, PermissionDeniedException
+from litestar.handlers import HTTPRouteHandler
+from litestar.params import JSONBody, Parameter
 
-from finality.alerting.listing import Listing, alert_row, silence_row
-from finality.alerting.silences import Silence
-from finality.api.documents import JobAlert, SilenceRow
+from finality.alerting.administer import check_silence
+from finality.alerting.listing import Listed, Listing, alert_row, silence_row
+from finality.alerting.silences import SILENCE, Silence
+from finality.api.documents import Acknowledged, AcknowledgementAsked, JobAlert, SilenceAsked, SilenceRow
+from finality.api.http.limits import SILENCES
+from finality.api.http.methods import with_options
+from finality.api.http.moments import time_of_ms
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import doorkeeper, visitor_of
+from finality.api.http.visitors import doorkeeper, must_be, visitor_of
+from finality.api.noted import Noted
 from finality.api.visitor import Access, Visitor
+from finality.core.contracts.glob import Glob
+from finality.core.errors import UsageError
+from finality.site.promises.acknowledgements import ACKNOWLEDGEMENT, Acknowledgement
 
-__all__ = ["alert_routes"]
+__all__ = ["NoteWriter", "alert_routes"]
 
+_ACKNOWLEDGED_MS = 30 * 86_400_000
+_OWNER = 200  # characters
 Ask = Request[Any, Any, Any]
+Id = Annotated[str, Parameter(max_length=200)]
 
 
-def alert_routes(access: Access, listing: Listing) -> Router:
-    """`/api/v1/job-alerts` and `/api/v1/silences`."""
+class NoteWriter(Protocol):
+    """Reads and writes the notes; see `Gate`."""
+
+    @property
+    def noted(self) -> Noted:
+        """The notes, including what `say` has written."""
+
+    def say(self, kind: str, ident: str, says: dict[str, Any] | None, ends: int = 0) -> None:
+        """Write a note, or withdraw it with None. ends: ns UTC."""
+
+
+def alert_routes(access: Access, listing: Listing, notes: NoteWriter | None = None) -> Router:
+    """`/api/v1/job-alerts` and `/api/v1/silences`. Without `notes` they are read-only."""
 
     @get("/job-alerts", summary="List job alerts", responses=may_answer(), sync_to_thread=False)
     def job_alerts(request: Ask) -> list[JobAlert]:
         """Lists open job alerts, newest first."""
-        visitor = visitor_of(request)
-        rows = [row for row in listing.alerts(_now()) if visitor.sees(row.alert.tenant)]
-        return msgspec.convert(list(map(alert_row, rows)), list[JobAlert])
+        visitor, known = visitor_of(request), notes.noted.acknowledgements if notes else {}
+        return [_alert(row, known) for row in listing.alerts(_now()) if visitor.sees(row.alert.tenant)]
 
     @get("/silences", summary="List silences", responses=may_answer(), sync_to_thread=False)
     def silences(request: Ask) -> list[SilenceRow]:
@@ -39,11 +66,106 @@ def alert_routes(access: Access, listing: Listing) -> Router:
                 found.append({**silence_row(ident, row, _now()), "tenant": tenant})
         return msgspec.convert(found, list[SilenceRow])
 
-    return Router("/api/v1", route_handlers=[job_alerts, silences], guards=[doorkeeper(access)])
+    handlers = [job_alerts, silences]
+    if notes is not None:
+        add, remove = _silence_routes(listing, notes)
+        handlers = [job_alerts, *with_options(silences, add), remove, *_acknowledgement_routes(listing, notes)]
+    return Router("/api/v1", route_handlers=handlers, guards=[doorkeeper(access)])
+
+
+def _silence_routes(listing: Listing, notes: NoteWriter) -> tuple[HTTPRouteHandler, HTTPRouteHandler]:
+    @post("/silences", summary="Add a silence", responses=may_answer(403, 413), sync_to_thread=True)
+    def add_silence(request: Ask, data: JSONBody[SilenceAsked]) -> SilenceRow:
+        """Suppresses the notifications of a contract or a series from now on. Requires the operator role."""
+        visitor, now = _operator(request), _now()
+        if not visitor.sees(data.tenant):
+            raise PermissionDeniedException(f"{visitor.name} does not have permission to silence tenant {data.tenant}")
+        silence = _silence(data, visitor, now)
+        if sum(row.tenant == silence.tenant and row.ends > now for row in listing.silences.values()) >= SILENCES:
+            raise UsageError(f"tenant {data.tenant} already has {SILENCES} silences; end some of them first")
+        ident = token_hex(4)
+        notes.say(SILENCE, ident, msgspec.to_builtins(silence), silence.ends * 10**6)
+        return msgspec.convert(silence_row(ident, silence, now), SilenceRow)
+
+    @delete("/silences/{ident:str}", summary="End a silence", responses=may_answer(403, 404), sync_to_thread=True)
+    def end_silence(request: Ask, ident: Id) -> None:
+        """Ends a silence now. Requires the operator role for every tenant that the silence can cover."""
+        visitor, row = _operator(request), listing.silences.get(ident)
+        if row is None or not _tenant_for(visitor, row):
+            raise NotFoundException("no silence has this id")
+        if visitor.tenants is not None and not (Glob(row.tenant).exact or row.tenant in map(_exactly, visitor.tenants)):
+            raise PermissionDeniedException("this silence can cover other tenants; ask an operator of all tenants")
+        notes.say(SILENCE, ident, None)
+
+    return add_silence, end_silence
+
+
+def _acknowledgement_routes(listing: Listing, notes: NoteWriter) -> list[HTTPRouteHandler]:
+    path = "/job-alerts/{ident:str}/acknowledgement"
+
+    def open_alert(visitor: Visitor, ident: str) -> Listed:
+        for row in listing.alerts(_now()):
+            if row.alert.id == ident and visitor.sees(row.alert.tenant):
+                return row
+        raise NotFoundException("no open job alert has this id")
+
+    @put(path, summary="Acknowledge a job alert", responses=may_answer(403, 404, 413), sync_to_thread=True)
+    def acknowledge(request: Ask, ident: Id, data: JSONBody[AcknowledgementAsked]) -> JobAlert:
+        """Records that the caller is handling an open alert, which stops its reminders. Requires the operator role."""
+        visitor, now = _operator(request), _now()
+        row = open_alert(visitor, ident)
+        note = Acknowledgement(row.alert.opened, visitor.name[:_OWNER], now, data.comment)
+        notes.say(ACKNOWLEDGEMENT, ident, msgspec.to_builtins(note), (now + _ACKNOWLEDGED_MS) * 10**6)
+        return _alert(row, {ident: note})
+
+    @delete(path, summary="Withdraw an acknowledgement", responses=may_answer(403, 404), sync_to_thread=True)
+    def withdraw_acknowledgement(request: Ask, ident: Id) -> None:
+        """Marks an open alert as unacknowledged again. Requires the operator role."""
+        open_alert(_operator(request), ident)
+        notes.say(ACKNOWLEDGEMENT, ident, None)
+
+    return with_options(acknowledge, withdraw_acknowledgement)
+
+
+def _operator(request: Ask) -> Visitor:
+    visitor = visitor_of(request)
+    must_be(visitor, "operator")
+    return visitor
+
+
+def _alert(row: Listed, acknowledgements: Mapping[str, Acknowledgement]) -> JobAlert:
+    alert, note = msgspec.convert(alert_row(row), JobAlert), acknowledgements.get(row.alert.id)
+    if note is not None and note.covers(row.alert.opened):
+        alert.acknowledged = Acknowledged(owner=note.owner, at=time_of_ms(note.at), comment=note.comment)
+    return alert
+
+
+def _silence(asked: SilenceAsked, visitor: Visitor, now: int) -> Silence:
+    if not asked.contract and not asked.series:
+        raise UsageError("a silence needs a contract or a series")
+    fields = {
+        "tenant": _exactly(asked.tenant),
+        "contract": _exactly(asked.contract) or "*",
+        "series": asked.series,
+        "reason": asked.reason,
+        "owner": visitor.name[:_OWNER],
+        "begins": now,
+        "ends": now + asked.minutes * 60_000,
+    }
+    silence = msgspec.convert(fields, Silence)
+    if getattr(silence, "series", "") != asked.series:  # Ignoring the series would silence far more than was asked.
+        raise UsageError("alerts are grouped by contract, so one series cannot be silenced; silence its contract")
+    check_silence(silence, now)
+    return silence
+
+
+def _exactly(name: str) -> str:
+    """The pattern that matches only this name, so that a name such as `*` cannot reach other tenants."""
+    return re.sub(r"[*?[]", r"[\g<0>]", name)
 
 
 def _tenant_for(visitor: Visitor, row: Silence) -> str:
-    """The pattern for who sees everybody; for others their own tenants that it covers, "" where it covers none."""
+    """The pattern for a caller who sees all tenants. Others get their own tenants that it covers, which may be none."""
     if visitor.tenants is None:
         return row.tenant
     return ", ".join(name for name in sorted(visitor.tenants) if row.covers_tenant(name))

@@ -10,7 +10,7 @@ from threading import BoundedSemaphore
 from typing import Any
 
 import msgspec
-from litestar import Request, get
+from litestar import get
 from litestar.exceptions import TooManyRequestsException
 from litestar.handlers import HTTPRouteHandler
 from litestar.openapi.datastructures import ResponseSpec
@@ -21,8 +21,7 @@ from finality.api.http.given import Given
 from finality.api.http.limits import EXPORT_S, EXPORTS
 from finality.api.http.problems import may_answer
 from finality.api.http.show_jobs import job_of
-from finality.api.http.visitors import visitor_of
-from finality.api.routes.jobs import Outcome, Owing, Since, Text, Until, Word, query_of
+from finality.api.routes.jobs import FILTERS, Filters
 from finality.index.job_query import JobQuery
 
 __all__ = ["export_routes"]
@@ -57,39 +56,17 @@ def export_routes(given: Given) -> Sequence[HTTPRouteHandler]:
             headers={"Content-Disposition": f'attachment; filename="{name}"', "Cache-Control": "no-store"},
         )
 
-    @get("/jobs.csv", summary="Export as CSV", responses=_responses(_CSV), media_type=_CSV, sync_to_thread=True)
-    def as_csv(
-        request: Request[Any, Any, Any],
-        tenant: Word = "",
-        source: Word = "",
-        contract: Word = "",
-        outcome: Outcome = "",
-        owing: Owing = None,
-        since: Since = None,
-        until: Until = None,
-        text: Text = "",
-    ) -> Stream:
-        """Exports all matching jobs as CSV. A cell that looks like a formula is prefixed with an apostrophe."""
-        query = query_of(visitor_of(request), tenant, source, contract, outcome, owing, since, until, text)
-        return export(query, _table, _rows([_COLUMNS]), _CSV, "jobs.csv")
+    shared: dict[str, Any] = {"dependencies": FILTERS, "sync_to_thread": True}
 
-    @get(
-        "/jobs.ndjson", summary="Export as NDJSON", responses=_responses(_LINES), media_type=_LINES, sync_to_thread=True
-    )
-    def as_lines(
-        request: Request[Any, Any, Any],
-        tenant: Word = "",
-        source: Word = "",
-        contract: Word = "",
-        outcome: Outcome = "",
-        owing: Owing = None,
-        since: Since = None,
-        until: Until = None,
-        text: Text = "",
-    ) -> Stream:
+    @get("/jobs.csv", summary="Export as CSV", responses=_responses(_CSV), media_type=_CSV, **shared)
+    def as_csv(filters: Filters) -> Stream:
+        """Exports all matching jobs as CSV. A cell that looks like a formula is prefixed with an apostrophe."""
+        return export(filters, _table, _rows([_COLUMNS]), _CSV, "jobs.csv")
+
+    @get("/jobs.ndjson", summary="Export as NDJSON", responses=_responses(_LINES), media_type=_LINES, **shared)
+    def as_lines(filters: Filters) -> Stream:
         """Exports all matching jobs, one JSON document per line."""
-        query = query_of(visitor_of(request), tenant, source, contract, outcome, owing, since, until, text)
-        return export(query, _documents, b"", _LINES, "jobs.ndjson")
+        return export(filters, _documents, b"", _LINES, "jobs.ndjson")
 
     return [as_csv, as_lines]
 
@@ -124,5 +101,5 @@ def _cell(value: object) -> str:
         value = " ".join(value)
     elif isinstance(value, bool):
         value = "true" if value else "false"
-    text = str(value)
-    return f"'{text}" if text.startswith(_FORMULA) else text
+    text = "" if value is None else str(value)
+    return f"'{text}" if text.startswith(_FORMULA) or text.lstrip().startswith(_FORMULA) else text

@@ -22,7 +22,7 @@ from finality.api.visitor import Visitor
 from finality.core.job_key import is_job_key, parse_job_key
 from finality.index.read_index import Row
 
-__all__ = ["job_routes"]
+__all__ = ["job_routes", "require_current"]
 
 _NONE = "no job has this key"
 _WAIT = {"Retry-After": "10"}
@@ -49,11 +49,12 @@ def visible_job(given: Given, visitor: Visitor, segment: str) -> tuple[str, Row]
             row = given.jobs.job(key)
             if row is not None:
                 return key, row
-    _require_current(catching_up)
+    require_current(catching_up)
     raise NotFoundException(_NONE)
 
 
-def _require_current(catching_up: str) -> None:
+def require_current(catching_up: str) -> None:
+    """Raise 503 while the index is catching up, because it may still find what is missing."""
     if catching_up:
         raise ServiceUnavailableException(f"{catching_up}; retry in a moment", headers={"Retry-After": "2"})
 
@@ -78,8 +79,8 @@ def job_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         """Returns a job's requirements, actual values, unmet requirements and proof."""
         job, row = visible_job(given, visitor_of(request), key)
         if row.chain is not None:
-            return _with_probe(given, state_of(row.entry, proof_of_row(row, given.site)))
-        _require_current(given.jobs.catching_up)  # It may still find the proof.
+            return _with_probe(given, state_of(row.entry, proof_of_row(row, given.site), row.inherited))
+        require_current(given.jobs.catching_up)  # It may still find the proof.
         if b'"expected":' in row.entry:  # The index has already searched the retained log for it.
             return _with_probe(given, unproven_state_of(row, given.site))
         # An earlier release took this row from the saved state, and the retained log may still have its entry.

@@ -6,8 +6,10 @@ from collections.abc import Sequence
 from typing import Annotated, Any, Literal
 
 from litestar import Request, get
+from litestar.di import NamedDependency, Provide
 from litestar.handlers import HTTPRouteHandler
-from litestar.params import Parameter
+from litestar.openapi.spec import OpenAPIType, Schema
+from litestar.params import Parameter, SkipValidation
 
 from finality.api.documents import JobPage
 from finality.api.http.given import Given
@@ -17,17 +19,38 @@ from finality.api.http.problems import may_answer
 from finality.api.http.show_jobs import job_of
 from finality.api.http.visitors import visitor_of
 from finality.api.visitor import Visitor
+from finality.core.errors import UsageError
 from finality.index.job_query import CURSOR, JobQuery, decode_cursor, encode_cursor, text_of
+from finality.index.said import searchable
 
-__all__ = ["MOMENT", "Outcome", "Owing", "Since", "Text", "Until", "Word", "jobs_routes", "query_of"]
+__all__ = [
+    "FILTERS",
+    "MOMENT",
+    "Filters",
+    "Outcome",
+    "Owing",
+    "Since",
+    "Text",
+    "Until",
+    "Word",
+    "job_filters",
+    "jobs_routes",
+    "query_of",
+]
 
+_LABELS = 10
 MOMENT = {"format": "date-time"}
 Word = Annotated[str, Parameter(max_length=512)]
 Outcome = Annotated[
     Literal["", "SATISFIED", "VIOLATED", "EXPIRED", "CANCELLED", "UNPROVEN", "OPEN"],
     Parameter(description="Only jobs with this outcome. OPEN selects jobs that have no outcome yet."),
 ]
-Text = Annotated[str, Parameter(description="Only jobs whose key contains this text.", max_length=512)]
+Text = Annotated[
+    str,
+    Parameter(
+        description="Only jobs whose key, name, series or message contains this text, in any case.", max_length=512
+    ),
+]
 Since = Annotated[
     str | None,
     Parameter(
@@ -39,6 +62,22 @@ Until = Annotated[
     Parameter(description="Only jobs that ended before this time, in ISO 8601 with a time zone.", schema_extra=MOMENT),
 ]
 Owing = Annotated[bool | None, Parameter(description="If true, only open jobs with overdue requirements.")]
+InSeries = Annotated[str, Parameter(description="Only the runs of the series with this name.", max_length=512)]
+Labels = Annotated[
+    list[str] | None,
+    Parameter(
+        description="Only jobs with this label, written as name=value. Repeat it to require several labels.",
+        max_items=_LABELS,
+        schema_extra={"items": Schema(type=OpenAPIType.STRING, pattern="=")},
+    ),
+]
+Parent = Annotated[str, Parameter(description="Only the children of the job with this key.", max_length=1_024)]
+Ungrouped = Annotated[bool, Parameter(description="If true, only jobs that belong to no series.")]
+Unmet = Annotated[bool, Parameter(description="If true, only jobs that are violated, expired, unproven or overdue.")]
+Order = Annotated[
+    Literal["change", "time"],
+    Parameter(description="Newest first by latest change, or by event time (normally the start of the run)."),
+]
 Ask = Request[Any, Any, Any]
 
 
@@ -54,34 +93,53 @@ def query_of(
     text: str,
 ) -> JobQuery:
     """What is asked, within what the visitor sees."""
-    found = text_of(text)
-    return JobQuery(
-        visitor.tenants, tenant, source, contract, outcome, owing, moment("since", since), moment("until", until), found
-    )
+    times = moment("since", since), moment("until", until)
+    return JobQuery(visitor.tenants, tenant, source, contract, outcome, owing, *times, text_of(text), searchable(text))
+
+
+def job_filters(
+    request: Ask,
+    tenant: Word = "",
+    source: Word = "",
+    contract: Word = "",
+    outcome: Outcome = "",
+    owing: Owing = None,
+    since: Since = None,
+    until: Until = None,
+    text: Text = "",
+    series: InSeries = "",
+    label: Labels = None,
+    parent: Parent = "",
+    ungrouped: Ungrouped = False,
+    unmet: Unmet = False,
+    order: Order = "change",
+) -> JobQuery:
+    """The query parameters that lists and exports of jobs share."""
+    labels = tuple(label or ())
+    for one in labels:
+        if "=" not in one:
+            raise UsageError(f"label: {one[:40]!r} has no value; write it as name=value, such as team=billing")
+    query = query_of(visitor_of(request), tenant, source, contract, outcome, owing, since, until, text)
+    return query._replace(series=series, labels=labels, parent=parent, ungrouped=ungrouped, unmet=unmet, order=order)
+
+
+FILTERS = {"filters": Provide(job_filters, sync_to_thread=False)}
+Filters = NamedDependency[SkipValidation[JobQuery]]
 
 
 def jobs_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/jobs`."""
 
-    @get("/jobs", summary="List jobs", responses=may_answer(), sync_to_thread=True)
+    @get("/jobs", summary="List jobs", responses=may_answer(), dependencies=FILTERS, sync_to_thread=True)
     def list_jobs(
-        request: Ask,
-        tenant: Word = "",
-        source: Word = "",
-        contract: Word = "",
-        outcome: Outcome = "",
-        owing: Owing = None,
-        since: Since = None,
-        until: Until = None,
-        text: Text = "",
+        filters: Filters,
         limit: Annotated[int, Parameter(ge=1, le=PAGE_MOST)] = PAGE,
         cursor: Annotated[
             str | None, Parameter(description="The value of 'next' from the previous page.", pattern=CURSOR)
         ] = None,
     ) -> JobPage:
-        """Lists the jobs that match all filters, most recently changed first."""
-        wanted = query_of(visitor_of(request), tenant, source, contract, outcome, owing, since, until, text)
-        rows, after = given.jobs.page(wanted, limit, decode_cursor(cursor) if cursor else None)
+        """Lists the jobs that match all filters, by default the most recently changed first."""
+        rows, after = given.jobs.page(filters, limit, decode_cursor(cursor) if cursor else None)
         return JobPage(jobs=[job_of(row) for row in rows], next=encode_cursor(after) if after else None)
 
     return [list_jobs]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Sequence
+from datetime import datetime
 from typing import Any
 
 from litestar import Request, get
@@ -36,7 +37,7 @@ def summary_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     def summary(request: Request[Any, Any, Any]) -> Summary:
         """Returns current problems, the outcomes of the last 24 hours, and pipeline health."""
         visitor = visitor_of(request)
-        own = JobQuery(visitor.tenants)
+        own = JobQuery(visitor.tenants, order="time")
         now = time.time_ns()
         owing, _ = given.jobs.page(own._replace(owing=True), _OWING)
         try:
@@ -60,8 +61,13 @@ def summary_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     return [summary]
 
 
-def _newest(row: BrokenContract) -> str:
-    return row.jobs[0].changed
+def _newest(row: BrokenContract) -> datetime:
+    return _time(row.jobs[0])
+
+
+def _time(job: Job) -> datetime:
+    """Times with and without a fraction do not sort as text."""
+    return datetime.fromisoformat(job.time or "1970-01-01T00:00:00Z")
 
 
 def _broken(given: Given, visitor: Visitor) -> Iterator[BrokenContract]:
@@ -70,8 +76,8 @@ def _broken(given: Given, visitor: Visitor) -> Iterator[BrokenContract]:
     for (tenant, contract), jobs in found.most_common(_MOST_CONTRACTS):
         rows: list[Job] = []
         for outcome in _BROKEN:
-            asked = JobQuery(visitor.tenants, tenant=tenant, contract=contract, outcome=outcome)
+            asked = JobQuery(visitor.tenants, tenant=tenant, contract=contract, outcome=outcome, order="time")
             rows += map(job_of, given.jobs.page(asked, _EACH)[0])
-        rows.sort(key=lambda job: job.changed, reverse=True)
+        rows.sort(key=_time, reverse=True)
         if rows:
             yield BrokenContract(contract=contract, tenant=tenant, more=jobs, jobs=rows[:_EACH])

@@ -12,6 +12,7 @@ __all__ = ["SERVICE", "message", "message_of"]
 SERVICE = "finality.v1.Validator"
 message = messages_of("validator", "finality.v1")
 _SHARED = ("key", "phase", "outcome", "contract", "expected", "actual", "delta", "due", "marks", "ended", "changed")
+_NAMES = ("display_name", "series", "labels", "message", "url")
 
 
 _Job = message("Job")
@@ -19,4 +20,4 @@ _Job = message("Job")
 
 def message_of(job: Job) -> Any:
     """A job as the stream has it."""
-    return _Job(partition=job.partition, index=job.index, **{name: getattr(job, name) for name in _SHARED})
+    return _Job(partition=job.partition, index=job.index, **{name: getattr(job, name) for name in _SHARED + _NAMES})

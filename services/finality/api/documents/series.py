@@ -1,0 +1,91 @@
+"""The API's documents about series, which are recurring jobs."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+from finality.api.documents.jobs import Job, OrderRow, RunState
+
+__all__ = ["Limit", "Series", "SeriesAction", "SeriesDay", "SeriesDetail", "SeriesPage", "SeriesRun"]
+
+
+class SeriesRun(msgspec.Struct, kw_only=True):
+    """One run of a series. The fields are those of `Job`."""
+
+    key: str
+    state: RunState
+    time: str
+    duration_s: float | None
+
+
+class Series(msgspec.Struct, kw_only=True):
+    """A recurring job of one tenant. Its status comes from `last_run`, its latest run by event time.
+
+    note: set whenever the status is ok although that run did not succeed, because it is unproven or was cancelled.
+    runs: the last 30, newest first. success_rate: the share of these that succeeded, from 0 to 1, not counting those
+    that are cancelled or still running. typical_duration_s: the median of the successful ones, or of all if there is
+    none. next_expected: from the contract's `expect`, or estimated from regular intervals, as `next_basis` says. An
+    estimate can be in the past, and never changes the status.
+    """
+
+    tenant: str
+    name: str
+    status: Literal["failing", "late", "running", "ok"]
+    note: str
+    last_run: Job
+    success_rate: float | None
+    typical_duration_s: float | None
+    next_expected: str
+    next_basis: Literal["contract", "estimate", ""]
+    runs: list[SeriesRun]
+
+
+class SeriesPage(msgspec.Struct, kw_only=True):
+    """Some series, most urgent first. next: the cursor of the next page, or null on the last one.
+
+    counts: the number of series with each status, ignoring the status filter. unproven: how many of those that are ok
+    have an unproven latest run. catching_up: why the list may be incomplete, or "".
+    """
+
+    series: list[Series]
+    next: str | None
+    counts: dict[str, int]
+    unproven: int
+    catching_up: str = ""
+
+
+class SeriesDay(msgspec.Struct, kw_only=True):
+    """A calendar day. runs: the number that started on it, by state. job: the latest one in the worst state, or ""."""
+
+    date: str
+    runs: dict[str, int]
+    job: str
+
+
+class Limit(msgspec.Struct, kw_only=True):
+    """A numeric requirement. item: `runTime`, `deadline` or `metrics.NAME`. value: in seconds, or the metric's base
+    unit. text: as the contract states it."""
+
+    item: str
+    value: float
+    text: str
+
+
+class SeriesAction(msgspec.Struct, kw_only=True):
+    """An action request for the run with the key `job`."""
+
+    job: str
+    order: OrderRow
+
+
+class SeriesDetail(msgspec.Struct, kw_only=True):
+    """A series with twelve weeks of days in the time zone `zone`, the limits of its latest run's contract, and the
+    action requests for its last 30 runs."""
+
+    series: Series
+    zone: str
+    days: list[SeriesDay]
+    limits: list[Limit]
+    actions: list[SeriesAction]

@@ -1,0 +1,120 @@
+"""Internal. Turns the index's series into the API's documents. The command line uses this too."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from functools import lru_cache
+from itertools import pairwise
+from statistics import median
+from typing import Literal
+
+from finality.api.documents import Limit, Series, SeriesPage, SeriesRun
+from finality.api.http.moments import time_of
+from finality.api.http.show_jobs import job_of, seconds_of
+from finality.core.contracts.contract import Contract
+from finality.core.contracts.document import Expect
+from finality.core.contracts.quantity import format_duration, parse_bound, parse_duration
+from finality.index.find_series import Run, SeriesQuery
+from finality.index.read_index import IndexReader, SeriesRuns
+from finality.index.series_table import STATUS_OF, STATUSES
+from finality.site.promises.schedule import slots
+
+__all__ = ["Contracts", "by_name", "limits_of", "series_of", "series_page"]
+
+Contracts = Mapping[tuple[str, str], Contract]
+
+_MINUTE = 60 * 10**9
+_INTERVALS = (3, 7)  # the fewest and most for an estimate; seven always include the weekend gap of a weekday job
+_JITTER = 0.1  # of the usual interval
+_NOTES = {
+    "unproven": "the latest run is UNPROVEN: its evidence is missing or contradictory",
+    "cancelled": "the latest run was cancelled",
+}
+
+
+def by_name(contracts: Iterable[Contract]) -> Contracts:
+    """Contracts by tenant and name."""
+    return {(contract.tenant, contract.name): contract for contract in contracts}
+
+
+def series_page(
+    jobs: IndexReader, query: SeriesQuery, contracts: Contracts, now: int, limit: int, offset: int = 0
+) -> SeriesPage:
+    """One page of series. now: ns UTC."""
+    catching_up = jobs.catching_up
+    rows, states = jobs.series(query, limit, offset)
+    counts: dict[str, int] = dict.fromkeys(STATUSES, 0)
+    for state, count in states.items():
+        counts[STATUS_OF[state]] += count
+    total = counts[query.status] if query.status else states.total()
+    return SeriesPage(
+        series=[series_of(row, contracts, now) for row in rows],
+        next=str(offset + limit) if offset + limit < total else None,
+        counts=counts,
+        unproven=states["unproven"],
+        catching_up=catching_up,
+    )
+
+
+def series_of(row: SeriesRuns, contracts: Contracts, now: int) -> Series:
+    """A series with the figures of its recent runs."""
+    latest, state = job_of(row.latest), row.runs[0].state
+    judged = [run.state == "succeeded" for run in row.runs if run.state not in ("cancelled", "running", "overdue")]
+    timed = [(run.state, run.took) for run in row.runs if run.took is not None]
+    durations = [took for state, took in timed if state == "succeeded"] or [took for _, took in timed]
+    expected, basis = _next_run(contracts.get((row.tenant, latest.contract)), row.runs, now)
+    return Series(
+        tenant=row.tenant,
+        name=row.name,
+        status=STATUS_OF[state],
+        note=_NOTES.get(state, ""),
+        last_run=latest,
+        success_rate=sum(judged) / len(judged) if judged else None,
+        typical_duration_s=seconds_of(median(durations)) if durations else None,
+        next_expected=time_of(expected),
+        next_basis=basis,
+        runs=[
+            SeriesRun(key=run.key, state=run.state, time=time_of(run.began or None), duration_s=seconds_of(run.took))
+            for run in row.runs
+        ],
+    )
+
+
+def limits_of(expected: Mapping[str, str], contract: Contract | None) -> list[Limit]:
+    """The requirements that a chart can show as a line. expected: from a run's entry."""
+    found = []
+    for item, text in expected.items():
+        with suppress(ValueError):  # A later release may write bounds that this one cannot read.
+            if item == "runTime":
+                found.append(Limit(item=item, value=parse_duration(text.removeprefix("<= ")) / 1e9, text=text))
+            elif item.startswith("metrics."):
+                digits, places = parse_bound(text).limit
+                found.append(Limit(item=item, value=digits / 10**places, text=text))
+    if contract is not None and contract.deadline:
+        text = f"<= {format_duration(contract.deadline)}"
+        found.append(Limit(item="deadline", value=contract.deadline / 1e9, text=text))
+    return found
+
+
+def _next_run(
+    contract: Contract | None, runs: Sequence[Run], now: int
+) -> tuple[int | None, Literal["contract", "estimate", ""]]:
+    if contract is not None and contract.expect is not None:
+        slot = _next_slot(contract.expect, now - now % _MINUTE)
+        if slot is not None:
+            return slot, "contract"
+    gaps = [later.began - earlier.began for later, earlier in pairwise(runs[: _INTERVALS[1] + 1])]
+    if len(gaps) >= _INTERVALS[0]:
+        usual = int(median(gaps))
+        if usual >= _MINUTE // 2 and all(abs(gap - usual) <= usual * _JITTER for gap in gaps):
+            return runs[0].began + usual, "estimate"
+    return None, ""
+
+
+@lru_cache(4_096)
+def _next_slot(expect: Expect, minute: int) -> int | None:
+    try:
+        return next(slots(expect, minute), None)
+    except (KeyError, ValueError):  # This machine does not know the time zone.
+        return None

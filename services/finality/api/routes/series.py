@@ -1,0 +1,113 @@
+"""Internal. The routes for series: the list, and one series in detail."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from datetime import datetime, timedelta
+from typing import Annotated, Any, Literal
+from zoneinfo import ZoneInfo
+
+from litestar import Request, get
+from litestar.exceptions import NotFoundException
+from litestar.handlers import HTTPRouteHandler
+from litestar.params import Parameter
+
+from finality.api.documents import SeriesAction, SeriesDay, SeriesDetail, SeriesPage
+from finality.api.http.given import Given
+from finality.api.http.limits import PAGE, SERIES_MOST
+from finality.api.http.problems import may_answer
+from finality.api.http.show_jobs import order_of
+from finality.api.http.show_series import Contracts, by_name, limits_of, series_of, series_page
+from finality.api.http.visitors import visitor_of
+from finality.api.routes.job import require_current
+from finality.api.routes.jobs import Word
+from finality.core.errors import DependencyError
+from finality.index.find_series import SeriesQuery
+from finality.index.read_index import SeriesRuns
+
+__all__ = ["series_routes"]
+
+_WEEKS = 12
+_IDLE_DAYS = 28  # The calendar of a series that has stopped ends this long after its last run.
+Ask = Request[Any, Any, Any]
+Status = Annotated[Literal["", "failing", "late", "running", "ok"], Parameter(description="Only this status.")]
+Name = Annotated[str, Parameter(min_length=1, max_length=512)]
+
+
+def series_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+    """`/api/v1/series` and `/api/v1/series/detail`."""
+
+    @get("/series", summary="List series", responses=may_answer(), sync_to_thread=True)
+    def list_series(
+        request: Ask,
+        tenant: Word = "",
+        status: Status = "",
+        text: Annotated[str, Parameter(description="Only series whose name contains this text.", max_length=512)] = "",
+        limit: Annotated[int, Parameter(ge=1, le=SERIES_MOST)] = PAGE,
+        cursor: Annotated[
+            str | None, Parameter(description="The value of 'next' from the previous page.", pattern="^[0-9]{1,9}$")
+        ] = None,
+    ) -> SeriesPage:
+        """Lists recurring jobs with their status and recent runs: failing first, then late, running and ok."""
+        query = SeriesQuery(visitor_of(request).tenants, tenant, status=status, text=text)
+        return series_page(given.jobs, query, _contracts(given), time.time_ns(), limit, int(cursor or 0))
+
+    @get("/series/detail", summary="Get a series", responses=may_answer(404), sync_to_thread=True)
+    def series_detail(
+        request: Ask,
+        tenant: Name,
+        name: Name,
+        zone: Annotated[
+            str, Parameter(description="The time zone of the calendar. UTC replaces an unknown one.", max_length=64)
+        ] = "UTC",
+    ) -> SeriesDetail:
+        """Returns one series with a calendar of its runs, its contract's limits and its action requests."""
+        catching_up = given.jobs.catching_up
+        rows, _ = given.jobs.series(SeriesQuery(visitor_of(request).tenants, tenant, name), 1)
+        if not rows:
+            require_current(catching_up)
+            raise NotFoundException("no series has this tenant and name")
+        row, contracts, now, place = rows[0], _contracts(given), time.time_ns(), _zone(zone)
+        said = row.latest.said
+        return SeriesDetail(
+            series=series_of(row, contracts, now),
+            zone=place.key,
+            days=_days(given, row, place, now),
+            limits=limits_of(said.expected, contracts.get((tenant, said.contract[0]))),
+            actions=[
+                SeriesAction(job=run.key, order=order_of(*found))
+                for run in row.runs
+                for found in given.noted.orders(run.key)
+            ],
+        )
+
+    return [list_series, series_detail]
+
+
+def _contracts(given: Given) -> Contracts:
+    """Series are listed without their schedules while Kafka is unreachable."""
+    try:
+        return by_name(row.contract for row in (given.contracts_soon or given.contracts)())
+    except DependencyError:
+        return {}
+
+
+def _zone(name: str) -> ZoneInfo:
+    try:
+        return ZoneInfo(name)
+    except (KeyError, OSError, ValueError):
+        return ZoneInfo("UTC")
+
+
+def _days(given: Given, row: SeriesRuns, zone: ZoneInfo, now: int) -> list[SeriesDay]:
+    """Twelve weeks that start on a Monday and normally end today."""
+    latest, today = (datetime.fromtimestamp(at // 10**9, zone).date() for at in (row.runs[0].began, now))
+    last = max(latest, min(today, latest + timedelta(days=_IDLE_DAYS)))
+    first = last - timedelta(weeks=_WEEKS - 1, days=last.weekday())
+    dates = [first + timedelta(days=number) for number in range((last - first).days + 2)]
+    bounds = [int(datetime(day.year, day.month, day.day, tzinfo=zone).timestamp()) * 10**9 for day in dates]
+    return [
+        SeriesDay(date=day.isoformat(), runs={str(state): count for state, count in runs.items()}, job=worst)
+        for day, (runs, worst) in zip(dates, given.jobs.periods(row.tenant, row.name, bounds), strict=False)
+    ]

@@ -1,0 +1,102 @@
+"""Internal. The SQL that lists series and their runs. The cost of a page does not depend on the number of jobs."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import Counter
+from collections.abc import Sequence
+from itertools import pairwise
+from typing import NamedTuple
+
+import msgspec
+
+from finality.index.said import RunState, searchable
+from finality.index.series_table import STATUS_OF
+
+__all__ = ["Period", "Run", "SeriesQuery", "SeriesRow", "count_series", "find_series", "periods_of", "recent_runs"]
+
+_RECENT = 30  # runs
+
+
+class SeriesQuery(NamedTuple):
+    """tenants: those that the caller may see, or None for all. name: exact. text: any part of the name."""
+
+    tenants: frozenset[str] | None = None
+    tenant: str = ""
+    name: str = ""
+    status: str = ""
+    text: str = ""
+
+
+class SeriesRow(NamedTuple):
+    """A series. latest: the row of its latest run."""
+
+    id: int
+    tenant: str
+    name: str
+    latest: int
+
+
+class Run(NamedTuple):
+    """A run of a series. began, took: as in `Said`."""
+
+    key: str
+    state: RunState
+    began: int
+    took: int | None
+
+
+class Period(NamedTuple):
+    """The number of runs in a period by state, and the key of the latest one in the worst state."""
+
+    runs: dict[RunState, int]
+    worst: str
+
+
+def find_series(base: sqlite3.Connection, query: SeriesQuery, limit: int, offset: int) -> list[SeriesRow]:
+    """Matching series, ordered by urgency and then by name."""
+    where, values = _where(query)
+    sql = (
+        f"select id, tenant, name, latest from series where {where} order by rank, text, name, tenant limit ? offset ?"
+    )
+    return list(map(SeriesRow._make, base.execute(sql, (*values, limit, offset))))
+
+
+def count_series(base: sqlite3.Connection, query: SeriesQuery) -> Counter[RunState]:
+    """The number of matching series of any status, by the state of their latest run."""
+    where, values = _where(query._replace(status=""))
+    return Counter(dict(base.execute(f"select state, count(*) from series where {where} group by state", values)))
+
+
+def recent_runs(base: sqlite3.Connection, series: int) -> list[Run]:
+    """The last 30 runs by event time, newest first."""
+    sql = "select key, state, at, took from jobs indexed by jobs_by_series where series = ?"
+    return list(map(Run._make, base.execute(f"{sql} order by at desc, place desc limit ?", (series, _RECENT))))
+
+
+def periods_of(base: sqlite3.Connection, tenant: str, name: str, bounds: Sequence[int]) -> list[Period]:
+    """One period for each two consecutive bounds, of which the later one is excluded."""
+    (series,) = base.execute("select id from series where name = ? and tenant = ?", (name, tenant)).fetchone() or (0,)
+    within = "from jobs indexed by jobs_by_series where series = ? and at >= ? and at < ?"
+    found = []
+    for span in pairwise(min(bound, 2**63 - 1) for bound in bounds):
+        runs = dict(base.execute(f"select state, count(*) {within} group by state", (series, *span)))
+        worst = next((state for state in STATUS_OF if state in runs), None)
+        sql = f"select key {within} and state = ? order by at desc limit 1"
+        found.append(Period(runs, base.execute(sql, (series, *span, worst)).fetchone()[0] if worst else ""))
+    return found
+
+
+def _where(query: SeriesQuery) -> tuple[str, list[str]]:
+    conditions = {"tenant = ?": query.tenant, "name = ?": query.name, "instr(text, ?)": searchable(query.text)}
+    if query.tenants is not None:
+        conditions["tenant in (select value from json_each(?))"] = _json(sorted(query.tenants))
+    if query.status:
+        states = [state for state, status in STATUS_OF.items() if status == query.status]
+        conditions["state in (select value from json_each(?))"] = _json(states)
+    used = {condition: value for condition, value in conditions.items() if value}
+    return " and ".join(used) or "true", list(used.values())
+
+
+def _json(words: Sequence[str]) -> str:
+    return msgspec.json.encode(words).decode()
