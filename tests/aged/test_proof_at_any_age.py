@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+import time
 from collections.abc import Iterator
 from itertools import count, pairwise
 from pathlib import Path
@@ -17,13 +18,14 @@ from finality.archive.check import verify_archived
 from finality.archive.layout import Track, streams_in
 from finality.archive.store import FolderStore
 from finality.archive.writer import ArchiveWriter
-from finality.core.errors import DependencyError
+from finality.core.errors import DependencyError, Failed
 from finality.core.interfaces import log_of
 from finality.core.log.copying import LogTail
 from finality.core.records import Record
 from finality.kafka.log_head import log_head
 from finality.lab.stack import Stack
 from finality.options import ArchiveOptions
+from finality.runtime.snapshot_keeper import keep_snapshot
 from finality.settings import load_context
 from finality.site.open_site import open_site
 from finality.site.verify import verify_partition
@@ -218,7 +220,8 @@ def test_a_drill_on_day_401_is_proved_and_the_archive_follows_the_failover(here:
     (path,) = out.glob("*/report.json")
     report = json.loads(path.read_bytes())
     assert (report["trouble"], report["equal"], report["leads"]["site"]) == ("", True, "dr")
-    assert "since" in report["ground"]
+    assert ("since" in report["ground"], "raw/dr/state.ndjson.gz" in report["files"]) == (True, True)
+    assert "computation from the last checkpoint" in path.with_suffix(".html").read_text()
     is_proved(path.parent, report["key"], tmp_path)
 
     here.work(here.served["dr"])
@@ -263,7 +266,12 @@ def test_a_site_is_restored_from_a_bucket_and_continues(here: Installation, tmp_
 def test_a_site_without_the_snapshots_topic_recomputes_less_and_says_so(here: Installation) -> None:
     site = here.case.dr
     with_snapshots = verify_partition(site.context, "dr", 0)
+    before = len(here.snapshots("dr", 0))
+    assert keep_snapshot(site, 0, 3600) > time.time() + 1800  # The last one is recent enough.
+    assert len(here.snapshots("dr", 0)) == before
     here.delete_topics(site, site.names.snapshots)
+    with pytest.raises(Failed, match="run 'finality setup apply'"):
+        keep_snapshot(site, 0)
     done = here.run("verify", "--site", "dr", "--partition", 0)
     assert (done.code, "only the newest checkpoint could be used" in done.err) == (0, True), done
     assert verify_partition(site.context, "dr", 0)["recomputed"] < with_snapshots["recomputed"]

@@ -18,6 +18,7 @@ from finality.core.log.accept_blocks import first_tip
 from finality.core.log.copying import InputTail, LogTail
 from finality.core.log.genesis import decode_genesis
 from finality.core.log.source_places import places_of
+from finality.core.quorum.replica import Replica
 from finality.core.records import Record
 from finality.drills.figures import figures_of
 from finality.drills.raw_records import Raw
@@ -145,6 +146,32 @@ def test_what_does_not_follow_from_the_stated_place_is_not_equal(played: Simulat
             row["partitions"][0]["input"]["chain"] = "0" * 64
     drill.journal(journal)
     assert checked(drill.path)["equal"] is False
+
+
+def state_of(site: SimulatedSite, blocks: int) -> list[list[Any]]:
+    """The rows of the second site's state file, at the start of its kept input."""
+    place, rows = site.places[1], []
+    for number, partition in enumerate(place.cluster.topics["input"]):
+        replica = Replica(site.genesis, number, place.home)
+        for record in partition.records[: len(partition.records) - len(cut(site, place, number, blocks)[1]["input"])]:
+            replica.feed(record)
+        rows.append([number, replica.number, replica.chain.hex()])
+        rows += [[number, item.decode()] for item in replica.fold.state.items()]
+    return rows
+
+
+def test_entries_are_recomputed_from_a_saved_state(played: SimulatedSite, tmp_path: Path) -> None:
+    drill, journal = written(tmp_path, played, BLOCKS)
+    span, rows = (journal[0]["at"], journal[-1]["at"]), state_of(played, BLOCKS + 1)
+    without_jobs = [row for row in rows if not str(row[1]).startswith("j/")]
+    for state, is_equal in ((rows, True), (without_jobs, False)):
+        drill.rows("dr/state.ndjson.gz", state)
+        assert checked(drill.path)["equal"] is is_equal
+        assert figures_of(Raw(drill.path), journal, None, span)["equal"] is is_equal
+    for odd in ([], [None], [[0]], [[0, -1, ""]], [rows[0], [0, 5]], [rows[0], [0, "h\0[]"]]):
+        drill.rows("dr/state.ndjson.gz", odd)
+        with pytest.raises(Failed, match="valid state of partition 0"):
+            checked(drill.path)
 
 
 @pytest.mark.parametrize("odd", [None, "x", -5, 2**80, 1.5, True, ["a", "b"], {}, "\ud800"], ids=ascii)

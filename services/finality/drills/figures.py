@@ -16,6 +16,7 @@ from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, FORCED, GENESIS, KIND, Record
 from finality.drills.histories import InputHistory, LogHistory
 from finality.drills.raw_records import Raw
+from finality.drills.saved_state import STATE_FILE, replicas_from
 from finality.drills.since import Since, since_of
 
 __all__ = ["OF_TAKEOVERS", "Ordered", "figures_of", "orders_of"]
@@ -146,7 +147,8 @@ def figures_of(
     before = [0, *(order.at for order in orders)]
     is_whole = {row.site for row in first.sites} <= sources.keys()
     wrong = _wrong(truth, leader) if truth is not None and leader else None
-    is_sound = partial(_is_of, inputs, leader) if lead.site in since else partial(_is_what_it_says, raw, genesis, lead)
+    replicas = _replicas(raw, journal, genesis, lead)
+    is_sound = partial(_is_what_it_says, raw, replicas, lead) if replicas else partial(_is_of, inputs, leader)
     partitions, alike = _partitions(sites, lead, [site for site in raw.sites() if site != lead.site], orders)
     return {
         "takeovers": [
@@ -281,9 +283,16 @@ def _is_of(inputs: Sequence[InputHistory], logs: Sequence[LogHistory]) -> bool:
     )
 
 
-def _is_what_it_says(raw: Raw, genesis: bytes, lead: Home) -> bool:
+def _replicas(raw: Raw, journal: Sequence[Mapping[str, Any]], genesis: bytes, lead: Home) -> list[Replica]:
+    """Replicas at the start of the leading site's records. There are none if the report lacks the state there."""
+    for row in journal:
+        if row["do"] == "since" and row["site"] == lead.site:
+            return replicas_from(raw.rows(lead.site, STATE_FILE), genesis, lead, row["partitions"])
+    return [Replica(genesis, partition, lead) for partition in range(decode_genesis(genesis).partitions)]
+
+
+def _is_what_it_says(raw: Raw, replicas: Sequence[Replica], lead: Home) -> bool:
     """Folding the leading site's input once more gives its log."""
-    replicas = [Replica(genesis, partition, lead) for partition in range(decode_genesis(genesis).partitions)]
     for record in raw.records(lead.site, _topic("log", lead)):
         replicas[record.partition].read_log(record)
     for record in raw.records(lead.site, _topic("input", lead)):

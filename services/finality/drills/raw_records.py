@@ -103,13 +103,15 @@ class Raw:
         found = (path.name.removesuffix(".ndjson.gz") for path in (self._folder / site).glob("*.ndjson.gz"))
         return sorted(name for name in found if name.partition(".")[0] == kind)
 
+    def rows(self, site: str, name: str) -> Iterator[Any]:
+        """The JSON value of each line of a file. There are none if the file is missing."""
+        path = self._folder / site / name
+        if path.exists():
+            with gzip.open(path, "rb") as file:
+                yield from map(json.loads, file)
+
     def records(self, site: str, topic: str) -> Iterator[Record]:
         """All records of a topic, by partition and offset."""
-        path = self._folder / site / f"{topic}.ndjson.gz"
-        if not path.exists():
-            return
-        with gzip.open(path, "rb") as file:
-            for line in file:
-                partition, offset, timestamp, key, value, headers = json.loads(line)
-                pairs: Headers = [(name, _bytes(content)) for name, content in headers]
-                yield Record(partition, offset, _bytes(key), _bytes(value), pairs, timestamp)
+        for partition, offset, timestamp, key, value, headers in self.rows(site, f"{topic}.ndjson.gz"):
+            pairs: Headers = [(name, _bytes(content)) for name, content in headers]
+            yield Record(partition, offset, _bytes(key), _bytes(value), pairs, timestamp)

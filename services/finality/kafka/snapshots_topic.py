@@ -124,6 +124,7 @@ def continued_snapshots(settings: KafkaSettings, names: Names, partition: int) -
 def snapshots_in(records: Iterable[Record], topic: str) -> Iterator[Snapshot | Unreadable]:
     """The snapshots in the retained records of a partition. One whose first parts have expired is left out."""
     pending: dict[bytes, dict[int, bytes]] = {}
+    complete: set[bytes] = set()  # Two writers may have stored the same snapshot.
     may_be_cut: bool | None = None
     for record in records:
         may_be_cut = record.offset > 0 if may_be_cut is None else may_be_cut
@@ -132,12 +133,16 @@ def snapshots_in(records: Iterable[Record], topic: str) -> Iterator[Snapshot | U
         if key is None or int(key[2]) >= int(key[3]):
             yield Unreadable(origin, "its key is malformed")
             continue
+        if key[1] in complete:
+            continue
         parts = pending.setdefault(key[1], {})
         parts[int(key[2])] = record.value or b""
         if int(key[2]) + 1 < int(key[3]):
             continue
         data = b"".join([part for _, part in sorted(parts.items())])
         if sha256(data).hexdigest().encode() == key[1]:
+            complete.add(key[1])
+            del pending[key[1]]
             yield read_snapshot(data, origin)
         elif not may_be_cut or 0 in parts:
             yield Unreadable(origin, "its bytes do not match the hash in its key")

@@ -168,6 +168,7 @@ def test_the_topic_tells_expired_and_unfinished_snapshots_from_damaged_ones(hist
         return [None if isinstance(row, Unreadable) else row.marker.position for row in found]
 
     assert read(0, one[0], two[0], one[1], three[0], two[1]) == [20, 40]
+    assert read(0, one[0], one[0], one[1], one[1]) == [20]
     assert read(1, one[1], *two) == [40]
     assert read(1, *one, two[1]) == [20, None]
     assert read(1, one[0], (one[1][0], b"x" + one[1][1][1:])) == [None]

@@ -8,6 +8,7 @@ from xml.etree.ElementTree import Element
 
 from finality.drills.page.markup import Part, element, section, table, users
 from finality.drills.page.words import UNKNOWN, count
+from finality.drills.saved_state import STATE_FILE
 
 __all__ = ["annex", "proof"]
 
@@ -47,7 +48,10 @@ def proof(report: Mapping[str, Any]) -> Element:
 
 def annex(report: Mapping[str, Any]) -> Element:
     """What the verdict stands on: the logs' last entries, the files, the scenario."""
-    other = "the input that they refer to" if "since" in report["ground"] else "a second, independent computation"
+    other = "a second, independent computation"
+    if "since" in report["ground"]:
+        has_state = f"raw/{report['leads']['site']}/{STATE_FILE}" in report["files"]
+        other = f"{other} from the last checkpoint" if has_state else "the input that they refer to"
     equal = {
         None: f"Whether both sites' logs agree is {UNKNOWN}.",
         True: f"Both sites' logs agree with each other over their common range, and with {other}.",

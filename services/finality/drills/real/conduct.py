@@ -12,12 +12,13 @@ from typing import Any
 
 from finality.core.errors import Failed, FinalityError
 from finality.drills.journal import Journal
-from finality.drills.raw_records import Written
+from finality.drills.raw_records import Written, write_rows
 from finality.drills.real.kept import Extent, extent_of, keep_logs
 from finality.drills.real.plan import Plan
 from finality.drills.real.sources import Places, keep_sources, read_upto
 from finality.drills.real.steps import Steps
 from finality.drills.report import KEY, new_folder, report_of, signing_key, write_report
+from finality.drills.saved_state import STATE_FILE, state_rows
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import describe
 from finality.kafka.setup.whole_namespace import settings_of, topic_names
@@ -31,7 +32,7 @@ __all__ = ["conduct_real"]
 def conduct_real(plan: Plan, out: Path, key: Path | None, tell: Callable[[str], None]) -> tuple[dict[str, Any], Path]:
     """Do what was planned; the report, and the folder that holds it."""
     private, public = signing_key(key or KEY)
-    extent = extent_of(plan.context)  # people may have thought for long
+    extent = extent_of(plan.context, plan.last)  # people may have thought for long
     with new_folder(out, plan.told.name) as folder:
         document = _report(plan, extent, folder, tell, public)
         write_report(folder, document, private)
@@ -117,6 +118,8 @@ class _Drill:
             starts = self._starts[name] if name in self._starts else read_upto(site)
             ids, sources = keep_sources(site, starts, ends[name] if name in ends else read_upto(site), folder)
             written += [*sources, *keep_logs(site, self._extent.places.get(name, {}), folder)]
+            if name in self._extent.states:
+                written.append(write_rows(folder / STATE_FILE, state_rows(self._extent.states[name])))
         except (FinalityError, OSError) as error:
             shutil.rmtree(folder, ignore_errors=True)
             return f"the records of {name} could not be kept: {error}"

@@ -9,7 +9,7 @@ from confluent_kafka import TopicPartition
 
 from finality.core.errors import DependencyError, IntegrityFault, UsageError
 from finality.core.names import Names
-from finality.core.quorum.snapshot import Snapshot
+from finality.core.quorum.snapshot import Snapshot, snapshot_of
 from finality.core.quorum.state_topic import MARKER, CommitRecord, encode_commit, records_of
 from finality.core.records import KIND, SEED, Record
 from finality.kafka.client.appender import KafkaAppender
@@ -19,6 +19,7 @@ from finality.kafka.client.watch import ask
 from finality.kafka.setup.cluster_topics import KafkaSite, create_missing
 from finality.kafka.setup.copies import copies_of
 from finality.kafka.setup.topic_plan import copy_limit, topics
+from finality.kafka.snapshots_topic import write_snapshot
 
 __all__ = ["Refill"]
 
@@ -71,7 +72,8 @@ class Refill:
         return len(seeds)
 
     def write_state(self, partition: int, marker: CommitRecord, snapshot: Snapshot) -> None:
-        """Write a snapshot as the checkpoint. It counts only once its commit record, which comes last, is there."""
+        """Write a snapshot as the checkpoint, and keep it for verification. `marker` has this site's offsets."""
+        write_snapshot(self.settings, self.names, partition, snapshot_of(marker, islice(snapshot.items(), 1, None)))
         rows = (row for item in islice(snapshot.items(), 1, None) for row in records_of(item))
         items = (Record(partition, 0, key, b"%d %b" % (marker.position, value), ()) for key, value in rows)
         commit = Record(partition, 0, MARKER, encode_commit(marker), ())

@@ -2,7 +2,7 @@
 
 Of each record that counts only what figures need is kept, in columns: about fifty bytes. The site that leads in the end
 is refolded meanwhile; both of its logs are read side by side, since the refold keeps what it could not compare yet.
-Without its beginning nothing can be refolded: then each block must name the chain value that the input has there.
+Without its beginning or a saved state, each block must only name the chain value that the input has there.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from array import array
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby
 from operator import itemgetter
 
@@ -15,6 +15,7 @@ from finality.verify.drill_report.history import Partition, Site
 from finality.verify.drill_report.jobs import Jobs
 from finality.verify.drill_report.journal import JOURNAL, Journal
 from finality.verify.drill_report.records import Record, Stream, records
+from finality.verify.drill_report.saved_state import resumed_refolds
 from finality.verify.drill_report.since import Since, since_of
 from finality.verify.refold import Refold
 
@@ -43,8 +44,12 @@ def read_sites(folder: Folder, commands: Commands, journal: Journal, jobs: Jobs)
         streams = [Stream(folder, name) for name in names]
         leads = home == commands.leads
         since = _since(journal, commands, home[0])
-        for number in range(commands.partitions):
-            refold = Refold(commands.genesis, number, *home) if leads and all(there) and not since else None
+        refolds: Iterable[Refold | None] = [None] * commands.partitions
+        if leads and all(there) and since:
+            refolds = resumed_refolds(folder, commands.genesis, home, since)
+        elif leads and all(there):
+            refolds = (Refold(commands.genesis, number, *home) for number in range(commands.partitions))
+        for number, refold in enumerate(refolds):
             partition = Partition(site, number, refold, jobs.take if leads else None, since[number] if since else None)
             partition.read(*[stream.of(number) for stream in streams])
             site.partitions.append(partition)

@@ -1,0 +1,41 @@
+"""Internal. Starts the second implementation from the checkpoint that a report keeps."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+
+from finality.core.errors import Failed
+from finality.verify.drill_report.commands import Home
+from finality.verify.drill_report.folder import Folder
+from finality.verify.drill_report.since import Since
+from finality.verify.refold import Refold
+from finality.verify.refold.control import LARGEST
+from finality.verify.refold.log_walk import LogWalk
+
+__all__ = ["resumed_refolds"]
+
+
+def resumed_refolds(folder: Folder, genesis: bytes, home: Home, since: Sequence[Since]) -> Iterator[Refold | None]:
+    """One for each partition in order, or None for each if the report has no state. Raises `Failed` for a bad file."""
+    name = f"raw/{home[0]}/state.ndjson.gz"
+    if name not in folder.files:
+        yield from [None] * len(since)
+        return
+    groups = groupby(folder.rows(name), lambda row: row[0])
+    for partition, place in enumerate(since):
+        refold = Refold(genesis, partition, *home)
+        try:
+            number, group = next(groups)
+            _, index, chain = next(group)
+            if number != partition or type(index) is not int or not 0 <= index <= LARGEST:
+                raise ValueError
+            items = [item.encode() for _, item in group]
+            refold.resume(items, index, bytes.fromhex(chain), place.input)
+            if sorted(refold.state_items()) != sorted(items):
+                raise ValueError
+        except (StopIteration, ValueError, TypeError, LookupError, AttributeError):
+            raise Failed(f"{name} does not hold a valid state of partition {partition}") from None
+        refold.follow(LogWalk(place.log, home, place.log_records))
+        refold.first = place.log.index + 1  # Earlier entries are covered by the chain values of the later ones.
+        yield refold
