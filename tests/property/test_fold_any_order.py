@@ -22,10 +22,11 @@ from support.histories.effort import effort
 
 TIMELESS = Shape(timeless=True, records=24)
 WHEN = ("amends", "class", "kind", "marks", "time")  # when and how it was said, not what
+DESCRIBING = ("labels", "message", "metrics", "name", "parent", "series", "slot", "url")
 
 
 def effective(history: History, records: list[Record]) -> dict[str, dict[str, Any]]:
-    """What is said of each job in the end."""
+    """What is said of each job in the end, and its description. A late change to that alone is not published."""
     fold = Fold(decode_genesis(history.genesis))
     said: dict[str, dict[str, Any]] = {}
     for position, record in enumerate(records, 2):
@@ -33,7 +34,10 @@ def effective(history: History, records: list[Record]) -> dict[str, dict[str, An
         for made in fold.step(position, kind, record.key, record.value, record.headers):
             if made.kind in ("outcome", "amendment"):
                 entry = json.loads(made.entry)
-                said[entry["job"]] = {name: item for name, item in entry.items() if name not in WHEN}
+                said[entry["job"]] = {name: item for name, item in entry.items() if name not in (*WHEN, *DESCRIBING)}
+    for key, entry in said.items():
+        job = fold.state.revive(key)
+        entry["description"] = job.description and job.description.row()
     return {job: entry for job, entry in said.items() if entry["phase"] not in OPEN and entry["phase"]}
 
 

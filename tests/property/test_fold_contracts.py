@@ -140,7 +140,7 @@ def test_both_select_the_same_contract(seed: int) -> None:
     documents = []
     for number in range(rng.randrange(1, 5)):
         selector: dict[str, Any] = {}
-        for key, words in (("source", "ab"), ("kind", "rs"), ("job", GLOBS)):
+        for key, words in (("source", "ab"), ("kind", "rs"), ("job", GLOBS), ("series", GLOBS)):
             if rng.random() < 0.5:
                 selector[key] = rng.choice(words)
         if rng.random() < 0.3:
@@ -151,7 +151,7 @@ def test_both_select_the_same_contract(seed: int) -> None:
     one = [fast.compile_contract(value) for value in values]
     other = [slow.compiled(document_of(value)) for value in values]
     for name in NAMES:
-        job = (rng.choice("ab"), rng.choice("rs"), name, rng.choice(({}, {"team": "red"})))
+        job = (rng.choice("ab"), rng.choice("rs"), name, rng.choice(({}, {"team": "red"})), rng.choice(NAMES))
         chosen, also = fast.select(one, *job), slow.most_specific(other, *job)
         assert (chosen and chosen.name) == (also and also.name), (name, documents)
 

@@ -15,13 +15,17 @@ JOB = "default/s/i/run/1"
 NO_NUMBERS = ["00", "07", "-0", "+7", " 7", "7 ", "7\n", "7.0", "7e0", "1_0", "٧", "²", "null", "9" * 5_000, 7, None]
 NUMBERS = ["", *map(str, (0, 7, -7, 10**15, 10**18, 9 * 10**18, MAX_TIME, MAX_TIME + 1, 2**64)), *NO_NUMBERS]
 BORDERS = {
-    **dict.fromkeys(("at", "created", "start", "end", "revision", "revision_epoch"), NUMBERS),
+    **dict.fromkeys(("at", "created", "start", "end", "slot", "revision", "revision_epoch"), NUMBERS),
     **dict.fromkeys(("attempt", "max_attempts"), (-1, 0, MAX_ATTEMPT, MAX_ATTEMPT + 1, "1", True, 1.0)),
     **dict.fromkeys(("job", "parent", "root"), ("", "a/b", "default/s/i/run/", "default/s/i/run/é", JOB + "2")),
     "reason": ("", "E_1", "e", "É", "E\n", "\nE", "E" * 64, "E" * 65),
     "word": ("", "\x7f", '"\\', "ü" * 256, "ü" * 257),
     "phase": ("", "UNKNOWN", "succeeded", "RUNNING", "CONTINUED"),
-    "labels": ({}, {"a": "b"}, {"a": 1}, None),
+    "labels": ({}, {"a": "b"}, {"a": 1}, None, {"é": "b", "\x7f": "", "a" * 128: "ü" * 257, "b" * 129: ""}),
+    "name": ("", "ü" * 256, "ü" * 257, None),
+    "series": ("", "ü" * 256, "ü" * 257, None),
+    **dict.fromkeys(("message", "url"), ("", "\x00" * 1_024, "ü" * 1_025, None)),
+    "ends_children": (False, True, None),
 }
 
 
@@ -33,5 +37,7 @@ def test_both_folds_agree_at_the_borders_of_a_field(field, known):
         events = [{"job": JOB, "at": "3", "phase": "PENDING"}] if known else []
         events.append({"job": JOB, "at": "7", "phase": "SUCCEEDED", "revision": "2", field: value})
         records = event_records([Written(b"key", json.dumps(event).encode()) for event in events])
-        kinds |= compare(History(genesis(), records))
+        for version in (2, 3):
+            start = json.dumps(json.loads(genesis()) | {"fold_version": version}, sort_keys=True, separators=(",", ":"))
+            kinds |= compare(History(start.encode(), records))
     assert {"outcome", "rejected"} <= kinds

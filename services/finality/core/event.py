@@ -133,7 +133,8 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fiel
     parts: ids of sub-results that are done. holder: who did this work, where job leases are used.
 
     From fold version 3 on: series is what recurs, such as the DAG or the CronJob; message is the source's own error
-    text; url leads to the run in its own system.
+    text; url leads to the run in its own system. An event with ends_children says nothing about `job` itself, only
+    that its children that were still open at `at` will not report again. Ingest sends it to every partition.
     """
 
     answers: Answer | None = None
@@ -143,6 +144,7 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fiel
     created: str = ""
     deleted: bool = False
     end: str = ""
+    ends_children: bool = False
     holder: str = ""
     job: str = ""
     labels: dict[str, str] = {}
@@ -168,6 +170,7 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fiel
 
 
 class _Version3(msgspec.Struct, gc=False):
+    ends_children: bool | None = None
     message: str | None = None
     series: str | None = None
     url: str | None = None

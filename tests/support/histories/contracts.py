@@ -17,12 +17,13 @@ PREDICATES = (
 @dataclass
 class Shape:
     """What may be in a history. timeless: neither clocks nor order may matter (see `any_order`). plain: events say
-    phases and times only, as most do."""
+    phases and times only, as most do. described: scales how often there are fields that only version 3 accepts."""
 
     timeless: bool = False
     plain: bool = False
     malformed: bool = True
     records: int = 40
+    described: float = 1.0
 
 
 @dataclass(frozen=True)
@@ -89,6 +90,11 @@ def contract_of(rng: Random, name: str, shape: Shape, theme: Theme = THEMES[0]) 
             selector[key] = rng.choice(words)
     if rng.random() < 0.15:
         selector["labels"] = {"team": "red"}
+    if rng.random() < 0.15 * shape.described and not shape.timeless:
+        selector["series"] = rng.choice(("n*", "n1", "*", "s"))
+    routes = [{"labels": {"team": "red"}, "receivers": ["a", "b"]}, {"receivers": ["c"]}]
+    alerts = {"groupBy": "series", "failureThreshold": 3, "remindEvery": "60s", "routes": routes}
+    sometimes(0.2 * shape.described, "alerts", {key: alerts[key] for key in alerts if rng.random() < 0.6})
     sometimes(0.7, "selector", selector)
     target: dict[str, Any] = {"phase": rng.choice(("SUCCEEDED", "SUCCEEDED", "FAILED", "CANCELLED"))}
     if rng.random() < 0.4:

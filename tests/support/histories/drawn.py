@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from hashlib import sha256
 from random import Random
 from typing import Any
@@ -24,18 +24,10 @@ from finality.core.log.genesis import FOLD_VERSIONS, Genesis, Parameters, Voters
 from finality.core.log.packs import STEPS, TRACES
 from finality.core.records import CAUSE, CHECKPOINT, COMMAND, EVENT, GENESIS, KIND, PACK, REJECTED, SOURCE, TICK, Record
 from support.histories.contracts import THEMES, Shape, Theme, contract_of
+from support.histories.drawn_events import JOBS, event_of
 
 HOME = Home("primary", 1)
-PHASES = (
-    *("PENDING", "RUNNING", "RUNNING", "PAUSED", "RETRYING", "CANCELLING", "UNKNOWN"),
-    *("SUCCEEDED", "SUCCEEDED", "SUCCEEDED", "FAILED", "FAILED", "CANCELLED", "SKIPPED", "INCONCLUSIVE", "CONTINUED"),
-)
-JOBS = (
-    *("default/a/x/run/1", "default/a/x/run/2", "default/a/x/step/3", "default/b/x/run/4", "default/b/x/run/5"),
-    *("default/b/y/run/6", "other/c/x/run/7", "a%2Fb/c/x/run/%C3%A9", "default/c/x/step/9"),
-)
 CONTRACTS = ("one", "two", "three")
-COMMAND_IDS = ("-", "+", "", "0" * 32)
 _LEAP, _DAY = 300 * 10**9, 86_400 * 10**9
 
 seeds = st.integers(0, 2**32 - 1)
@@ -66,6 +58,8 @@ def histories(draw: st.DrawFn, shape: Shape | None = None) -> History:
 def build(setup: Random, rows: Sequence[int], shape: Shape) -> History:
     """The history that a setup and the seeds of its records give."""
     history = History(genesis_of(setup, shape))
+    if json.loads(history.genesis).get("fold_version", 1) < 3:  # Most events should not be rejected.
+        shape = replace(shape, described=0 if shape.timeless else shape.described / 4)
     theme = setup.choice(THEMES)
     writer = _Writer(shape, theme, setup.choice(JOBS), not shape.timeless and setup.random() < 0.3)
     for name in CONTRACTS[: setup.choice((0, 1, 1, 2, 3))]:
@@ -289,89 +283,3 @@ def _deep(levels: int) -> Any:
 
 def _record(kind: bytes, value: bytes) -> Record:
     return Record(0, 0, None, value, ((KIND, kind),))
-
-
-# -- events --------------------------------------------------------------------------------------
-
-
-def event_of(rng: Random, shape: Shape, favourite: str, theme: Theme = THEMES[0]) -> dict[str, Any]:
-    """One event. In a timeless history a job has one name and one set of labels."""
-    if shape.plain:
-        return _plain_event(rng)
-    job = favourite if rng.random() < theme.focus else rng.choice(JOBS)
-    event: dict[str, Any] = {"job": job}
-
-    def sometimes(chance: float, name: str, value: Any) -> None:
-        if rng.random() < (0.6 if name in theme.fields else chance):
-            event[name] = value
-
-    at = rng.randrange(30)
-    sometimes(0.85, "at", str(at))
-    sometimes(0.8, "phase", rng.choice(PHASES))
-    sometimes(0.3, "word", rng.choice(("done", "läuft", 'a "b"\\\n', "\u2028\U0001f600", "")))
-    sometimes(0.2, "reason", rng.choice(("OOM", "ERROR", "")))
-    sometimes(0.3, "start", str(at - rng.randrange(5)))
-    sometimes(0.2, "created", str(at - rng.randrange(9)))
-    sometimes(0.2, "end", str(at + rng.randrange(3)))
-    sometimes(0.3, "attempt", rng.randrange(4))
-    sometimes(0.45, "revision", str(rng.randrange(3 if shape.timeless else 6)))
-    sometimes(0.1, "revision_epoch", str(rng.randrange(3)))
-    sometimes(
-        0.2, "metrics", {rng.choice(("rows", "rows", "loss", "é")): rng.choice(("0", "1.50", "-0.0", "2", "2.0", "3"))}
-    )
-    sometimes(0.2, "conditions", {rng.choice("ABC"): rng.random() < 0.8, rng.choice("ABC"): True})
-    sometimes(0.15, "parts", [rng.choice("pqr") for _ in range(rng.randrange(3))])
-    sometimes(0.05, "deleted", True)
-    sometimes(0.05, "snapshot", True)
-    sometimes(0.05, "max_attempts", 3)
-    if rng.random() < 0.04:
-        event |= _crowd(rng)
-    family = {JOBS[1]: JOBS[0], JOBS[2]: JOBS[1], JOBS[4]: JOBS[3], JOBS[8]: JOBS[0]}
-    if job in family and (shape.timeless or rng.random() < 0.7):
-        event[("root", "parent")[job == JOBS[4]]] = family[job]
-    if shape.timeless:
-        event["name"] = "n" + job[-1]
-        event["labels"] = {"team": "red"} if job[-1] in "147" else {}
-        return event
-    sometimes(0.2, "name", rng.choice(("n1", "m", "é")))
-    sometimes(0.2, "labels", {"team": rng.choice(("red", "blue"))})
-    step = rng.choice(("grant", "grant", "keep", "release"))
-    sometimes(0.15, "lease", {"holder": rng.choice(("h1", "h2", "")), "op": step})
-    sometimes(0.15, "holder", rng.choice(("h1", "h2")))
-    sometimes(0.06, "slot", str(at - rng.randrange(-2, 6)))
-    sometimes(0.2, "answers", {"command": rng.choice(COMMAND_IDS), "ok": rng.random() < 0.4})
-    return event
-
-
-def _plain_event(rng: Random) -> dict[str, Any]:
-    at = rng.randrange(30)
-    event: dict[str, Any] = {"job": rng.choice((*JOBS, 'default/a/x/run/"\\', f"default/d/x/run/{rng.randrange(20)}"))}
-    often: dict[str, Any] = {
-        "at": str(at),
-        "phase": rng.choice(PHASES),
-        "word": rng.choice(("done", "läuft", "w" * 64)),
-    }
-    now_and_then = {
-        "start": str(at - rng.choice((0, 0, 2))),
-        "created": str(at - rng.choice((0, 0, 3))),
-        "end": str(at + rng.choice((0, 0, 1))),
-        "reason": rng.choice(("OOM", "E_1", "x")),
-        "revision": str(rng.randrange(9)),
-        "labels": {"team": "red"},
-        "name": "n1",
-        "attempt": 1,
-        "precision": "s",
-    }
-    event |= {name: value for name, value in often.items() if rng.random() < 0.9}
-    return event | {name: value for name, value in now_and_then.items() if rng.random() < 0.12}
-
-
-def _crowd(rng: Random) -> dict[str, Any]:
-    """An event that alone meets a bound."""
-    return rng.choice(
-        (
-            {"metrics": {f"m{number:03}": "1" for number in range(70)}},
-            {"conditions": {f"c{number:03}": True for number in range(70)}},
-            {"parts": [f"part{number}" for number in range(4100)]},
-        )
-    )

@@ -1,7 +1,9 @@
 """Entries: what the fold has to say, one canonical JSON document each.
 
 Entries of one input record stand in the order of `RANKS`, and by due time and job within a rank, so that every replica
-numbers them alike. They carry codes, never a library's text. Fields are declared in the order of their names.
+numbers them alike. They carry codes, never a library's text. The encoder sorts the fields by name.
+
+From fold version 3 on, deltas, outcomes and amendments also describe their job; see `describing/`.
 """
 
 from __future__ import annotations
@@ -83,6 +85,17 @@ class DeltaEntry(msgspec.Struct, omit_defaults=True, tag="delta", tag_field="kin
     phase: str = ""
     stages: tuple[str, ...] = ()
     time: str = ""
+    attempts: int = 0
+    created: str = ""
+    start: str = ""
+    labels: dict[str, str] | None = None
+    message: str = ""
+    metrics: dict[str, str] | None = None
+    name: str = ""
+    parent: str = ""
+    series: str = ""
+    slot: str = ""
+    url: str = ""
 
 
 class CommandEntry(msgspec.Struct, omit_defaults=True, tag="command", tag_field="kind"):
@@ -125,6 +138,14 @@ class OutcomeEntry(msgspec.Struct, omit_defaults=True, gc=False):
     start: str = ""
     time: str = ""
     word: str = ""
+    labels: dict[str, str] | None = None
+    message: str = ""
+    metrics: dict[str, str] | None = None
+    name: str = ""
+    parent: str = ""
+    series: str = ""
+    slot: str = ""
+    url: str = ""
 
     @property
     def verdict(self) -> tuple[object, ...]:

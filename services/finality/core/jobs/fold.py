@@ -27,6 +27,7 @@ from finality.core.jobs.ageing.event_clock import follow_event, in_own_time
 from finality.core.jobs.ageing.forgetting import date_of_event
 from finality.core.jobs.ageing.timeline import LEAP
 from finality.core.jobs.apply_commands import Control
+from finality.core.jobs.describing.in_entries import fitted
 from finality.core.jobs.entries import (
     RANKS,
     BeyondMemoryEntry,
@@ -213,6 +214,10 @@ class Fold:
         except (msgspec.DecodeError, UnicodeDecodeError):
             self._reject(position, value, "BAD_EVENT")
             return
+        if event.ends_children:
+            for child, ending in self.reconciler.children.endings(event):
+                self.reconciler.observe(child, ending, NO_TIME)
+            return
         at = int(event.at) if event.at else NO_TIME
         if at != NO_TIME and self._follow(event.job, at):
             code = in_own_time(self.reconciler, event.job, at, partial(self._to_job, position, event, at, value))
@@ -315,7 +320,8 @@ class Fold:
                 self.state.forget()
                 entry.digest, entry.items = self.state.digest()
                 self.digest = entry
-            made.append(Made(index, ordinal, _KINDS[rank], encode_entry(entry)))
+            encoded = fitted(entry) if type(entry) is DeltaEntry or type(entry) is OutcomeEntry else encode_entry(entry)
+            made.append(Made(index, ordinal, _KINDS[rank], encoded))
         self.state.index = index
         self.state.bury()
         return made

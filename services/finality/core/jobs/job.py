@@ -25,7 +25,8 @@ from sys import intern
 import msgspec
 
 from finality.core.contracts.contract import Contract
-from finality.core.event import ENDED, Event, phase_rank
+from finality.core.event import ENDED, TRIGGER, UNSCHEDULED, Event, phase_rank
+from finality.core.jobs.describing.description import Description, describe
 
 __all__ = [
     "ENDED_PLACE",
@@ -135,12 +136,13 @@ class Job(msgspec.Struct, eq=False, gc=False):
     final: int = 0
     extra: Extra | None = None
     silent_since: int = 0  # the log time of the first milestone after its last event; 0 until then
+    description: Description | None = None
 
     def merge(self, event: Event, at: int, phase_counts: bool = True, version: int = 1) -> bool:
         """Join an event into the evidence; `at`: its occurred time as a number. True when the greatest order key moved.
 
         phase_counts: False keeps what was done and ignores what is claimed of the phase (a fenced holder). version: of
-        the fold; it matters only where the source does not number its states.
+        the fold; it decides the order of events without a revision, and whether the event describes the job.
         """
         created = int(event.created) if event.created else at
         if created != NO_TIME and (self.created == NO_TIME or created < self.created):
@@ -151,7 +153,9 @@ class Job(msgspec.Struct, eq=False, gc=False):
         key = order_key(event, at, version)
         if event.metrics or event.conditions or event.parts:
             self._merge_rare(event, key)
-        if event.slot:
+        if version >= 3:
+            self.description = describe(self.description, event, key, at)
+        if event.slot and self.counts_from_slot(event, version):
             extra = self.more()
             extra.slot = max(extra.slot, int(event.slot))
         phase = event.phase
@@ -162,6 +166,10 @@ class Job(msgspec.Struct, eq=False, gc=False):
             return False
         reason = event.reason or ("DELETED" if event.deleted and not event.phase else "")
         return self._merge_phase(key, (phase_rank(phase), phase, reason, event.word), event.end, at)
+
+    def counts_from_slot(self, event: Event, version: int) -> bool:
+        """Whether the deadline counts from the event's slot. Version 3 requires a scheduled run under `expect`."""
+        return version < 3 or (self.contract.expect is not None and event.labels.get(TRIGGER) not in UNSCHEDULED)
 
     def _merge_phase(self, key: OrderKey, content: Content, end_text: str, at: int) -> bool:
         if key < self.order:

@@ -7,6 +7,7 @@ from sys import intern
 from typing import Any
 
 from finality.core.contracts.contract import Contract
+from finality.core.jobs.describing.description import import_description
 from finality.core.jobs.job import NO_TIME, Extra, Job
 
 __all__ = ["export_extra", "export_job", "import_job", "text"]
@@ -43,7 +44,9 @@ def export_job(job: Job) -> list[Any]:
         job.flags,
         export_extra(job.extra or _NO_EXTRA, job.numbered) if job.extra or job.numbered else None,
     ]
-    if job.silent_since:
+    if job.description is not None:
+        row += (f"{job.silent_since}", job.description.row())
+    elif job.silent_since:
         row.append(f"{job.silent_since}")
     return row
 
@@ -102,6 +105,8 @@ def import_job(key: str, row: list[Any], contract: Contract) -> Job:
             job.extra = _import_extra(row[16])
     if len(row) > 17:
         job.silent_since = int(row[17])
+    if len(row) > 18:
+        job.description = import_description(row[18])
     return job
 
 

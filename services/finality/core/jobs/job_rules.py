@@ -28,6 +28,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping
+from sys import intern
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.selectors import TenantContracts
@@ -35,7 +36,10 @@ from finality.core.event import ENDED, Event
 from finality.core.job_key import source_and_kind
 from finality.core.jobs import compensation as compensate
 from finality.core.jobs import revision_gap as barrier
+from finality.core.jobs.describing.in_entries import add_description, describe_delta, gains_of, size_of
 from finality.core.jobs.entries import DeltaEntry, Entry, OutcomeEntry
+from finality.core.jobs.families.cascades import leave_family, remember_family
+from finality.core.jobs.families.open_children import OpenChildren
 from finality.core.jobs.job import CASCADED, EXPIRED, QUARANTINED, Job
 from finality.core.jobs.job_item import text
 from finality.core.jobs.job_lease import fold_lease, lose
@@ -61,6 +65,7 @@ class JobRules:
 
     def __init__(self, state: State, emit: Callable[[Entry, Job | None], None], counts: Counter[str]) -> None:
         self.state = state
+        self.children = OpenChildren(state.jobs)
         self._emit = emit
         self._counts = counts
         self._ended_roots: list[str] = []
@@ -74,7 +79,7 @@ class JobRules:
         contract = self.contract_of(event.job, event.name, event.labels, event.series)
         job = Job(event.job, contract)
         if contract.cascade or contract.needs_labels:
-            self._remember_family(job, event, contract)
+            remember_family(state, job, event)
         state.add(job)
         if contract.deadline:
             job.deadline = state.timers.start(state.log_time, job.key, DEADLINE, contract.deadline)
@@ -101,12 +106,13 @@ class JobRules:
             job = state.revive(event.job)
         assert job is not None
         contract = job.contract
-        before = self.outcome(job, contract, "outcome")
+        before, size = self.outcome(job, contract, "outcome"), size_of(job)
         job.merge(event, at, version=state.fold_version)
         after = self.outcome(job, contract, "amendment")
         if not pending:
             state.rebury(job)
-        if after.statement != before.statement:
+        is_fuller = size_of(job) > size and state.fold_version >= 3 and not state.timeline.is_before_switch(job.final)
+        if is_fuller or after.statement != before.statement:
             after.cls = "outcome" if after.verdict != before.verdict else "evidence"
             self._emit(after, job)
         return ""
@@ -115,17 +121,17 @@ class JobRules:
         if contract.contiguous and event.revision:
             held = barrier.hold(self.state, job, contract, event)
             if held is not None:
-                self.settle(job, contract, moved=False if held else barrier.pass_gap(job))
+                self.settle(job, contract, moved=False if held else barrier.pass_gap(job, self.state.fold_version))
                 return ""
         code = ""
         counts = True
         if contract.job_lease is not None:
             code, counts = fold_lease(self.state, job, contract.job_lease, event)
         moved = job.merge(event, at, counts, self.state.fold_version)
-        if event.slot and contract.deadline:  # it counts from there, whenever the job was heard of first
+        if event.slot and contract.deadline and job.counts_from_slot(event, self.state.fold_version):
             job.deadline = self.state.timers.until(job.key, DEADLINE, job.begun + contract.deadline)
         if contract.contiguous and event.revision:
-            moved = barrier.applied(job, event) or moved
+            moved = barrier.applied(job, event, self.state.fold_version) or moved
         if event.answers is not None:
             compensate.answered(self.state, job, contract, event.answers)
         self.settle(job, contract, moved)
@@ -153,6 +159,7 @@ class JobRules:
 
     def settle(self, job: Job, contract: Contract, moved: bool) -> None:
         """Look at all of a job again. moved: its greatest order key changed, so a settle window begins anew."""
+        self.children.note(job)
         if job.flags & QUARANTINED:
             self._publish_delta(job, contract)
             return
@@ -213,14 +220,15 @@ class JobRules:
             extra.hold = extra.lease = extra.command_timer = 0
             extra.command = ""
             if extra.held:
-                barrier.pass_gap(job)
+                barrier.pass_gap(job, self.state.fold_version)
             if extra.root:
-                self._leave_family(job)
+                leave_family(state, extra.root, job.key)
         job.signature = ""
         entry = self.outcome(job, contract, "outcome")
         entry.time = str(state.real_time)
         self._emit(entry, job)
         state.finish(job)
+        self.children.drop(job.key)
         if job.key not in state.children or not state.has_ended(job.key):
             return
         self._ended_roots.append(job.key)
@@ -238,7 +246,7 @@ class JobRules:
         if missed is not None:
             expected, actual, delta = missed.beside(expected, actual, delta)
         extra = job.extra
-        return OutcomeEntry(
+        entry = OutcomeEntry(
             actual,
             job.attempts,
             (contract.name, contract.version),
@@ -257,6 +265,9 @@ class JobRules:
             start=text(job.start),
             word=job.word,
         )
+        if self.state.fold_version >= 3:
+            add_description(entry, job)
+        return entry
 
     def _publish_delta(self, job: Job, contract: Contract) -> None:
         """Publish what is missing, if that differs from what was published last."""
@@ -264,9 +275,9 @@ class JobRules:
         plain = contract.owes_times_only and not due and job.extra is None and not job.flags and not job.rivals
         late = self._overdue(job) if due and job.phase not in ENDED else 0
         lack = self.lack_of_phase(job, contract) if plain else lack_of(job, contract, due, late)
-        if lack.signature == job.signature:
+        previous, job.signature = job.signature, intern(lack.signature + gains_of(job))
+        if job.signature == previous:
             return
-        job.signature = lack.signature
         entry = DeltaEntry(
             lack.actual,
             "due" if due else "pending",
@@ -279,6 +290,8 @@ class JobRules:
             lack.stages,
             str(self.state.real_time),
         )
+        if self.state.fold_version >= 3:
+            describe_delta(entry, job, previous)
         self._emit(entry, job)
 
     def _overdue(self, job: Job) -> int:
@@ -296,24 +309,6 @@ class JobRules:
         return lack
 
     # -- families -----------------------------------------------------------------------------
-
-    def _remember_family(self, job: Job, event: Event, contract: Contract) -> None:
-        extra = job.more()
-        extra.labels = dict(event.labels)
-        extra.name = event.name
-        root = event.root or event.parent
-        if contract.cascade and root and root != job.key:
-            extra.root = root
-            extra.parent = event.parent
-            self.state.children.setdefault(root, set()).add(job.key)
-
-    def _leave_family(self, job: Job) -> None:
-        assert job.extra is not None
-        siblings = self.state.children.get(job.extra.root)
-        if siblings is not None:
-            siblings.discard(job.key)
-            if not siblings:
-                del self.state.children[job.extra.root]
 
     def cascade(self, root: str) -> None:
         """Finish the open children of a root that ended, in the order of their keys, at most 1,000 in one step; the
@@ -378,7 +373,7 @@ class JobRules:
         elif extra is not None:
             if kind == HOLD and extra.hold == due:
                 state.touch(job)
-                self.settle(job, contract, barrier.pass_gap(job))
+                self.settle(job, contract, barrier.pass_gap(job, self.state.fold_version))
             elif kind == LEASE and extra.lease == due:
                 state.touch(job)
                 lose(job)

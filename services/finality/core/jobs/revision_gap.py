@@ -36,7 +36,7 @@ def hold(state: State, job: Job, contract: Contract, event: Event) -> bool | Non
     return True
 
 
-def applied(job: Job, event: Event) -> bool:
+def applied(job: Job, event: Event, version: int = 1) -> bool:
     """A revision was merged: merge the held ones that now follow. True when the phase moved."""
     extra = job.more()
     moved = False
@@ -44,38 +44,38 @@ def applied(job: Job, event: Event) -> bool:
     known_epoch, greatest = extra.revisions
     if epoch > known_epoch or greatest < 0:
         if extra.held:  # the source began to count again: what it left out will not come
-            moved = pass_gap(job)
+            moved = pass_gap(job, version)
         extra.revisions = (epoch, revision)
     elif epoch == known_epoch:
         extra.revisions = (epoch, max(greatest, revision))
     while extra.held and extra.held[0][0] <= extra.revisions[1] + 1:
-        moved = _merge_first(job) or moved
+        moved = _merge_first(job, version) or moved
     if not extra.held:
         extra.hold = 0
     return moved
 
 
-def pass_gap(job: Job) -> bool:
+def pass_gap(job: Job, version: int = 1) -> bool:
     """The bound of a gap is met: merge all held events in order, and mark it. True when the phase moved."""
     job.flags |= PASSED_GAP
-    moved = merge_held(job)
+    moved = merge_held(job, version)
     job.more().hold = 0
     return moved
 
 
-def merge_held(job: Job) -> bool:
+def merge_held(job: Job, version: int = 1) -> bool:
     """Merge all held events in order. True when the phase moved."""
     extra = job.more()
     moved = False
     while extra.held:
-        moved = _merge_first(job) or moved
+        moved = _merge_first(job, version) or moved
     return moved
 
 
-def _merge_first(job: Job) -> bool:
+def _merge_first(job: Job, version: int) -> bool:
     extra = job.more()
     _, packed = extra.held.pop(0)
     event = decode_event(packed.encode())
     epoch, greatest = extra.revisions
     extra.revisions = (epoch, max(greatest, int(event.revision)))
-    return job.merge(event, int(event.at) if event.at else NO_TIME)
+    return job.merge(event, int(event.at) if event.at else NO_TIME, version=version)

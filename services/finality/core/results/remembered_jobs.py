@@ -30,7 +30,8 @@ def entries_of_state(state: State, index: int) -> Iterator[tuple[str, LatestEntr
         contract = job.contract
         delta = judge(job, contract)[1]
         outcome = outcome_of(job, contract, delta, job.flags) if job.final else ""
-        if outcome == "EXPIRED" and missed_deadline(job, contract, job.deadline):
+        is_overdue = not job.final and "deadline=UNMET" in job.signature.split()
+        if is_overdue or (outcome == "EXPIRED" and missed_deadline(job, contract, job.deadline)):
             delta = {"deadline": "UNMET", **delta}
         ended = text(job.end) if job.final else ""
         yield key, LatestEntry(job.final or index, job.phase, outcome, contract.name, delta, marks_of(job), ended)

@@ -10,7 +10,7 @@ from typing import Any
 
 from finality.verify.refold.events import ENDED, key_of_order, step_of, time_of
 
-__all__ = ["Evidence", "Observation"]
+__all__ = ["Evidence", "Observation", "Order"]
 
 ATTEMPTS, METRICS, CONDITIONS, PARTS, RIVALS = 256, 64, 64, 4096, 8
 Order = tuple[int, int, int]
@@ -18,9 +18,12 @@ Claim = tuple[int, str, str, str]  # step, phase, reason, word
 
 
 class Observation:
-    """One event, whether its phase counts (a holder without a lease may not claim one), and the fold version then."""
+    """One event, whether its phase counts (a holder without a lease may not claim one), and the fold version then.
 
-    def __init__(self, event: dict[str, Any], phase_counts: bool, version: int) -> None:
+    says: the event itself if it counts for the job's description, and otherwise nothing.
+    """
+
+    def __init__(self, event: dict[str, Any], phase_counts: bool, version: int, slot_counts: bool = True) -> None:
         self.at = time_of(event["at"])
         self.start, self.end = time_of(event["start"]), time_of(event["end"])
         self.created = time_of(event["created"]) if event["created"] else self.at
@@ -29,7 +32,8 @@ class Observation:
         self.conditions: dict[str, bool] = event["conditions"]
         self.parts: list[str] = event["parts"]
         self.deleted: bool = event["deleted"]
-        self.slot = time_of(event["slot"])
+        self.slot = time_of(event["slot"]) if slot_counts else None
+        self.says = event if version >= 3 else {}
         self.order = key_of_order(event, version)
         self.claim: Claim | None = None
         phase, reason = event["phase"], event["reason"]

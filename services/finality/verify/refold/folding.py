@@ -12,9 +12,11 @@ from typing import Any
 
 from finality.verify.refold.ageing import AHEAD, Ageing, date_of_event, source_of
 from finality.verify.refold.control import Control
+from finality.verify.refold.describing import fitted
 from finality.verify.refold.events import UNKNOWN_TIME, Refused, is_long, read_event
 from finality.verify.refold.jobs import CLOSED, DISPUTED, STALE, Job
 from finality.verify.refold.life import Life
+from finality.verify.refold.owed.children import end_children
 from finality.verify.refold.owed.contracts import Contract, built_in
 from finality.verify.refold.packs import events_of
 from finality.verify.refold.reading import BadJson, document_of, is_text, shaped
@@ -76,6 +78,10 @@ class Folding:
     def fold_version(self) -> int:
         """The fold version in force."""
         return self.control.fold_version
+
+    def became_final_earlier(self, job: Job) -> bool:
+        """Whether a finished job became final before the switch to version 3."""
+        return self.ageing.switch is not None and 0 < job.final <= self.ageing.switch[0]
 
     def say(self, kind: str, entry: dict[str, Any], job: Job | None) -> None:
         """One entry of this step."""
@@ -199,6 +205,9 @@ class Folding:
             self._reject(value, str(refusal))
             return
         at = int(event["at"]) if event["at"] else None
+        if event["ends_children"]:
+            end_children(self, self.life, event)
+            return
         real = None
         if at is not None and self.fold_version < 3:
             if not self.ticks and at > self.log_time:
@@ -320,7 +329,7 @@ class Folding:
                 self._forget()
                 digest, count = digest_of(self.items())
                 entry = {**entry, "digest": digest, "items": count}
-            made.append(canonical(entry))
+            made.append(fitted(entry) if job is not None and self.fold_version >= 3 else canonical(entry))
         self._pack()
         self.index += len(made)
         return made

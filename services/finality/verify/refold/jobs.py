@@ -11,6 +11,7 @@ from __future__ import annotations
 import zlib
 from typing import Any
 
+from finality.verify.refold.describing import Description
 from finality.verify.refold.events import contents_of, read_event
 from finality.verify.refold.evidence import Evidence, Observation
 from finality.verify.refold.owed.contracts import Contract
@@ -43,7 +44,7 @@ class Job:
         self.breaker = ""
         self.silent_since = 0
         self._seen: list[Observation] = []
-        self._known: set[tuple[str, bool, int]] = set()
+        self._known: set[tuple[str, bool, int, bool]] = set()
         self._evidence: Evidence | None = Evidence([])
         self._packed = b""
         self.latest: int | None = None  # greatest occurred time when it was packed
@@ -58,16 +59,27 @@ class Job:
             self._evidence = Evidence(self._seen)
         return self._evidence
 
+    @property
+    def description(self) -> Description:
+        """Which job this is."""
+        evidence = self.evidence
+        return Description(self._seen, evidence)
+
+    def slot_counts(self, event: dict[str, Any], version: int) -> bool:
+        """Whether the event has a slot from which the deadline counts."""
+        is_scheduled = "expect" in self.contract.spec and event["labels"].get("trigger") not in ("manual", "backfill")
+        return bool(event["slot"]) and (version < 3 or is_scheduled)
+
     def observe(self, event: dict[str, Any], version: int, phase_counts: bool = True) -> bool:
         """One more event, under the fold version in force. True when it changed where the job stands: the last order
         key, or what is claimed there."""
         before = self.evidence
         self._unpack()
-        known = (contents_of(event), phase_counts, version)
+        known = (contents_of(event), phase_counts, version, self.slot_counts(event, version))
         if known in self._known:
             return False
         self._known.add(known)
-        self._seen.append(Observation(event, phase_counts, version))
+        self._seen.append(Observation(event, *known[1:]))
         self._evidence = Evidence(self._seen)
         return (before.order, before.rivals) != (self._evidence.order, self._evidence.rivals)
 
@@ -78,7 +90,7 @@ class Job:
         seen = self.evidence
         self.date = next((time for time in (seen.latest, seen.end, seen.start, seen.created) if time is not None), None)
         self.latest, self._stone = seen.latest, self.item()
-        rows = [f"{text}{int(phase_counts)}{version:03}" for text, phase_counts, version in self._known]
+        rows = [f"{text}{int(slot)}{int(counts)}{version:03}" for text, counts, version, slot in self._known]
         self._packed = zlib.compress("\n".join(sorted(rows)).encode(), 1)
         self._seen, self._known, self._evidence = [], set(), None
 
@@ -86,9 +98,9 @@ class Job:
         self._stone = b""
         if self._packed:
             for row in zlib.decompress(self._packed).decode().split("\n"):
-                text, counts, version = row[:-4], row[-4] == "1", int(row[-3:])
-                self._known.add((text, counts, version))
-                self._seen.append(Observation(read_event(text.encode()), counts, version))
+                text, slot, counts, version = row[:-5], row[-5] == "1", row[-4] == "1", int(row[-3:])
+                self._known.add((text, counts, version, slot))
+                self._seen.append(Observation(read_event(text.encode()), counts, version, slot))
             self._packed = b""
 
     @property
@@ -117,6 +129,7 @@ class Job:
         if self._stone:
             return self._stone
         seen = self.evidence
+        description = self.description.row()
         flags = sum(self.flags) + DELETED * seen.deleted + MANY * seen.bounded
         row = [
             self.final,
@@ -136,7 +149,8 @@ class Job:
             self.signature,
             flags,
             self._rare_part(seen) if self.rare or seen.rare else None,
-            *([str(self.silent_since)] if self.silent_since else []),
+            *([str(self.silent_since)] if self.silent_since or description else []),
+            *([description] if description else []),
         ]
         return b"j/" + self.key.encode() + b"\0" + canonical(row)
 

@@ -60,13 +60,19 @@ class Life:
 
     def late(self, job: Job, event: dict[str, Any]) -> None:
         """An event of a finished job."""
-        before = self._outcome(job)
+        before, size = self._outcome(job), job.description.size
         job.observe(event, self.world.fold_version)
         after = self._outcome(job)
-        if after != before:
+        is_news = self.world.fold_version >= 3 and not self.world.became_final_earlier(job)
+        if after != before or (is_news and job.description.size > size):
             verdict = ("outcome", "phase", "reason", "delta")
             changed = any(after.get(name) != before.get(name) for name in verdict)
-            entry = {**after, "kind": "amendment", "class": "outcome" if changed else "evidence"}
+            entry = {
+                **after,
+                **self._described(job),
+                "kind": "amendment",
+                "class": "outcome" if changed else "evidence",
+            }
             self.world.say("amendment", entry, job)
 
     def _take(self, job: Job, event: dict[str, Any]) -> str:
@@ -79,7 +85,7 @@ class Life:
             return ""
         code, counts = self._lease_step(job, event) if contract.lease is not None else ("", True)
         moved = job.observe(event, self.world.fold_version, counts)
-        if event["slot"] and contract.deadline:
+        if contract.deadline and job.slot_counts(event, self.world.fold_version):
             due = (job.evidence.slot or 0) + contract.deadline
             job.timers["deadline"] = self.world.alarm(job.key, "deadline", due)
         if contract.contiguous and event["revision"]:
@@ -247,7 +253,8 @@ class Life:
             self._release(job, len(job.held))
         self._leave_family(job)
         job.signature, job.silent_since = "", 0
-        self.world.say("outcome", {**self._outcome(job), "time": str(self.world.log_time - self.world.ahead)}, job)
+        time = str(self.world.log_time - self.world.ahead)
+        self.world.say("outcome", {**self._outcome(job), **self._described(job), "time": time}, job)
         del self.world.open_jobs[job.key]
         self.world.finished[job.key] = job
         self._ended_roots.append(job.key)
@@ -256,6 +263,9 @@ class Life:
                 if root in self.families and self._has_ended(root):
                     self.cascade(root)
             self._ended_roots = []
+
+    def _described(self, job: Job) -> dict[str, Any]:
+        return job.description.fields() if self.world.fold_version >= 3 else {}
 
     def _judge(self, job: Job) -> Judgement:
         return judge(job.contract, job.evidence, job.labels, job.name, LEASE_LOST in job.flags)
@@ -296,9 +306,12 @@ class Life:
         expected, judgement = late_judgement(contract, seen, self._judge(job), late)
         due = "due" if seen.ended or self._is_overdue(job) else "pending"
         missing = [f"{item}={verdict}" for item, verdict in judgement.delta.items()]
-        signature = " ".join([due, seen.phase, *missing, *job.marks, *judgement.stages])
+        signature = " ".join(
+            [due, seen.phase, *missing, *job.marks, *judgement.stages, *(gains := job.description.gains)]
+        )
         if signature == job.signature:
             return
+        is_whole = not job.signature or gains != [word for word in job.signature.split() if word[0] == "+"]
         job.signature = signature
         entry = {
             "actual": judgement.actual,
@@ -310,7 +323,10 @@ class Life:
             "kind": "delta",
             "time": str(self.world.log_time - self.world.ahead),
         }
-        rest = {"marks": job.marks, "phase": seen.phase, "stages": judgement.stages}
+        rest: dict[str, Any] = {"marks": job.marks, "phase": seen.phase, "stages": judgement.stages}
+        if self.world.fold_version >= 3:
+            rest |= {"attempts": seen.attempts, "created": _text(seen.created), "start": _text(seen.start)}
+            rest |= {field: value for field, value in self._described(job).items() if is_whole or field == "message"}
         self.world.say("delta", {**entry, **{name: value for name, value in rest.items() if value}}, job)
 
     # -- families -----------------------------------------------------------------------------

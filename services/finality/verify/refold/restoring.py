@@ -10,6 +10,7 @@ import json
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+from finality.verify.refold.describing import TEXTS
 from finality.verify.refold.events import ENDED, read_event, step_of, time_of
 from finality.verify.refold.evidence import Evidence, Observation
 from finality.verify.refold.folding import Folding
@@ -167,6 +168,8 @@ def _observations(row: list[Any]) -> Iterator[Observation]:
         yield _observed(order=_order(row[3]), claim=tuple(claim), end=time_of(row[9]) if claim[1] in ENDED else None)
     for start in row[8]:
         yield _observed(start=int(start))
+    if len(row) > 18:
+        yield from _describing(*row[18])
     if (rare := row[16]) is None:
         return
     for attempt, start in rare[0]:
@@ -176,6 +179,15 @@ def _observations(row: list[Any]) -> Iterator[Observation]:
             yield _observed(order=_order(order), metrics={name: text})
     slot = time_of(rare[17]) if len(rare) > 17 else None
     yield _observed(conditions=dict.fromkeys(rare[2], True), parts=rare[3], slot=slot)
+
+
+def _describing(layers: list[Any], slot: str, message: list[Any]) -> Iterator[Observation]:
+    for order, *texts, labels in layers:
+        yield _observed(order=_order(order), says={**dict(zip(TEXTS, texts, strict=True)), "labels": dict(labels)})
+    yield _observed(says={"slot": slot})
+    if message:
+        order, text, attempt, at = message
+        yield _observed(order=_order(order), says={"message": text}, attempt=attempt, at=time_of(at))
 
 
 def _observed(**facts: Any) -> Observation:

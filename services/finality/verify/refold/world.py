@@ -36,6 +36,9 @@ class World(Protocol):
     def fold_version(self) -> int:
         """The fold version in force."""
 
+    def became_final_earlier(self, job: Job) -> bool:
+        """Whether a finished job became final before the switch to version 3."""
+
     def say(self, kind: str, entry: dict[str, Any], job: Job | None) -> None:
         """One entry of this step."""
 

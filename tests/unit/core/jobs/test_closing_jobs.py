@@ -78,7 +78,7 @@ def test_a_job_without_a_deadline_is_closed_after_30_silent_days(mode: str, fiel
 
 
 def test_a_long_deadline_is_honoured_and_one_from_an_absurd_slot_is_bounded() -> None:
-    part = LongPartition({**AT_ONCE, "deadline": "40d", "selector": {"source": "s"}})
+    part = LongPartition({**AT_ONCE, "deadline": "40d", "selector": {"source": "s"}, "expect": {"cron": "0 5 * * *"}})
     part.event("RUNNING", at=START)
     part.event("PENDING", key("slot"), slot=2**62)
     part.days(73)

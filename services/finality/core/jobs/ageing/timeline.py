@@ -47,6 +47,10 @@ class Timeline:
         place = bisect_left(self.milestones, index, key=itemgetter(0))
         return self.milestones[place][1] if place < len(self.milestones) else None
 
+    def is_before_switch(self, index: int) -> bool:
+        """Whether an earlier fold version wrote the entry with this index. No entry has the index 0."""
+        return self.switch is not None and 0 < index <= self.switch[0]
+
     def row(self) -> list[Any] | None:
         """The item's contents, or None while there is no item."""
         row = [[[index, str(time)] for index, time in self.milestones], _pair(self.switch), _pair(self.lead)]

@@ -14,37 +14,39 @@ from sys import intern
 import msgspec
 
 from finality.core.contracts.contract import Contract
-from finality.core.event import ENDED, MAX_EVENT_BYTES, fault_of, phase_rank
+from finality.core.event import ENDED, MAX_EVENT_BYTES, fault_of, is_time, phase_rank
 from finality.core.hashing import encode
 from finality.core.job_key import is_job_key
 from finality.core.jobs.ageing.timeline import LEAP
-from finality.core.jobs.entries import DeltaEntry, Made
+from finality.core.jobs.describing.description import describe
+from finality.core.jobs.describing.in_entries import MAX_ENTRY, gains_of, is_introduced
+from finality.core.jobs.entries import Made
 from finality.core.jobs.job import ENDED_PLACE, NO_TIME, Job, OrderKey
 from finality.core.jobs.job_rules import JobRules
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import DEADLINE
-from finality.core.jobs.usual.shapes import UsualEvent, plain_outcome, read_digits, read_usual
+from finality.core.jobs.usual.shapes import (
+    DescribedEvent,
+    Pending,
+    UsualEvent,
+    plain_delta,
+    plain_outcome,
+    read_described,
+    read_digits,
+    read_usual,
+)
 
 __all__ = ["UsualEvents"]
 
 _MOST_GROUPS = 10_000
-_HOLE = "\x7f"  # stands for what differs between two entries; never a whole text of a contract
 
 
 class _Group(msgspec.Struct, gc=False):
-    """What the jobs of one `tenant/source/instance/kind` share. contract: of new ones, None where a name or labels
-    decide, or it is not simple."""
+    """What the jobs of one `tenant/source/instance/kind` share. contract: of new ones, None where a name, a series or
+    labels decide."""
 
     source: str
     contract: Contract | None
-
-
-class _Owed(msgspec.Struct, gc=False):
-    """What an open plain job of a phase lacks: the delta entry before, between and behind its key and time."""
-
-    signature: str
-    head: bytes
-    middle: bytes
 
 
 class UsualEvents:
@@ -58,11 +60,11 @@ class UsualEvents:
         self._leap = leap
         self._ruled = (0, 0)  # the last command that `_groups` knows of
         self._groups: dict[str, _Group] = {}
-        self._owed: dict[tuple[Contract, str], _Owed] = {}
+        self._pending: dict[tuple[Contract, str], Pending] = {}
 
     def fold(self, values: Sequence[bytes], number: int, made: list[Made]) -> int:
         """Fold events from `number` on, up to the first that is not usual; the number of that one."""
-        state, owed_of = self._state, self._owed
+        state = self._state
         if self._ruled != (state.control_epoch, state.control_number):
             self._ruled = (state.control_epoch, state.control_number)
             self._groups.clear()
@@ -73,40 +75,57 @@ class UsualEvents:
             number += 1
             job, moved = merged
             contract, phase = job.contract, job.phase
-            if phase in ENDED and not (contract.settle or contract.compensations or job.flags):
-                self._end(job, contract, made)
-                continue
-            if phase in ENDED or job.flags or not contract.owes_times_only or 0 < job.deadline <= state.log_time:
+            if job.flags:
+                is_done = False
+            elif phase in ENDED:
+                is_done = not (contract.settle or contract.compensations) and self._end(job, made)
+            else:
+                is_done = contract.owes_times_only and not 0 < job.deadline <= state.log_time and self._wait(job, made)
+            if not is_done:
                 self._rules.settle(job, contract, moved)
                 made += self._collect(len(made))
-                continue
-            job.settle = 0
-            owed = owed_of.get((contract, phase)) or self._owed_in(contract, phase)
-            if owed.signature != job.signature:
-                job.signature = owed.signature
-                state.index += 1
-                entry = b"".join((owed.head, encode(job.key), owed.middle, encode(state.log_time), b'"}'))
-                made.append(Made(state.index, len(made), "delta", entry))
         return number
 
-    def _end(self, job: Job, contract: Contract, made: list[Made]) -> None:
-        """The job's outcome is final at once."""
-        state, key = self._state, job.key
-        if key in state.children:
-            self._rules.settle(job, contract, moved=True)
-            made += self._collect(len(made))
-            return
+    def _wait(self, job: Job, made: list[Made]) -> bool:
+        """Publish the delta of a job that is not due, if it has changed. Return False to leave that to the rules."""
+        state, previous = self._state, job.signature
+        job.settle = 0
+        shared = self._pending.get((job.contract, job.phase)) or self._pending_in(job.contract, job.phase)
+        signature, is_whole = shared.signature, False
+        if job.description is not None:
+            gains = gains_of(job)
+            signature, is_whole = intern(signature + gains), not (previous and is_introduced(previous, gains))
+        if signature != previous:
+            entry = plain_delta(job, shared, state.log_time, state.fold_version, is_whole)
+            if len(entry) > MAX_ENTRY:
+                return False
+            job.signature = signature
+            state.index += 1
+            made.append(Made(state.index, len(made), "delta", entry))
+        return True
+
+    def _end(self, job: Job, made: list[Made]) -> bool:
+        """Make the job's outcome final at once. Return False to leave that to the rules."""
+        state = self._state
+        entry = plain_outcome(job, state.log_time)
+        if job.key in state.children or len(entry) > MAX_ENTRY:
+            return False
         job.deadline = job.settle = 0
         job.signature = ""
         state.index = job.final = state.index + 1
-        made.append(Made(state.index, len(made), "outcome", plain_outcome(job, state.log_time)))
+        made.append(Made(state.index, len(made), "outcome", entry))
         state.bury_at_once(job)
+        if job.description is not None and job.key in self._rules.children.parents:
+            self._rules.children.drop(job.key)
+        return True
 
     def _merge(self, value: bytes) -> tuple[Job, bool] | None:
         """The job with the event's evidence, and whether its order moved; None, and nothing changed, where the event is
         not usual."""
+        state = self._state
         try:
-            event = read_usual(value)
+            described = read_described(value) if state.fold_version >= 3 else None
+            event = described or read_usual(value)
             when, revision = event.at, event.revision
             if (when and not when.isdigit()) or (revision and not revision.isdigit()):
                 return None
@@ -114,8 +133,7 @@ class UsualEvents:
             place: int = read_digits(revision) if revision else 0
         except (msgspec.DecodeError, UnicodeDecodeError):
             return None
-        state, key = self._state, event.job
-        if len(value) > MAX_EVENT_BYTES:
+        if len(value) > MAX_EVENT_BYTES or (described and described.slot and not is_time(described.slot)):
             return None
         start, created, end, epoch = event.start, event.created, event.end, event.revision_epoch
         has_more_times = (start and start != when) or (created and created != when) or (end and end != when)
@@ -126,18 +144,29 @@ class UsualEvents:
         else:
             rank = phase_rank(event.phase)
             order = (0, event.attempt, at * 16 + rank + (ENDED_PLACE if rank == 9 and state.fold_version > 1 else 0))
+        return self._take(event, described, at, order)
+
+    def _take(
+        self, event: UsualEvent, described: DescribedEvent | None, at: int, order: OrderKey
+    ) -> tuple[Job, bool] | None:
+        """The rest of `_merge`, for a valid event. described: the same event, from fold version 3 on."""
+        state, key, slot = self._state, event.job, described.slot if described else ""
         prefix = key.rpartition("/")[0]
         group = self._groups.get(prefix) or self._group_of(prefix, key)
         leap, log_time = self._leap, state.log_time
         if group is None or (leap is None and not self._is_quiet_until(at)):
             return None
         job = state.jobs.get(key)
-        if job is not None:
-            if job.extra is not None or job.flags or job.rivals or job.order == order or not job.contract.is_simple:
+        if job is None:
+            if not self._is_new(key, group.source, at):
                 return None
-            state.touch(job)
-            job.silent_since = 0
-        elif group.contract is None or not self._is_new(key, group.source, at):
+            series = described.series if described else ""
+            contract = group.contract or self._rules.contract_of(key, event.name, event.labels or {}, series)
+        elif job.extra is not None or job.flags or job.rivals or job.order == order:
+            return None
+        else:
+            contract = job.contract
+        if not contract.is_simple or (slot and contract.expect is not None):
             return None
         if leap is None and at > log_time:
             state.log_time = at
@@ -145,7 +174,18 @@ class UsualEvents:
             time = at if leap is None or at < log_time + leap else log_time + leap
             if time > state.source_times.get(group.source, NO_TIME):
                 state.set_source_time(group.source, time)
-        return _join(job or self._open(key, group.contract), event, at, order)
+        if job is None:
+            job = self._open(key, contract)
+        else:
+            state.touch(job)
+            job.silent_since = 0
+        if described and (
+            event.name or event.labels or event.parent or slot or described.series or described.message or described.url
+        ):
+            job.description = describe(job.description, described, order, at)
+            if event.parent:
+                self._rules.children.note(job)
+        return _join(job, event, at, order)
 
     def _is_quiet_until(self, at: int) -> bool:
         """In events mode: whether log time can follow an event without anything else happening."""
@@ -158,8 +198,7 @@ class UsualEvents:
             return False
         return not state.timers.is_due(at)
 
-    def _open(self, key: str, contract: Contract | None) -> Job:
-        assert contract is not None
+    def _open(self, key: str, contract: Contract) -> Job:
         state, job = self._state, Job(key, contract)
         state.add(job)
         if contract.deadline:
@@ -184,17 +223,16 @@ class UsualEvents:
             chosen = self._rules.contract_of(key, "", {})
         if len(self._groups) >= _MOST_GROUPS:
             self._groups.clear()
-        contract = chosen if chosen is not None and chosen.is_simple else None
-        group = self._groups[prefix] = _Group(prefix.rpartition("/")[0], contract)
+        group = self._groups[prefix] = _Group(prefix.rpartition("/")[0], chosen)
         return group
 
-    def _owed_in(self, contract: Contract, phase: str) -> _Owed:
+    def _pending_in(self, contract: Contract, phase: str) -> Pending:
         lack = self._rules.lack_of_phase(Job("", contract, phase=phase), contract)
-        known = (contract.name, contract.version)
-        entry = DeltaEntry(lack.actual, "pending", known, lack.delta, lack.expected, _HOLE, phase=phase, time=_HOLE)
-        head, middle, _ = encode(entry).split(encode(_HOLE))
-        owed = self._owed[contract, phase] = _Owed(lack.signature, head, middle + b'"')
-        return owed
+        parts = (lack.actual, (contract.name, contract.version), lack.delta, lack.expected)
+        shared = self._pending[contract, phase] = Pending(
+            lack.signature, *[msgspec.Raw(encode(part)) for part in parts]
+        )
+        return shared
 
 
 def _join(job: Job, event: UsualEvent, at: int, order: OrderKey) -> tuple[Job, bool]:

@@ -1,0 +1,49 @@
+"""Internal. The open jobs of each parent, for events with `ends_children`. The index is derived from the state."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from finality.core.event import ENDED, Event
+from finality.core.jobs.job import Job
+
+__all__ = ["OpenChildren"]
+
+
+class OpenChildren:
+    """parents: the parent of each open job whose description has one."""
+
+    def __init__(self, jobs: dict[str, Job]) -> None:
+        self._jobs = jobs
+        self._children: dict[str, set[str]] = {}
+        self.parents: dict[str, str] = {}
+        for job in jobs.values():
+            self.note(job)
+
+    def note(self, job: Job) -> None:
+        """File an open job under its parent, which may have changed."""
+        parent = job.description.whole.parent if job.description is not None else ""
+        if parent and self.parents.get(job.key) != parent:
+            self.drop(job.key)
+            self.parents[job.key] = parent
+            self._children.setdefault(parent, set()).add(job.key)
+
+    def drop(self, key: str) -> None:
+        """Remove a job, if it is filed."""
+        parent = self.parents.pop(key, None)
+        if parent is not None:
+            self._children[parent].remove(key)
+            if not self._children[parent]:
+                del self._children[parent]
+
+    def endings(self, event: Event) -> Iterator[tuple[Job, Event]]:
+        """Each child that an event with `ends_children` ends, in key order, with the event that ends it.
+
+        That event has no `at`, so it outranks the open phases of its attempt, but no ending that has a time.
+        """
+        for key in sorted(self._children.get(event.job, ())):
+            job = self._jobs.get(key)
+            if job is None or job.phase in ENDED or job.order[0] == 1 or (event.at and job.latest > int(event.at)):
+                continue
+            attempt = max(job.numbered or (0,))
+            yield job, Event(attempt=attempt, end=event.at, job=key, phase="INCONCLUSIVE", reason="PARENT_ENDED")
