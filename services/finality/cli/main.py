@@ -34,6 +34,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {  # in the order of help: where each 
     "sources": ("sources", "app"),
     "contracts": ("contracts", "app"),
     "jobs": ("jobs", "app"),
+    "series": ("series", "app"),
     "dead-letters": ("dead_letters", "app"),
     "verify": ("verify", "verify"),
     "archive": ("archive", "app"),
