@@ -13,8 +13,9 @@ from typing import Any
 
 import msgspec
 
-from finality.core.event import PHASES, Event
+from finality.core.event import MAX_MESSAGE, MAX_SERIES, MAX_URL, PHASES, Event
 from finality.core.job_key import MAX_KEY_BYTES
+from finality.core.jobs.describing.description import MAX_LABELS, MAX_TEXT
 from finality.core.jobs.entries import (
     BeyondMemoryEntry,
     CommandEntry,
@@ -46,15 +47,22 @@ _NAMED_JOB = {
 }
 _ANY_JOB = {"anyOf": [_KEY, _NAMED_JOB]}
 _OURS = {  # of what Finality writes, by field
-    **dict.fromkeys(("time", "created", "start", "end", "expires_after", "horizon"), _TIME),
+    **dict.fromkeys(("time", "created", "start", "end", "slot", "expires_after", "horizon"), _TIME),
     "job": _KEY,
+    "parent": _KEY,
+    "name": {"type": "string", "maxLength": MAX_TEXT},
+    "series": {"type": "string", "maxLength": MAX_SERIES, "description": "What recurs, such as a DAG or a CronJob."},
+    "message": {"type": "string", "maxLength": MAX_MESSAGE, "description": "The error text of the latest attempt."},
+    "url": {"type": "string", "maxLength": MAX_URL, "description": "The run in its own system."},
+    "labels": {"type": "object", "maxProperties": MAX_LABELS, "additionalProperties": {"type": "string"}},
+    "metrics": {"type": "object", "additionalProperties": {"type": "string"}},
     "delta": _VERDICTS,
     "phase": {"enum": ["", *PHASES]},
     "outcome": {"enum": list(OUTCOMES)},
     "class": {"enum": ["pending", "due", "outcome", "evidence"]},
 }
 _YOURS = {  # of an event, as programs may write it
-    **dict.fromkeys(("at", "created", "start", "end"), _MOMENT),
+    **dict.fromkeys(("at", "created", "start", "end", "slot"), _MOMENT),
     **dict.fromkeys(("job", "parent", "root"), _ANY_JOB),
     "phase": {"enum": ["", *PHASES, *[phase.lower() for phase in PHASES]]},
     "metrics": {"type": "object", "additionalProperties": _NUMBER},
