@@ -95,22 +95,25 @@ class ApiOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Who is told of alerts. url: "" = PagerDuty's own. key, or what stands in key_file: PagerDuty's routing key, or
-    the secret that signs a webhook. tenants, contracts (patterns), causes: which alerts, () = all."""
+    the secret that signs a webhook. tenants, contracts (patterns), causes: which alerts, () = all. For email, url is
+    the SMTP server, the key is its password, and sender and recipients are addresses."""
 
-    kind: Literal["pagerduty", "alertmanager", "slack", "webhook"]
+    kind: Literal["pagerduty", "alertmanager", "slack", "webhook", "teams", "email"]
     url: str = ""
     key: str = ""
     key_file: str = ""
     tenants: tuple[str, ...] = ()
     contracts: tuple[str, ...] = ()
     causes: tuple[Literal["VIOLATED", "EXPIRED", "UNPROVEN", "DRIFT", "PROBE"], ...] = ()
+    sender: str = ""
+    recipients: tuple[str, ...] = ()
 
 
 class AlertOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Alerts on jobs. link: where the dashboard is, "" = messages have no links. probes: what probes of contracts may
     ask: scheme, host and port are equal, the path begins so. quiet: how long nothing may end badly before an alert on
     outcomes is over. proxy, probe_proxy: for receivers and for probes. ca_file: for both. targets: URL prefixes that
-    receivers may have; () allows all."""
+    receivers may have; () allows all. max_age: a run that ended longer ago when it arrived opens no alert."""
 
     link: str = ""
     probes: tuple[str, ...] = ()
@@ -120,6 +123,7 @@ class AlertOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     probe_proxy: str = "none"
     ca_file: str = ""
     targets: tuple[str, ...] = ()
+    max_age: str = "1h"
 
 
 class ActionOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

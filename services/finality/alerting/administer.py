@@ -11,6 +11,7 @@ from finality.alerting.listing import Listing
 from finality.alerting.recurrence import every_of
 from finality.alerting.silences import SILENCE, Silence
 from finality.core.errors import UsageError
+from finality.core.event import MAX_SERIES
 from finality.core.names import Names
 from finality.core.notes import note_key
 from finality.kafka.client.connection import KafkaSettings
@@ -57,6 +58,8 @@ def check_silence(silence: Silence, now: int) -> None:
     for name, text in (("reason", silence.reason), ("owner", silence.owner), ("contract", silence.contract)):
         if not text or not text.isprintable() or len(text) > _LONGEST:
             raise UsageError(f"the {name} of a silence must have 1 to {_LONGEST} printable characters")
+    if len(silence.series) > MAX_SERIES:
+        raise UsageError(f"the name of a series has at most {MAX_SERIES} characters")
     if silence.ends and silence.ends <= max(now, silence.begins):
         raise UsageError("the silence would end before it starts; choose a later end")
     if silence.every:

@@ -31,8 +31,8 @@ class Post(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """status: of HTTP; 0 = none came, and text says why. arrived: the receiver may have had the request. after_s: when
-    it wants to be asked again, None = it did not say."""
+    """status: of HTTP or SMTP; 0 = none came, and text says why. arrived: the receiver may have had the request.
+    after_s: when it wants to be asked again, None = it did not say."""
 
     status: int
     text: str
@@ -48,6 +48,11 @@ def receiver_route(options: AlertOptions) -> Route:
 def http_post(post: Post, timeout_s: float, route: Route | None = None) -> Answer:
     """Send the request and wait for the response. Never raises. The default route uses the environment's proxy."""
     parts = urlsplit(post.url)
+    if parts.scheme in ("smtp", "smtps"):
+        from finality.alerting.smtp_post import smtp_post  # Most sites send no email.
+
+        code, said, arrived = smtp_post(post.url, post.body, post.secret, route or Route(), timeout_s)
+        return Answer(code, _clean(said, post.secret), arrived)
     headers = {"Content-Type": "application/json", **post.headers}
     if parts.username is not None:
         login = f"{unquote(parts.username)}:{unquote(parts.password or '')}"

@@ -20,6 +20,7 @@ from finality.alerting.news import news_of
 from finality.alerting.postman import Postman
 from finality.alerting.receivers.kind import Kind, Verdict
 from finality.alerting.standing import Standing, Told
+from finality.alerting.summaries import GATHER_MS
 from finality.core.contracts.glob import Glob
 from finality.core.interfaces import Clock, Log
 from finality.outbound.route import Route
@@ -72,16 +73,19 @@ class Line:
         self._pauses: dict[tuple[str, int], tuple[int, int]] = {}  # by alert and turn: tries, and when it is due again
         self._heard: dict[str, int] = {}  # when it last took something about an alert
 
-    def step(self, alerts: Mapping[str, Standing], now: int, silenced: Collection[str]) -> set[str]:
-        """Take the answer that came, and send what is due. silenced: alerts of which nobody is told now. Gives those
-        of which something new must be kept."""
+    def step(
+        self, alerts: Mapping[str, Standing], now: int, silenced: Collection[str], acknowledged: Collection[str] = ()
+    ) -> set[str]:
+        """Take the answer that came, and send what is due. silenced: alerts of which nobody is told now. acknowledged:
+        those that need no reminders. Gives those of which something new must be kept."""
         changed = self.take(alerts, now)
         if self._postman.is_away or self.is_gone or self._tick() < self._not_before:
             return changed
         due = [
             (self._pauses.get((ident, alert.turn), (0, 0)), alert.opened, ident)
             for ident, alert in alerts.items()
-            if self._is_due(ident, alert, now) and (ident not in silenced or self._keeps(alert))
+            if self._is_due(ident, alert, now) or (ident not in acknowledged and self._needs_reminder(alert, now))
+            if ident not in silenced or self._keeps(alert)
         ]
         due = [row for row in due if row[0][1] <= self._tick()]
         if due:
@@ -97,8 +101,11 @@ class Line:
     def wants(self, alert: Standing) -> bool:
         """Whether this receiver is told of such alerts."""
         options = self._options
+        if alert.is_summary:
+            return self.name in alert.receivers
         return (
-            alert.tenant in (options.tenants or (alert.tenant,))
+            self.name in (alert.receivers or (self.name,))
+            and alert.tenant in (options.tenants or (alert.tenant,))
             and alert.cause in (options.causes or (alert.cause,))
             and (not self._contracts or any(glob.matches(alert.contract) for glob in self._contracts))
         )
@@ -125,10 +132,21 @@ class Line:
             return told.how == "taken" and now - alert.ended < rhythm.keep and is_long_ago
         if told is None or not told.open:
             is_refused = told is not None and told.how == "refused" and told.turn == alert.turn
-            return not is_refused and self.wants(alert) and not (alert.held and alert.is_met)
+            is_waiting = bool(alert.summary) or (
+                bool(alert.series or alert.is_summary) and now - alert.opened < GATHER_MS
+            )
+            return not is_refused and not is_waiting and self.wants(alert) and not (alert.held and alert.is_met)
         if told.how == "doubtful" or (rhythm.resend and is_long_ago):
             return True
         return bool(rhythm.renew) and told.count != alert.count and now - told.at >= rhythm.renew
+
+    def _needs_reminder(self, alert: Standing, now: int) -> bool:
+        """Receivers that track an open alert themselves have their own reminders."""
+        told, rhythm = alert.told.get(self.name), self._kind.rhythm
+        is_known = alert.is_open and told is not None and told.open and told.how == "taken"
+        return (
+            is_known and told is not None and not (rhythm.resend or rhythm.renew) and 0 < alert.remind <= now - told.at
+        )
 
     def _keeps(self, alert: Standing) -> bool:
         """Silence ends nothing: who forgets what is not sent again must go on to hear of it."""
@@ -140,10 +158,11 @@ class Line:
         is_open = alert.is_open and not (before is not None and not before.open and before.how == "doubtful")
         is_again = before is not None and before.open == is_open and before.how != "refused"
         turn = before.turn if before is not None and is_again else alert.turn
-        sent = Told(is_open, "taken", turn, alert.count, now)
+        reminders = before.reminders + 1 if before is not None and is_open and self._needs_reminder(alert, now) else 0
+        sent = Told(is_open, "taken", turn, alert.count, now, reminders)
         self._under = _Under(ident, alert.turn, before, sent, tries)
         self._not_before = self._tick() + self._kind.rhythm.gap
-        self._postman.give(self._kind.post(news_of(alert, turn, is_open, self._link), now))
+        self._postman.give(self._kind.post(news_of(alert, turn, is_open, self._link)._replace(reminder=reminders), now))
         if is_again:
             return set()
         alert.told[self.name] = Told(is_open, "doubtful", turn, alert.count, now)
@@ -220,4 +239,4 @@ class Line:
 
 def _plain(told: Told | None) -> tuple[object, ...]:
     """All but the time."""
-    return () if told is None else (told.open, told.how, told.turn, told.count)
+    return () if told is None else (told.open, told.how, told.turn, told.count, told.reminders)

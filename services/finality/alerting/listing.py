@@ -45,7 +45,7 @@ class Listing:
     def alerts(self, now: int) -> list[Listed]:
         """All that are open, the newest first. now: ms UTC."""
         silences = self.silences
-        return [Listed(row, silence_over(silences, row.tenant, row.contract, now)) for row in self._alerts]
+        return [Listed(row, silence_over(silences, row.tenant, row.contract, now, row.series)) for row in self._alerts]
 
 
 def _is_probe(row: Standing) -> bool:
@@ -60,6 +60,8 @@ def alert_row(row: Listed) -> dict[str, Any]:
         "cause": alert.cause,
         "tenant": alert.tenant,
         "contract": alert.contract,
+        **({"series": alert.series} if alert.series else {}),
+        **({"summary": True} if alert.is_summary else {}),
         "jobs": alert.count,
         "opened": iso(alert.opened),
         "silence": row.silence,
@@ -72,6 +74,7 @@ def silence_row(ident: str, row: Silence, now: int) -> dict[str, Any]:
     return {
         "id": ident,
         **{name: getattr(row, name) for name in ("tenant", "contract", "reason", "owner", "every", "zone")},
+        **({"series": row.series} if row.series else {}),
         "begins": iso(row.begins),
         "ends": iso(row.ends) if row.ends else "",
         "lasts": format_duration(row.lasts * 10**6) if row.every else "",

@@ -7,22 +7,24 @@ from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
 from finality.alerting.problem import ENDINGS
-from finality.alerting.standing import KNOWN, BrokenJob, Standing
+from finality.alerting.standing import ANY_CONTRACT, KNOWN, BrokenJob, Standing
 from finality.core.contracts.quantity import format_duration
 from finality.core.plurals import counted
 
-__all__ = ["News", "iso", "moment", "news_of", "words_of"]
+__all__ = ["News", "iso", "moment", "news_of", "text_of", "words_of"]
 
 _ONE = {"DRIFT": "has overdue requirements", "PROBE": "fails its liveness probe"}
 _MANY = {"DRIFT": "have overdue requirements", "PROBE": "fail their liveness probe"}
 _SHOWN = {"DRIFT": {"owing": "true"}}  # which jobs the dashboard's list has
+_IN_TITLE = 100  # characters of an error message
 _KEY = "/%-._~:@!$'()*+,;="  # what a job's key may hold
 
 
 class News(NamedTuple):
     """An alert, now open or over. id: the same for both, and while it returns. turn: another for each of them. number:
     of jobs, at the end the most that there were; jobs: the worst. opened, ended: ms UTC. base: where the dashboard is.
-    mark: stands before the title.
+    mark: stands before the title. series: set if the alert is grouped by series. reminder: its number, 0 for none.
+    part: tells alerts apart that differ only in their route, or are summaries.
     """
 
     id: str
@@ -37,6 +39,9 @@ class News(NamedTuple):
     ended: int
     base: str
     mark: str = ""
+    series: str = ""
+    reminder: int = 0
+    part: str = ""
 
     @property
     def name(self) -> str:
@@ -50,11 +55,25 @@ class News(NamedTuple):
         jobs = f"more than {KNOWN:,} jobs" if self.number > KNOWN else jobs
         said = (_ONE if self.number == 1 else _MANY).get(self.cause, f"ended {self.cause}")
         text = f"{jobs} of {self.contract} ({self.tenant}) {said}"
-        return self.mark + (text if self.is_open else f"Resolved{self._lasted()}: {text}")
+        if self.contract == ANY_CONTRACT:
+            text = f"{self.number:,} series of {self.tenant} are failing"
+        elif self.series:
+            series = "".join(letter if letter.isprintable() else " " for letter in self.series)
+            text = f"{counted(self.number, 'run', grouped=True)} of {series} ({self.tenant}) {said}"
+        if self.is_open and self.contract != ANY_CONTRACT and self.jobs and (self.series or self.number == 1):
+            first = self.jobs[0]
+            text = ": ".join(filter(None, (text, "" if self.series else first.name, first.message[:_IN_TITLE])))
+        if not self.is_open:
+            return f"{self.mark}Resolved{self._lasted()}: {text}"
+        return self.mark + (f"Still open: {text}" if self.reminder else text)
 
     @property
     def link(self) -> str:
         """The dashboard's list of these jobs, "" where no address is configured."""
+        if self.base and self.series:
+            return f"{self.base}/series?{urlencode({'tenant': self.tenant, 'name': self.series})}"
+        if self.base and self.contract == ANY_CONTRACT:
+            return f"{self.base}/"
         chosen = {"outcome": self.cause} if self.cause in ENDINGS else _SHOWN.get(self.cause, {})
         asked = urlencode({"tenant": self.tenant, "contract": self.contract, **chosen})
         return f"{self.base}/jobs?{asked}" if self.base else ""
@@ -84,6 +103,8 @@ def news_of(alert: Standing, turn: int, is_open: bool, link: str) -> News:
         alert.opened,
         alert.ended,
         link.rstrip("/"),
+        series=alert.series,
+        part=alert.id if alert.is_summary else ",".join(alert.receivers),
     )
 
 
@@ -95,6 +116,11 @@ def words_of(job: BrokenJob) -> tuple[str, str]:
     tries = "" if job.attempts is None else f"attempt {job.attempts}"
     rest = (job.text, f"since {moment(job.since)}", tries, job.proof)
     return "; ".join(lacks), "; ".join(filter(None, rest))
+
+
+def text_of(job: BrokenJob) -> str:
+    """All that is known of a job, in one line: its name, its error, what it lacks, and the link to its own system."""
+    return "; ".join(filter(None, (job.name or job.series, job.message, *words_of(job), job.url)))
 
 
 def moment(at: int) -> str:

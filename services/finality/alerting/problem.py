@@ -17,6 +17,9 @@ class Problem(NamedTuple):
     cause: of `CAUSES`; DRIFT: a due delta that nobody mends, PROBE: a contract's liveness probe fails. job: its key.
     owed, got: only the items that it lacks. since: ns UTC, the same however often it is told. attempts: None = unknown.
     proof: where in the log it stands. text: a further line, such as what a probe answered.
+    name, series, message, url: how the job's source describes it. by_series: the alert is that of its series, not of
+    its contract. receivers: those of the contract's route, () = all. remind_ms: the time between two reminders.
+    is_repeat: the job's outcome is not new; only its evidence has grown.
     """
 
     cause: str
@@ -29,3 +32,11 @@ class Problem(NamedTuple):
     attempts: int | None = None
     proof: str = ""
     text: str = ""
+    name: str = ""
+    series: str = ""
+    message: str = ""
+    url: str = ""
+    by_series: bool = False
+    receivers: tuple[str, ...] = ()
+    remind_ms: int = 0
+    is_repeat: bool = False

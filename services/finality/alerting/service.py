@@ -1,7 +1,7 @@
 """All alerts on jobs of one installation, as whoever follows the certified log tells of them.
 
-One alert stands for each contract and cause (`standing.py`). All of them lie in the notes, and so does how far the log
-was taken in; whoever goes on, here or at another site, tells nothing twice.
+One alert stands for each cause and each contract or series (`standing.py`). All of them lie in the notes, and so does
+how far the log was taken in; whoever goes on, here or at another site, tells nothing twice.
 
 A mark is said some seconds after the alerts that belong to it, so that no crash can leave it ahead of them. What is
 read again after a restart is known, and changes nothing.
@@ -19,10 +19,11 @@ import msgspec
 
 from finality.alerting.http_post import receiver_route
 from finality.alerting.line import GIVEN_UP_MS, Line
-from finality.alerting.problem import CAUSES, Problem
+from finality.alerting.problem import CAUSES, ENDINGS, Problem
 from finality.alerting.receivers.chosen import kind_of
 from finality.alerting.silences import Silence, silence_over, silences_of
 from finality.alerting.standing import ALERT, Standing, ident_of, short_name
+from finality.alerting.summaries import summarize
 from finality.core.contracts.quantity import parse_duration
 from finality.core.errors import DependencyError
 from finality.core.figures import Figure
@@ -30,6 +31,7 @@ from finality.core.interfaces import Clock
 from finality.core.notes import Followed, note_key
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import AlertOptions, ReceiverOptions
+from finality.site.promises.acknowledgements import Acknowledgement, acknowledgements_in
 
 __all__ = ["Alerting"]
 
@@ -66,6 +68,9 @@ class Alerting:
         self._opened: set[str] = set()  # those that no note has yet, and so nobody is told of
         self._written: set[str] = set()  # those whose note leaves with the next step
         self._silences: Mapping[str, Silence] = {}
+        self._acknowledged: Mapping[str, Acknowledgement] = {}
+        self._of_contract: dict[tuple[str, str], set[str]] = {}  # alerts that are grouped by contract
+        self._unknown: set[str] = set()  # receivers of routes that were reported as missing
         route = receiver_route(options)
         self._lines = [
             Line(name, row, kind_of(name, row), options.link, SERVICE_LOG, clock, route)
@@ -83,14 +88,40 @@ class Alerting:
 
     def broken(self, problem: Problem) -> None:
         """A job is not as its contract wants it. Told again for the same job and cause, it changes nothing."""
-        ident = ident_of(problem.tenant, problem.contract, problem.cause)
-        alert = self._alerts.get(ident) or Standing(problem.tenant, problem.contract, problem.cause)
+        series, receivers = problem.series if problem.by_series else "", self._known(problem)
+        ident = ident_of(problem.tenant, problem.contract, problem.cause, series, receivers)
+        alert = self._alerts.get(ident)
+        alert = alert or Standing(problem.tenant, problem.contract, problem.cause, series=series, receivers=receivers)
         turn = alert.turn
         if alert.add(problem, self._now(), self._quiet):
             self._alerts[ident] = alert
             self._changed.add(ident)
+            self._index(ident, alert)
             if alert.turn != turn:
                 self._opened.add(ident)
+
+    def _known(self, problem: Problem) -> tuple[str, ...]:
+        """The receivers of its route that exist. If none does, the alert goes to all, so that it is not lost."""
+        unknown = set(problem.receivers).difference(self._options.receivers, self._unknown)
+        for name in sorted(unknown):
+            text = f"contract {problem.tenant}/{problem.contract} routes alerts to {name!r}, which is not configured"
+            SERVICE_LOG.event("receiver_unknown", text, "warning", receiver=name)
+        self._unknown |= unknown
+        return tuple(sorted(set(problem.receivers).intersection(self._options.receivers)))
+
+    def failing_series(self) -> set[tuple[str, str]]:
+        """The tenant and name of each series that has an open alert on outcomes."""
+        return {(row.tenant, row.series) for row in self._alerts.values() if row.series and row.is_open}
+
+    def recovered(self, tenant: str, series: str) -> None:
+        """The latest finished run of a series has met its contract."""
+        for ident, alert in self._alerts.items():
+            if (
+                (alert.tenant, alert.series) == (tenant, series)
+                and alert.cause in ENDINGS
+                and alert.recover(self._now())
+            ):
+                self._changed.add(ident)
 
     def mended(self, cause: str, job: str) -> None:
         """Drift or a failing probe is over, or the outcome was amended to a good one. May be said of any job."""
@@ -107,8 +138,7 @@ class Alerting:
 
     def met(self, tenant: str, contract: str, at: int) -> None:
         """A job of this contract ended as it should. at: ns UTC, comparable with `Problem.since`."""
-        for cause in CAUSES:
-            ident = ident_of(tenant, contract, cause)
+        for ident in self._of_contract.get((tenant, contract), ()):
             if ident in self._alerts and self._alerts[ident].meet(at // 10**6):
                 self._changed.add(ident)
 
@@ -127,13 +157,21 @@ class Alerting:
         silenced = {
             ident
             for ident, alert in self._alerts.items()
-            if self._silences and silence_over(self._silences, alert.tenant, alert.contract, now)
+            if self._silences and silence_over(self._silences, alert.tenant, alert.contract, now, alert.series)
         }
+        before = set(self._alerts)
+        self._changed |= summarize(self._alerts, now, silenced, self._audience)
+        self._opened |= self._alerts.keys() - before
         self._look(now, silenced)
         news: set[str] = set()
         safe = {ident: alert for ident, alert in self._alerts.items() if ident not in self._opened}
+        taken_on = {
+            ident
+            for ident, alert in safe.items()
+            if alert.id in self._acknowledged and self._acknowledged[alert.id].covers(alert.opened)
+        }
         for line in self._lines:
-            news |= line.step(safe, now, silenced)
+            news |= line.step(safe, now, silenced, taken_on)
             if line.is_gone and line.name not in self._gone:
                 self._gone.add(line.name)
                 says = {"settings": _settings(self._options.receivers[line.name])}
@@ -164,7 +202,7 @@ class Alerting:
 
     def figures(self) -> list[Figure]:
         """Numbers for whoever watches."""
-        counts = Counter(alert.cause for alert in list(self._alerts.values()) if alert.is_open)
+        counts = Counter(alert.cause for alert in list(self._alerts.values()) if alert.is_open and not alert.is_summary)
         found = [Figure("finality_job_alerts", counts[cause], (cause,)) for cause in CAUSES]
         for line in self._lines:
             results = sorted(dict(line.sent).items())
@@ -185,6 +223,13 @@ class Alerting:
             self._followed.settle(_CLOSE_S)
         self._followed.close()
 
+    def _index(self, ident: str, alert: Standing) -> None:
+        if not alert.series and not alert.is_summary:
+            self._of_contract.setdefault((alert.tenant, alert.contract), set()).add(ident)
+
+    def _audience(self, alert: Standing) -> tuple[str, ...]:
+        return tuple([line.name for line in self._lines if line.wants(alert)])
+
     def _now(self) -> int:
         return self._clock.wall_ns() // 10**6
 
@@ -196,6 +241,10 @@ class Alerting:
             found = notes.all(ALERT, Standing, self._clock.wall_ns())
             self._alerts |= {ident: alert for ident, alert in found.items() if ident not in self._changed}
             self._silences = silences_of(notes, self._now())
+            self._acknowledged = acknowledgements_in(notes, self._clock.wall_ns())
+            self._of_contract = {}
+            for ident, alert in self._alerts.items():
+                self._index(ident, alert)
 
     def _look(self, now: int, silenced: Collection[str]) -> None:
         """End and forget alerts when it is time, and remember which opened while nobody was to be told."""
@@ -250,4 +299,8 @@ class Alerting:
 
 
 def _settings(options: ReceiverOptions) -> str:
-    return sha256(msgspec.json.encode(options)).hexdigest()
+    """The settings of email are left out, so that the hash is the one that earlier releases stored."""
+    hashed = {
+        name: value for name, value in msgspec.to_builtins(options).items() if name not in ("sender", "recipients")
+    }
+    return sha256(msgspec.json.encode(hashed)).hexdigest()

@@ -24,7 +24,7 @@ SILENCE = "silence"  # kind of note
 
 class Silence(msgspec.Struct, frozen=True, omit_defaults=True):
     """tenant, contract: patterns. begins, ends: ms UTC, 0 = never. every, zone: when it comes back, "" = never; lasts:
-    ms, for how long then."""
+    ms, for how long then. series: the exact name of the one series whose alerts it covers, "" = all."""
 
     tenant: str
     contract: str
@@ -35,6 +35,7 @@ class Silence(msgspec.Struct, frozen=True, omit_defaults=True):
     every: str = ""
     zone: str = "UTC"
     lasts: int = 0
+    series: str = ""
 
     def covers(self, tenant: str, contract: str) -> bool:
         """It is about this contract."""
@@ -63,9 +64,13 @@ def silences_of(notes: Notes, now: int) -> Mapping[str, Silence]:
     return notes.all(SILENCE, Silence, now * 10**6)
 
 
-def silence_over(silences: Mapping[str, Silence], tenant: str, contract: str, now: int) -> str:
-    """The id of one that covers a contract now, ""."""
-    found = (ident for ident, row in silences.items() if row.covers(tenant, contract) and row.until(now))
+def silence_over(silences: Mapping[str, Silence], tenant: str, contract: str, now: int, series: str = "") -> str:
+    """The id of one that covers an alert now, "". series: that of an alert that is grouped by series."""
+    found = (
+        ident
+        for ident, row in silences.items()
+        if row.series in ("", series) and row.covers(tenant, contract) and row.until(now)
+    )
     return next(found, "")
 
 

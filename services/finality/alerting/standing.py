@@ -5,6 +5,8 @@ stays as it is, so an alert on outcomes is also over when a later job of the con
 further one ended badly; or after 30 days without news, when jobs are forgotten everywhere. One that returns within the
 quiet time keeps its id, and from then on ends only after such a time without a broken job, so that it cannot flap.
 
+An alert may instead belong to one series. It is then over as soon as that series recovers.
+
 It is kept as a note, at most a few hundred bytes a job: the worst five jobs in words, and of up to 2,000 a short hash,
 by which a repeated word is known. Further ones are counted, and are over with the alert. Outcomes that were mended are
 remembered as well: after a restart the last seconds of the log are read again, and must open nothing anew.
@@ -14,6 +16,7 @@ Times are ms UTC: so they fit into every reader's numbers.
 
 from __future__ import annotations
 
+import re
 from base64 import urlsafe_b64encode
 from collections.abc import Collection, Mapping
 from functools import lru_cache
@@ -24,7 +27,7 @@ import msgspec
 
 from finality.alerting.problem import ENDINGS, Problem
 
-__all__ = ["ALERT", "KNOWN", "BrokenJob", "Standing", "Told", "ident_of", "short_name"]
+__all__ = ["ALERT", "ANY_CONTRACT", "KNOWN", "WORST", "BrokenJob", "Standing", "Told", "ident_of", "short_name"]
 
 ALERT = "alert"  # kind of note
 KNOWN = 2_000  # jobs of an alert that are known one by one
@@ -32,6 +35,9 @@ WORST = 5
 _MEMORY_MS = 30 * 86_400_000
 _ITEMS = 5  # of a job, in words
 _LONGEST = 60  # characters of one value in words
+_NAME, _MESSAGE = 120, 300
+_LINK = re.compile(r"https?://[!#-;=?-\[\]-_a-z~]{1,1016}")  # nothing that could end a link in a chat message
+ANY_CONTRACT = "*"  # of a summary; no contract can have this name
 
 
 class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -45,24 +51,40 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
     attempts: int | None = None
     proof: str = ""
     text: str = ""
+    name: str = ""
+    series: str = ""
+    message: str = ""
+    url: str = ""
+
+    @property
+    def title(self) -> str:
+        """What people call it."""
+        return self.name or self.series or self.job
 
 
 class Told(msgspec.Struct, frozen=True, omit_defaults=True):
     """What a receiver knows of an alert. open: that it is, or that it is over. how: taken; doubtful: no answer came, so
-    perhaps; refused: it will never take that. turn: of the alert, when it was told. count: of jobs. at: when."""
+    perhaps; refused: it will never take that. turn: of the alert, when it was told. count: of jobs. at: when.
+    reminders: how many it has taken since the opening."""
 
     open: bool
     how: Literal["taken", "doubtful", "refused"]
     turn: int
     count: int
     at: int
+    reminders: int = 0
 
 
 class Standing(msgspec.Struct, omit_defaults=True):
     """An alert. id: the receivers' key for it. turn: odd while it is open, grows with each opening and end. opened,
     ended: when that was last. broke: when a job was added last; since: the latest of their problems. met: when a later
     job did. emptied: when the last job was mended. returned: it came back within the quiet time. held: it opened during
-    a silence. more: jobs that are only counted. most: how many there were at once since it opened."""
+    a silence. more: jobs that are only counted. most: how many there were at once since it opened.
+
+    series: set if it is grouped by series. receivers: the only ones that get it, () = all. remind: ms between two
+    reminders. members: if it is a summary, the notes of the open alerts that it stands for. summary: the note of the
+    summary that is sent in its place.
+    """
 
     tenant: str
     contract: str
@@ -83,6 +105,16 @@ class Standing(msgspec.Struct, omit_defaults=True):
     gone: dict[str, int] = {}
     worst: tuple[BrokenJob, ...] = ()
     told: dict[str, Told] = {}
+    series: str = ""
+    receivers: tuple[str, ...] = ()
+    remind: int = 0
+    members: tuple[str, ...] = ()
+    summary: str = ""
+
+    @property
+    def is_summary(self) -> bool:
+        """It stands for many series that failed together."""
+        return self.contract == ANY_CONTRACT
 
     @property
     def is_open(self) -> bool:
@@ -91,8 +123,8 @@ class Standing(msgspec.Struct, omit_defaults=True):
 
     @property
     def count(self) -> int:
-        """How many jobs are in it."""
-        return len(self.jobs) + self.more
+        """How many jobs are in it, or how many series in a summary."""
+        return len(self.jobs) + self.more + len(self.members)
 
     @property
     def is_met(self) -> bool:
@@ -104,15 +136,25 @@ class Standing(msgspec.Struct, omit_defaults=True):
         name, since, place = short_name(problem.job), problem.since // 10**6, _place(problem)
         if name in self.jobs or (self.cause in ENDINGS and self.gone.get(name) == place):
             return False
+        if problem.is_repeat and name in self.gone:
+            return False
         if not self.is_open:
             self._open(problem, now, quiet)
+        self.remind = problem.remind_ms
         if len(self.jobs) < KNOWN:
             self.jobs[name] = place
         else:
             self.more += 1
         self.gone.pop(name, None)
         self.broke, self.since, self.most = now, max(self.since, since), max(self.most, self.count)
-        self.worst = tuple(sorted((*self.worst, _in_words(problem)), key=_badness)[:WORST])
+        self.worst = tuple(sorted((*self.worst, _in_words(problem)), key=_newest if self.series else _badness)[:WORST])
+        return True
+
+    def recover(self, now: int) -> bool:
+        """The latest run of its series has met the contract, which ends it at once. False if it was not open."""
+        if not self.is_open:
+            return False
+        self._end(now)
         return True
 
     def mend(self, job: str, now: int) -> bool:
@@ -159,22 +201,27 @@ class Standing(msgspec.Struct, omit_defaults=True):
         """End it, if it is time. True where it was."""
         if not self.is_open:
             return False
-        if self.count:
+        if self.is_summary:
+            is_over = not self.members
+        elif self.count:
             is_over = self.cause in ENDINGS and now - self.broke >= (quiet if self.is_met else _MEMORY_MS)
         else:
             is_over = not self.returned or now - self.emptied >= quiet
         if is_over:
-            self._forget(self.jobs)
-            self.turn, self.ended = self.turn + 1, now
-            self.jobs, self.worst, self.more = {}, (), 0
+            self._end(now)
         return is_over
+
+    def _end(self, now: int) -> None:
+        self._forget(self.jobs)
+        self.turn, self.ended = self.turn + 1, now
+        self.jobs, self.worst, self.more, self.members = {}, (), 0, ()
 
     def _open(self, problem: Problem, now: int, quiet: int) -> None:
         is_known = any(told.open or told.how == "doubtful" for told in self.told.values())  # who waits for the last end
         self.returned = self.turn > 0 and (now - self.ended < quiet or is_known)
         if not self.returned:
             self.id, self.told = _key(problem, now), {}
-        self.turn, self.opened, self.held = self.turn + 1, now, False
+        self.turn, self.opened, self.held, self.summary = self.turn + 1, now, False, ""
         self.since = self.met = self.most = 0
 
     def _forget(self, jobs: Mapping[str, int]) -> None:
@@ -185,9 +232,9 @@ class Standing(msgspec.Struct, omit_defaults=True):
 
 
 @lru_cache(10_000)
-def ident_of(tenant: str, contract: str, cause: str) -> str:
+def ident_of(tenant: str, contract: str, cause: str, series: str = "", receivers: tuple[str, ...] = ()) -> str:
     """The id of an alert's note."""
-    return _hash(f"{tenant}\0{contract}\0{cause}")
+    return _hash("\0".join((tenant, contract, cause, *((series, *receivers) if series or receivers else ()))))
 
 
 def _key(problem: Problem, now: int) -> str:
@@ -216,6 +263,11 @@ def _badness(row: BrokenJob) -> tuple[int, int, str]:
     return (-row.lacks, row.since, row.job)
 
 
+def _newest(row: BrokenJob) -> tuple[int, int, str]:
+    """Within one series, the latest run matters most."""
+    return (-row.since, 0, row.job)
+
+
 def _in_words(problem: Problem) -> BrokenJob:
     names = list(problem.owed)[:_ITEMS]
     return BrokenJob(
@@ -227,9 +279,13 @@ def _in_words(problem: Problem) -> BrokenJob:
         problem.attempts,
         _cut(problem.proof),
         _cut(problem.text),
+        _cut(problem.name, _NAME),
+        _cut(problem.series, _NAME),
+        _cut(problem.message, _MESSAGE),
+        problem.url if _LINK.fullmatch(problem.url) else "",
     )
 
 
-def _cut(text: str) -> str:
-    short = "".join(letter if letter.isprintable() else " " for letter in text[:_LONGEST])
-    return short if len(text) <= _LONGEST else short[:-1] + "…"
+def _cut(text: str, most: int = _LONGEST) -> str:
+    short = "".join(letter if letter.isprintable() else " " for letter in text[:most])
+    return short if len(text) <= most else short[:-1] + "…"

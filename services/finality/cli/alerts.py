@@ -28,7 +28,7 @@ AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")
 
 @app.command("list")
 def show(ctx: typer.Context, as_json: AsJson = False) -> None:
-    """List open job alerts, one for each contract and cause.
+    """List open job alerts, one for each cause and each contract or series.
 
     For system alerts, run 'finality site status'.
 
@@ -41,8 +41,16 @@ def show(ctx: typer.Context, as_json: AsJson = False) -> None:
     if as_json:
         show_json({"alerts": rows})
         return
-    names = ("cause", "tenant", "contract", "jobs", "opened", "silence", "told")
-    show_table(names, [[", ".join(row[name]) if name == "told" else row[name] for name in names] for row in rows])
+    names = ("cause", "tenant", "contract", "series", "jobs", "opened", "silence", "notified", "latest error")
+    cells = [
+        {
+            **row,
+            "notified": ", ".join(row["told"]),
+            "latest error": row["worst"][0].get("message", "") if row["worst"] else "",
+        }
+        for row in rows
+    ]
+    show_table(names, [[row.get(name, "") for name in names] for row in cells])
 
 
 @app.command("test")
@@ -75,9 +83,10 @@ def try_out(
 @app.command()
 def silence(
     ctx: typer.Context,
-    contract: Annotated[str, typer.Option(help="Contract name or pattern, such as 'nightly*'.")],
     reason: Annotated[str, typer.Option(help="Reason for the silence.")],
     lasts: Annotated[str, typer.Option("--for", help="Duration, such as 2h. With --every, of each occurrence.")],
+    contract: Annotated[str, typer.Option(help="Contract name or pattern, such as 'nightly*'.")] = "",
+    series: Annotated[str, typer.Option(help="Only the alerts of this series.")] = "",
     tenant: Annotated[str, typer.Option(help="Tenant name or pattern.")] = "*",
     every: Annotated[str, typer.Option(help="Repeat at 'Sat 22:00', 'Mon-Fri 18:30', or daily at '22:00'.")] = "",
     zone: Annotated[str, typer.Option(help="Time zone of --every, such as Europe/Zurich.")] = "UTC",
@@ -95,13 +104,17 @@ def silence(
         span = parse_duration(lasts) // 10**6
     except ValueError as error:
         raise UsageError(f"--for {lasts!r} {error}") from None
+    if not contract and not series:
+        raise UsageError("specify --contract or --series; --contract '*' silences every job alert")
     if until and not every:
         raise UsageError("--until requires --every; use --for to set the length of a single silence")
     now = SystemClock().wall_ns()
     start = (moment_of(begins, now) if begins else now) // 10**6
     ends = (moment_of(until, now) // 10**6 if until else 0) if every else start + span
     notes = AlertNotes(context_of(ctx))
-    made = Silence(tenant, contract, reason, owner or _login(), start, ends, every, zone, span if every else 0)
+    made = Silence(
+        tenant, contract or "*", reason, owner or _login(), start, ends, every, zone, span if every else 0, series
+    )
     ident = notes.add(made)
     _tell_away(notes)
     note(f"silence {ident}: {_when(made)}; to end it early, run: finality alerts unsilence {ident}")
@@ -122,10 +135,19 @@ def silences(ctx: typer.Context, as_json: AsJson = False) -> None:
         show_json({"silences": rows})
         return
     cells = [
-        (ident, row.tenant, row.contract, "on" if row.until(now) else "off", _when(row), row.owner, row.reason)
+        (
+            ident,
+            row.tenant,
+            row.contract,
+            row.series,
+            "on" if row.until(now) else "off",
+            _when(row),
+            row.owner,
+            row.reason,
+        )
         for ident, row in found
     ]
-    show_table(("id", "tenant", "contract", "now", "when", "owner", "reason"), cells)
+    show_table(("id", "tenant", "contract", "series", "now", "when", "owner", "reason"), cells)
 
 
 @app.command()

@@ -23,6 +23,9 @@ _PROTECTED = re.compile(r"https://[^/]|http://(?:127\.0\.0\.1|localhost|\[::1\])
 _NAME = re.compile(r"[A-Za-z0-9_-]{1,60}")
 _KEYS = {"pagerduty": "the integration's routing key", "webhook": "the signing secret, whsec_…"}
 _PRIVATE = (".svc", ".local", ".internal", ".lan", ".home.arpa")  # Kubernetes: NAME.SPACE.svc, and .svc.cluster.local
+_SMTP = re.compile(r"smtps?://([\w.%+-]+@)?(?:[\w.-]+|\[[0-9a-f:]+\])(?::([0-9]{1,5}))?/?", re.ASCII)
+_EMAIL = re.compile(r"[\w.%+'-]{1,64}@[\w.-]{1,255}", re.ASCII)
+_MOST_RECIPIENTS = 50
 _CALLBACK = "/api/v1/sign-in/callback"
 _LEAST_SECRET = 16  # characters; a shorter one can be guessed from a delivery that somebody saw
 _LEAST_LAG_S = 2.0  # ingest commits a few times a second, and the watch asks as often
@@ -93,10 +96,11 @@ def _check_api(context: Context) -> None:
 
 def _check_alerts(context: Context) -> None:
     alerts, place = context.alerts, f"{context.path}: alerts"
-    try:
-        parse_duration(alerts.quiet)
-    except ValueError as error:
-        raise UsageError(f"{place}.quiet {alerts.quiet!r} {error}") from None
+    for option, text in (("quiet", alerts.quiet), ("max_age", alerts.max_age)):
+        try:
+            parse_duration(text)
+        except ValueError as error:
+            raise UsageError(f"{place}.{option} {text!r} {error}") from None
     written = (("alerts.link", filter(None, [alerts.link])), ("alerts.probes", alerts.probes))
     targets = (("alerts.targets", alerts.targets), ("api.oidc.targets", context.api.oidc.targets))
     for name, addresses in (*written, *targets, ("actions.targets", context.actions.targets)):
@@ -125,7 +129,11 @@ def _check_outbound(context: Context) -> None:
                 f'{context.path}: {name} must be "{DIRECT}", "{ENVIRONMENT}" or a URL such as '
                 "http://proxy.example.com:3128, with any user name and password percent-encoded"
             )
-    urls = {f"alerts.receivers.{name}": row.url or PAGERDUTY_URL for name, row in alerts.receivers.items()}
+    urls = {
+        f"alerts.receivers.{name}": row.url or PAGERDUTY_URL
+        for name, row in alerts.receivers.items()
+        if row.kind != "email"
+    }
     for name, url in urls.items():
         parts = urlsplit(url)
         without_login = parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
@@ -162,6 +170,10 @@ def _wrong_receiver(name: str, row: ReceiverOptions) -> str:
         return "the name may contain only letters, digits, '-' and '_'"
     if not row.url and row.kind != "pagerduty":
         return "url is missing"
+    if row.kind == "email":
+        return _wrong_email(row)
+    if row.sender or row.recipients:
+        return "sender and recipients are settings of the kind email"
     if (row.kind in ("pagerduty", "webhook")) != bool(row.key or row.key_file):
         return (
             f"key or key_file is missing: {_KEYS[row.kind]}" if row.kind in _KEYS else f"{row.kind} does not use a key"
@@ -174,6 +186,17 @@ def _wrong_receiver(name: str, row: ReceiverOptions) -> str:
     if row.kind not in ("alertmanager", "webhook") or parts.username is not None:
         return "url must start with https://, because a secret is sent to it"
     return "" if is_private(parts.hostname or "") else "url must start with https:// unless the address is private"
+
+
+def _wrong_email(row: ReceiverOptions) -> str:
+    server = _SMTP.fullmatch(row.url)
+    if server is None or int(server[2] or 1) not in range(1, 65_536):
+        return "url must have the form smtp://USER@HOST:587 or smtps://USER@HOST:465; the password belongs in key"
+    if bool(server[1]) != bool(row.key or row.key_file):
+        return "specify both a user in url and a password in key or key_file, or neither"
+    if not 0 < len(row.recipients) <= _MOST_RECIPIENTS or not all(map(_EMAIL.fullmatch, (row.sender, *row.recipients))):
+        return f"sender and 1 to {_MOST_RECIPIENTS} recipients must be plain addresses, such as oncall@example.com"
+    return ""
 
 
 def _parts(address: str) -> SplitResult | None:

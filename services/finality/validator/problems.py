@@ -7,11 +7,14 @@ after a forced takeover an index may come again, with another entry.
 
 from __future__ import annotations
 
-import msgspec
+from collections.abc import Callable
+from itertools import takewhile
 
 from finality.alerting.problem import ENDINGS, Problem
 from finality.alerting.service import Alerting
+from finality.core.contracts.contract import AlertRules, Compensation, Contract
 from finality.core.job_key import parse_job_key
+from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader, Row
 from finality.index.write_index import Said
 
@@ -19,26 +22,18 @@ __all__ = ["Problems", "problem_of", "said_of"]
 
 _INDEX_BITS = 40
 _AT_ONCE = 2_000
-_said = msgspec.json.Decoder(Said)
-
-
-class _More(msgspec.Struct):
-    """What only people want to know."""
-
-    attempts: int | None = None
-
-
-_more = msgspec.json.Decoder(_More)
+_MORE_RUNS = 100  # Open and cancelled runs among the latest are passed over.
+ContractOf = Callable[[str, str, str], Contract | None]  # by tenant, name and version
 
 
 def said_of(row: Row) -> Said:
     """The latest word on a job."""
-    return _said.decode(row.entry)
+    return row.said
 
 
-def problem_of(cause: str, row: Row, text: str = "") -> Problem:
-    """What is wrong with a job, by its latest entry."""
-    said = said_of(row)
+def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = None) -> Problem:
+    """What is wrong with a job, by its latest entry. rules: those of its contract."""
+    said, rules = said_of(row), rules or AlertRules()
     chain = f", chain {row.chain.hex()[:16]}…" if row.chain is not None else ""
     return Problem(
         cause=cause,
@@ -48,16 +43,34 @@ def problem_of(cause: str, row: Row, text: str = "") -> Problem:
         owed={name: said.expected.get(name, "") for name in said.delta},
         got={name: said.actual.get(name, "unknown") for name in said.delta},
         since=said.ended or int(said.time or 0),
-        attempts=_more.decode(row.entry).attempts,
+        attempts=said.attempts,
         proof=f"partition {row.partition}, entry {row.number}{chain}",
         text=text,
+        name=said.name,
+        series=said.group,
+        message=said.message,
+        url=said.url,
+        by_series=rules.group_by == "series" and bool(said.group) and cause != "PROBE",
+        receivers=rules.receivers_for(said.labels) or (),
+        remind_ms=rules.remind_every // 10**6,
+        is_repeat=said.kind == "amendment" and said.class_ == "evidence",
     )
 
 
 class Problems:
-    """See the module's head."""
+    """See the module's head. is_history: whether a run that ended and arrived at these times (ms) is too old."""
 
-    def __init__(self, jobs: IndexReader, alerting: Alerting) -> None:
+    def __init__(
+        self,
+        jobs: IndexReader,
+        alerting: Alerting,
+        contract_of: ContractOf = lambda tenant, name, version: None,
+        is_history: Callable[[int, int], bool] = lambda ended, arrived: False,
+    ) -> None:
+        self._contract_of = contract_of
+        self._is_history = is_history
+        self._latest: dict[tuple[str, str, str], list[Row]] = {}  # finished runs, kept for one step
+        self._failing: set[tuple[str, str]] = set()
         self._jobs = jobs
         self._alerting = alerting
         self._marks: dict[int, int] = {}
@@ -79,6 +92,7 @@ class Problems:
         """Tell what is new; how many jobs that were."""
         numbers = {partition: mark % (1 << _INDEX_BITS) for partition, mark in self._marks.items()}
         rows = self._jobs.since(numbers, _AT_ONCE)
+        self._latest, self._failing = {}, self._alerting.failing_series() if rows else set()
         for row in rows:
             self._tell(row)
             known = self._marks[row.partition] >> _INDEX_BITS
@@ -93,11 +107,66 @@ class Problems:
             for cause in ENDINGS:
                 if cause != said.outcome:
                     self._alerting.mended(cause, said.job)
-        if said.outcome in ENDINGS:
-            self._alerting.broken(problem_of(said.outcome, row))
+        tenant = parse_job_key(said.job).tenant
+        if said.outcome in ENDINGS and not self._is_old(said):
+            self._tell_failure(tenant, row)
         elif said.outcome == "SATISFIED":
-            self._alerting.met(parse_job_key(said.job).tenant, said.contract[0], said.ended or 0)
+            self._alerting.met(tenant, said.contract[0], said.ended or 0)
+            if (tenant, said.group) in self._failing:
+                latest = self._finished(JobQuery(tenant=tenant, series=said.group, order="time"), 1)
+                if latest and latest[0].said.outcome == "SATISFIED":
+                    self._alerting.recovered(tenant, said.group)
+
+    def problem(self, cause: str, row: Row, text: str = "") -> Problem:
+        """As `problem_of`, with the rules of the job's contract."""
+        return problem_of(cause, row, text, self._rules(row.said))
+
+    def _contract(self, said: Said) -> Contract | None:
+        return self._contract_of(parse_job_key(said.job).tenant, *said.contract) if said.contract[1] else None
+
+    def _rules(self, said: Said) -> AlertRules:
+        """Jobs without a contract are grouped by series. The built-in contract has no version."""
+        contract = self._contract(said)
+        return (contract.alerts if contract else None) or AlertRules("contract" if said.contract[1] else "series")
+
+    def _is_old(self, said: Said) -> bool:
+        """Its outcome may have waited for the settle window and for actions. A missed run is never imported."""
+        if not said.end or not said.time or said.reason == "NEVER_BEGAN":
+            return False
+        contract = self._contract(said)
+        waited = 0 if contract is None else (contract.settle or 0) + sum(map(_longest_wait, contract.compensations))
+        return self._is_history(int(said.end) // 10**6, (int(said.time) - waited) // 10**6)
+
+    def _tell_failure(self, tenant: str, row: Row) -> None:
+        """The runs of a series count by event time, so one that arrives late cannot outweigh a later success."""
+        said, problem = row.said, self.problem(row.said.outcome, row)
+        needed = self._rules(said).failure_threshold
+        if needed > 1 or problem.by_series:
+            query = JobQuery(tenant=tenant, contract=said.contract[0], series=said.group, order="time")
+            latest = [run.said for run in self._finished(query, needed)]
+            streak = list(takewhile(lambda run: run.outcome in ENDINGS, latest))
+            is_current = len(streak) == len(latest) or any(run.job == said.job for run in streak)
+            if len(streak) < needed or not is_current:
+                return
+            if needed > 1:
+                problem = problem._replace(text=f"at least {len(streak)} runs in a row missed the contract")
+        self._alerting.broken(problem)
+        self._failing.add((tenant, said.group))
+
+    def _finished(self, query: JobQuery, count: int) -> list[Row]:
+        """At least `count` of the latest runs that met or missed their contract, if there are so many."""
+        key = (query.tenant, query.contract, query.series)
+        if key not in self._latest:
+            rows = self._jobs.page(query, count + _MORE_RUNS)[0]
+            self._latest[key] = [row for row in rows if row.said.outcome in (*ENDINGS, "SATISFIED")]
+        return self._latest[key]
 
     def _mark(self, partition: int, epoch: int, number: int) -> None:
         self._marks[partition] = epoch << _INDEX_BITS | number
         self._alerting.mark(partition, self._marks[partition])
+
+
+def _longest_wait(compensation: Compensation) -> int:
+    """For how long its action requests, and the pauses between them, can keep a job open, in ns."""
+    pauses = (1 << min(max(compensation.budget - 1, 0), 20)) - 1
+    return compensation.budget * compensation.expires + compensation.backoff * pauses

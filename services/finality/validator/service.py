@@ -14,6 +14,7 @@ from itertools import chain, islice
 
 from finality.alerting.service import Alerting
 from finality.core.contracts.contract import Contract
+from finality.core.contracts.quantity import parse_duration
 from finality.core.errors import FinalityError
 from finality.core.figures import Figure
 from finality.core.interfaces import Clock
@@ -29,8 +30,9 @@ from finality.site.contracts import applied_contracts
 from finality.site.open_site import OpenSite
 from finality.validator.drift import Drift
 from finality.validator.expected.minder import Minder
+from finality.validator.outages import Outages
 from finality.validator.probes import Probes
-from finality.validator.problems import Problems, problem_of, said_of
+from finality.validator.problems import Problems, said_of
 
 __all__ = ["Validator"]
 
@@ -39,6 +41,7 @@ _MOST_OWING = 100_000  # jobs of a look, the newest
 _MOST_S = 10.0  # for them
 _SHOWN = 5  # open jobs of a contract whose probe fails
 _NEAR = 1_000  # log records; a follower that is not further behind has caught up
+_MOST_VERSIONS = 20_000
 _FRESH_S = 20.0
 _PATIENCE_S = 5.0  # for the first answer
 
@@ -77,7 +80,10 @@ class Validator:
         self._inbox, self._starts = _Inbox(), 0
         self._index = shared.index()
         self._index.subscribe(self._inbox)
-        self._problems = Problems(self._index.jobs, alerting)
+        self._outages = Outages(notes.notes)
+        self._max_age_ms = parse_duration(shared.context.alerts.max_age) // 10**6
+        self._versions: dict[tuple[str, str, str], Contract | None] = {}
+        self._problems = Problems(self._index.jobs, alerting, self._contract_of, self._is_history)
         self._pool = ThreadPoolExecutor(8, "probe")
         alerts = shared.context.alerts
         self._probes = Probes(alerts.probes, self._pool, alerts.probe_proxy, alerts.ca_file)
@@ -100,6 +106,8 @@ class Validator:
         count = self._index.step()
         self._take_inbox()
         if self._may_tell():
+            if time.monotonic() - self._index.heard_s() < _FRESH_S:
+                self._outages.beat(self._clock.wall_ns() // 10**6)
             count += self._problems.step()
             count += self._minder.step() if self._minder is not None else 0
             self._probe()
@@ -158,6 +166,22 @@ class Validator:
     def _read_contracts(self) -> list[Contract]:
         return [row.contract for row in applied_contracts(self._index.opened()).values()]
 
+    def _contract_of(self, tenant: str, name: str, version: str) -> Contract | None:
+        """The newest version of a job's contract, which is read again whenever a job has a version not seen before."""
+        key = (tenant, name, version)
+        if key not in self._versions:
+            applied = {(row.tenant, row.name, row.version): row for row in self._read_contracts()}
+            newest = next((row for row in applied.values() if (row.tenant, row.name) == key[:2]), None)
+            self._versions = {
+                **(self._versions if len(self._versions) < _MOST_VERSIONS else {}),
+                **applied,
+                key: newest,
+            }
+        return self._versions[key]
+
+    def _is_history(self, ended: int, arrived: int) -> bool:
+        return self._outages.age_ms(ended, arrived) > self._max_age_ms
+
     def _open_jobs(self, tenant: str, contract: str, most: int) -> list[Row]:
         return self._index.jobs.page(JobQuery(tenant=tenant, contract=contract, outcome=OPEN), most)[0]
 
@@ -168,7 +192,7 @@ class Validator:
         drifting = self._drift.look(owing, self._clock.wall_ns())
         fresh = [job for job in drifting if job not in self._drifting]
         for job in fresh:
-            self._alerting.broken(problem_of("DRIFT", owing[job]))
+            self._alerting.broken(self._problems.problem("DRIFT", owing[job]))
         self._drifting = set(drifting)
         self._alerting.only("DRIFT", self._drifting)
         try:
@@ -196,5 +220,5 @@ class Validator:
         for (tenant, contract), trouble in self._failing.items():
             for row in self._open_jobs(tenant, contract, _SHOWN):
                 silent.add(said_of(row).job)
-                self._alerting.broken(problem_of("PROBE", row, f"its probe says: {trouble}"))
+                self._alerting.broken(self._problems.problem("PROBE", row, f"its probe says: {trouble}"))
         self._alerting.only("PROBE", silent)

@@ -17,6 +17,7 @@ from support.web.alert_receivers import (
     PagerDutyServer,
     Receiver,
     SlackServer,
+    TeamsServer,
     WebhookServer,
 )
 
@@ -39,7 +40,7 @@ class AlertCase:
 
     def __init__(self, *kinds: str, **options: object) -> None:
         self.now = 1_750_000_000_000
-        self.servers = {kind: KINDS[kind](lambda: self.now) for kind in kinds}
+        self.servers = {kind: {**KINDS, "teams": TeamsServer}[kind](lambda: self.now) for kind in kinds}
         self.receivers = {
             kind: ReceiverOptions(kind, server.url + PATHS.get(kind, ""), KEYS.get(kind, ""), **options)  # type: ignore[arg-type]
             for kind, server in self.servers.items()

@@ -19,7 +19,16 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Event, Lock, Thread
 from typing import Any, NamedTuple
 
-__all__ = ["SECRET", "AlertmanagerServer", "Fault", "PagerDutyServer", "Receiver", "SlackServer", "WebhookServer"]
+__all__ = [
+    "SECRET",
+    "AlertmanagerServer",
+    "Fault",
+    "PagerDutyServer",
+    "Receiver",
+    "SlackServer",
+    "TeamsServer",
+    "WebhookServer",
+]
 
 SECRET = "whsec_" + b64encode(bytes(range(32))).decode()
 _LABEL = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
@@ -200,6 +209,30 @@ class SlackServer(Receiver):
         assert not re.search(r"[*_~`@]", outside), "foreign text that is read as a mark-up"
         self.texts.append(seen.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&"))
         self.told.append(("resolved" if re.search(r"\bResolved(:| after)", seen.splitlines()[0]) else "opened", ""))
+
+
+class TeamsServer(Receiver):
+    """Takes one Adaptive Card of at most 28 KB. texts: what people read."""
+
+    ok = (202, "")
+
+    def __init__(self, clock: Callable[[], int]) -> None:
+        super().__init__(clock)
+        self.texts: list[str] = []
+
+    def take(self, body: bytes, headers: Any) -> None:
+        """See `Receiver`."""
+        message = json.loads(body)
+        (attachment,) = message["attachments"]
+        if len(body) > 28_000:
+            raise Refused(413, "too large")
+        if (message["type"], attachment["contentType"]) != ("message", "application/vnd.microsoft.card.adaptive"):
+            raise Refused(400, "not a card")
+        elements: list[Any] = []
+        json.loads(body, object_hook=lambda element: elements.append(element) or element)
+        assert {row["type"] for row in elements if "text" in row} == {"TextRun"}, "text that is read as Markdown"
+        self.texts.append("\n".join(row["text"] for row in elements if "text" in row))
+        self.told.append(("resolved" if "Resolved" in self.texts[-1].splitlines()[0] else "opened", ""))
 
 
 class WebhookServer(Receiver):

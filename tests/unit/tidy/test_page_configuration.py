@@ -19,6 +19,7 @@ from finality.settings.aliases import ACTION_ALIASES, FLEET_ALIASES
 from support.configuration_page import EXAMPLE, LOGIN, SETTINGS
 
 PAGE = "docs/CONFIGURATION.md"
+MAIL = 'alerts.receivers.mail.kind = "email"\nalerts.receivers.mail.url = "smtp://mail.example.com"'
 NOT_IN_THE_FILE = {"path"}
 DOCUMENTED = {field: alias for alias, field in {**ACTION_ALIASES, **FLEET_ALIASES}.items()}
 
@@ -67,7 +68,7 @@ def test_every_setting_has_its_line_and_default() -> None:
 
 
 @pytest.mark.parametrize(
-    "text", [EXAMPLE, LOGIN, "\n".join(line for line, _ in SETTINGS)], ids=["whole", "login", "lines"]
+    "text", [EXAMPLE, LOGIN, "\n".join([*(line for line, _ in SETTINGS), MAIL])], ids=["whole", "login", "lines"]
 )
 def test_the_loader_takes_what_is_shown(text: str, tmp_path: Path) -> None:
     file = tmp_path / "finality.toml"

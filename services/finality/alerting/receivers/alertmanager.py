@@ -10,7 +10,7 @@ the form `uri`, 400 for alerts that it cannot take).
 from __future__ import annotations
 
 from finality.alerting.http_post import Answer, Post
-from finality.alerting.news import News, iso, words_of
+from finality.alerting.news import News, iso, text_of
 from finality.alerting.receivers.kind import Rhythm, Verdict
 from finality.core.hashing import encode
 
@@ -30,13 +30,15 @@ class Alertmanager:
 
     def post(self, news: News, now: int) -> Post:
         """See `Kind`."""
-        lines = [": ".join((job.job, "; ".join(filter(None, words_of(job))))) for job in news.jobs]
+        lines = [f"{job.job}: {text_of(job)}" for job in news.jobs]
         labels = {
             "alertname": news.name,
             "cause": news.cause,
             "contract": news.contract,
             "severity": "warning" if news.cause in ("UNPROVEN", "DRIFT") else "critical",
             "tenant": news.tenant,
+            **({"series": news.series} if news.series else {}),
+            **({"part": news.part} if news.part else {}),
         }
         alert = {
             "labels": labels,

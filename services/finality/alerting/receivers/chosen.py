@@ -6,9 +6,11 @@ from pathlib import Path
 
 from finality.alerting.receivers.alertmanager import Alertmanager
 from finality.alerting.receivers.kind import Kind
+from finality.alerting.receivers.mail import Mail
 from finality.alerting.receivers.pagerduty import PagerDuty
 from finality.alerting.receivers.slack import Slack
 from finality.alerting.receivers.standard_webhook import StandardWebhook
+from finality.alerting.receivers.teams import Teams
 from finality.core.errors import UsageError
 from finality.settings import ReceiverOptions
 
@@ -25,6 +27,10 @@ def kind_of(name: str, options: ReceiverOptions) -> Kind:
             return Alertmanager(options.url)
         if options.kind == "slack":
             return Slack(options.url)
+        if options.kind == "teams":
+            return Teams(options.url)
+        if options.kind == "email":
+            return Mail(options.url, key, options.sender, options.recipients)
         return StandardWebhook(options.url, key)
     except UsageError as error:
         raise UsageError(f"alerts.receivers.{name}: {error}") from None

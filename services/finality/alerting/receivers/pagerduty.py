@@ -7,7 +7,7 @@ Source: PagerDuty's developer documents, "Events API v2 Overview" (which answers
 from __future__ import annotations
 
 from finality.alerting.http_post import Answer, Post
-from finality.alerting.news import News, iso, words_of
+from finality.alerting.news import News, iso, text_of
 from finality.alerting.receivers.kind import Rhythm, Verdict, verdict_of
 from finality.core.hashing import encode
 from finality.options import PAGERDUTY_URL
@@ -41,18 +41,19 @@ class PagerDuty:
         return verdict_of(answer)
 
     def _payload(self, news: News) -> dict[str, object]:
-        details = {job.job: "; ".join(filter(None, words_of(job))) for job in news.jobs}
+        details = {job.job: text_of(job) for job in news.jobs}
         payload = {
             "summary": news.title[:_SUMMARY],
             "source": f"{news.tenant}/{news.contract}",
             "severity": _SEVERITY.get(news.cause, "warning"),
             "timestamp": iso(news.opened),
-            "component": news.contract,
+            "component": news.series or news.contract,
             "group": news.tenant,
             "class": news.cause,
             "custom_details": {"name": news.name, "jobs": news.number, "worst": details},
         }
+        own = [{"href": job.url, "text": f"{job.title} in its own system"} for job in news.jobs if job.url]
         if not news.link:
-            return {"payload": payload, "client": "Finality"}
-        links = [{"href": news.link_of(job.job), "text": job.job} for job in news.jobs]
+            return {"payload": payload, "client": "Finality", **({"links": own} if own else {})}
+        links = [*({"href": news.link_of(job.job), "text": job.title} for job in news.jobs), *own]
         return {"payload": payload, "client": "Finality", "client_url": news.link, "links": links}

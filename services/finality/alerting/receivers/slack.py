@@ -20,6 +20,7 @@ __all__ = ["Slack"]
 
 _ENTITIES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _LONGEST = 230  # characters of one text between backticks; there are up to sixteen of them
+_MOST = 3_900
 
 
 class Slack:
@@ -35,7 +36,10 @@ class Slack:
         lines = [_linked(news.link, _code(news.title))]
         for job in news.jobs if news.is_open else ():
             lacks, rest = words_of(job)
-            lines.append(" ".join(filter(None, ("•", _code(job.job), _code(lacks), _code(rest)))))
+            line = " ".join(filter(None, ("•", _code(job.title), _code(job.message), _code(lacks), _code(rest))))
+            line = _linked(job.url, line, "open the run")
+            if sum(map(len, lines)) + len(line) < _MOST or not (job.message or job.url):
+                lines.append(line)
         return Post(self.url, encode({"text": "\n".join(lines)}), secret=self.url)
 
     def verdict(self, answer: Answer) -> Verdict:
@@ -43,8 +47,8 @@ class Slack:
         return verdict_of(answer)
 
 
-def _linked(address: str, text: str) -> str:
-    return f"{text} <{address.translate(_ENTITIES)}|jobs>" if address else text
+def _linked(address: str, text: str, label: str = "jobs") -> str:
+    return f"{text} <{address.translate(_ENTITIES)}|{label}>" if address else text
 
 
 def _code(text: str) -> str:

@@ -44,6 +44,7 @@ class StandardWebhook:
     def post(self, news: News, now: int) -> Post:
         """See `Kind`."""
         ident, second = f"{news.id}-{news.turn}", now // 1000
+        ident += f"-{news.reminder}" if news.reminder else ""
         body = _body(news)
         signed = hmac.digest(self._secret, f"{ident}.{second}.".encode() + body, sha256)
         headers = {
@@ -73,8 +74,10 @@ def _body(news: News) -> bytes:
         "count": news.number,
         "opened": iso(news.opened),
         "link": news.link,
+        **({"series": news.series} if news.series else {}),
     }
     kind, at = ("alert.opened", news.opened) if news.is_open else ("alert.resolved", news.ended)
+    kind = "alert.reminder" if news.reminder else kind
     while True:
         body = encode({"type": f"finality.{kind}", "timestamp": iso(at), "data": {**data, "jobs": jobs}})
         if len(body) < _LARGEST or not jobs:
