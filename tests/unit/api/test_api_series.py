@@ -31,6 +31,7 @@ from finality.runtime.telemetry.serve_pages import Address
 from finality.site.contracts import Applied
 from support.api.api_case import ApiCase
 from support.api.written_runs import HOUR, T0, index_runs, run_entry
+from support.command import faults_of
 
 Client = TestClient[Any]
 MESSAGE = '=HYPERLINK("x") Überlauf: <b>disk</b> full'
@@ -210,6 +211,7 @@ def test_the_client_and_the_command_list_series(tmp_path: Path) -> None:
         table = CliRunner().invoke(app, ["list", "--api", url, "--tenant", "acme"]).stdout.splitlines()
         document = json.loads(CliRunner().invoke(app, ["list", "--api", url, "--limit", "1", "--json"]).stdout)
     assert " ".join(table[1].split()[:9]) == "billing acme failing 2026-03-05 00:00 75% 1m ~2026-03-06 00:00"
+    assert faults_of("series-list", document) == []
     assert "ok (unproven)" in table[5]
     assert ([row["name"] for row in document["series"]], document["more"]) == (["billing"], True)
 
