@@ -19,14 +19,15 @@ _STATES: dict[str, RunState] = {
     "EXPIRED": "expired",
     "CANCELLED": "cancelled",
 }
-_KEPT = ("name", "series", "labels", "metrics", "parent", "slot", "message", "url", "created", "start", "attempts")
+_KEPT = ("name", "series", "labels", "metrics", "parent", "slot", "url", "created", "start", "attempts")
 _LATEST = 2**63 - 1
 
 
 class Said(msgspec.Struct, gc=False):
     """A job's latest entry. Entries of fold versions 1 and 2 have none of the fields from `name` to `url`.
 
-    `inherited` names the fields whose values come from an earlier entry, because this one omits them.
+    `inherited` names the fields whose values come from an earlier entry, because this one omits them. The message
+    is never inherited: every entry states the current one, so a retry clears the error of the attempt before.
     """
 
     kind: str

@@ -18,9 +18,9 @@ from support.api.written_runs import change_of_entry, index_runs, run_entry
 KEY = "acme/airflow/prod/run/a"
 
 
-def test_a_field_keeps_its_last_value_when_later_entries_omit_it(tmp_path: Path) -> None:
+def test_fields_except_the_message_keep_their_last_value_when_later_entries_omit_them(tmp_path: Path) -> None:
     first = run_entry("a", 1, "", name="Billing 1", series="billing", labels={"team": "pay"}, message="first")
-    later = [change_of_entry(run_entry("a", 1, "", message="second"), 2), change_of_entry(run_entry("a", 1), 3)]
+    later = [change_of_entry(run_entry("a", 1, "", message="second", url="u"), 2), change_of_entry(run_entry("a", 1), 3)]
     index_runs(tmp_path / "i", [first])
     with closing(IndexWriter(open_tables(tmp_path / "i", "h"))) as writer:
         for change in later:
@@ -30,18 +30,18 @@ def test_a_field_keeps_its_last_value_when_later_entries_omit_it(tmp_path: Path)
     assert row is not None
     assert row.entry == later[1].entry, "the certified bytes stay as they are"
     for said in (row.said, later[1].said):
-        assert (said.display_name, said.series, said.message) == ("Billing 1", "billing", "second")
+        assert (said.display_name, said.series, said.url, said.message) == ("Billing 1", "billing", "u", "")
         assert (said.labels, said.outcome) == ({"team": "pay"}, "SATISFIED")
 
 
 def test_an_older_entry_supplies_only_what_is_missing(tmp_path: Path) -> None:
-    index_runs(tmp_path / "i", [run_entry("a", 1, message="new")])
-    older = change_of_entry(run_entry("a", 1, "", series="billing", message="old"), 1).said
+    index_runs(tmp_path / "i", [run_entry("a", 1, url="new")])
+    older = change_of_entry(run_entry("a", 1, "", series="billing", url="old"), 1).said
     with closing(IndexWriter(open_tables(tmp_path / "i", "h"))) as writer:
         writer.write([], {}, earlier=[older])
     with closing(IndexReader(tmp_path / "i")) as reader:
         said = reader.page(JobQuery(), 9)[0][0].said
-    assert (said.series, said.message, said.outcome) == ("billing", "new", "SATISFIED")
+    assert (said.series, said.url, said.outcome) == ("billing", "new", "SATISFIED")
 
 
 def earlier_file(path: Path, **fields: str) -> None:
