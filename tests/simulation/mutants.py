@@ -47,7 +47,41 @@ FLUSHER = "workers/reconciler/flusher.py"
 WRITER = "workers/reconciler/input_writer.py"
 BALLOTS, REPLICA = "core/quorum/votes.py", "core/quorum/replica.py"
 SUCCESSION = "workers/reconciler/succession.py"
+AGEING = (
+    Mutant(
+        "a recreated source topic keeps its old id", INGEST, "            self._restart_recreated()\n", "", "recreate"
+    ),
+    Mutant(
+        "the state is not saved at shutdown",
+        LOOP,
+        "while not self._last_save.is_done(",
+        "while False and not self._last_save.is_done(",
+        "long-stop",
+    ),
+    Mutant(
+        "a saved state needs its own input record",
+        "core/quorum/check_state.py",
+        "return marker.offset + 1 == first",
+        "return False",
+        "long-stop",
+    ),
+    Mutant(
+        "a job without a time blocks forgetting",
+        "core/jobs/ageing/forgetting.py",
+        "if len(gone) >= over and (finished is None or",
+        "if len(gone) >= over and (date == NO_TIME or finished is None or",
+        "absurd-times,long-stop",
+    ),
+    Mutant(
+        "log time catches up a minute per tick",
+        WRITER,
+        "        place.tick_at = now\n",
+        "        place.tick_at, at = now, min(at, state.log_time + 60 * 10**9)\n",
+        "long-stop",
+    ),
+)
 MUTANTS = (
+    *AGEING,
     Mutant("repeats are taken again", FOLD, "known is not None and at <= known", "False", "hole,crash"),
     Mutant("repeats in a pack are taken again", FOLD, "places[0] > known and (before is", "(before is", "hole,crash"),
     Mutant("the short way forgets an older ending", "core/jobs/usual/events.py", "order < job.order", "False"),

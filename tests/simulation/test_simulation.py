@@ -13,7 +13,7 @@ from finality.lab.simulation.failures.plan import KINDS, Fault
 from finality.lab.simulation.run import run_seed
 from finality.lab.simulation.seeds import Case, Report, Summary, add_to_corpus, read_corpus, run_cases
 from finality.verify import Finding
-from simulation.mutants import CORPUS, MUTANTS, Mutant, hunt
+from simulation.mutants import AGEING, CORPUS, MUTANTS, Mutant, hunt
 from support.command import faults_of, finality
 
 SEEDS = 200
@@ -21,6 +21,7 @@ QUICK = (  # caught by one of the first few seeds
     "repeats are taken again",
     "offsets are committed before the flush",
     "a batch in doubt is forgotten",
+    *(mutant.name for mutant in AGEING),
 )
 
 

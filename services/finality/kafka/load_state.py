@@ -25,7 +25,7 @@ from finality.core.log.accept_input import Home, InputTip
 from finality.core.log.copying import rebuild_advice
 from finality.core.log.genesis import decode_genesis
 from finality.core.names import PLAIN_TOPICS, Names
-from finality.core.quorum.check_state import check_input, commit_of, find_block, restore_state
+from finality.core.quorum.check_state import check_input, commit_of, covers_deleted, find_block, restore_state
 from finality.core.quorum.replica import AcceptedBlock, Replica, Start
 from finality.core.quorum.state_topic import CommitRecord, Contents
 from finality.core.records import KIND, SEED, Record
@@ -270,8 +270,8 @@ class _Site:
         block = self._block(partition, marker)
         if isinstance(block, str):
             return block
-        if not self.needs_input or marker.offset + 1 == self.first_input(partition):
-            return marker, block  # In the second case, retention deleted only what the state covers.
+        if not self.needs_input or covers_deleted(marker, self.first_input(partition)):
+            return marker, block
         reason = check_input(self._record("input", partition, marker.offset), self._home, marker)
         return reason or (marker, block)
 

@@ -36,7 +36,7 @@ from finality.core.quorum.replica import AcceptedBlock, accepted_block
 from finality.core.quorum.state_topic import CommitRecord, Contents, decode_commit
 from finality.core.records import Record
 
-__all__ = ["REASONS", "check_input", "commit_of", "find_block", "restore_state"]
+__all__ = ["REASONS", "check_input", "commit_of", "covers_deleted", "find_block", "restore_state"]
 
 REASONS: Mapping[str, str] = {  # for people; LOG_SHRUNK ends the process and says so itself
     "BLOCK_GONE": "retention deleted the block that certifies the saved state",
@@ -106,6 +106,14 @@ def restore_state(contents: Contents, genesis: bytes, marker: CommitRecord) -> S
     if marker.tip is None or state.sites != marker.tip.sites:
         return "VOTERS_DIFFER"
     return state
+
+
+def covers_deleted(marker: CommitRecord, first: int) -> bool:
+    """Whether retention deleted the input exactly up to the saved state, so that nothing after it is missing.
+
+    first: the input's first retained offset. The record that `check_input` needs is gone then.
+    """
+    return marker.offset + 1 == first
 
 
 def check_input(record: Record | None, home: Home, marker: CommitRecord) -> str:

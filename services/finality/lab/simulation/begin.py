@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from finality.core.errors import IntegrityFault
 from finality.core.log.accept_input import Home
-from finality.core.quorum.check_state import check_input, commit_of, find_block, restore_state
+from finality.core.quorum.check_state import check_input, commit_of, covers_deleted, find_block, restore_state
 from finality.core.quorum.replica import Replica, Start
 from finality.core.quorum.state_topic import Contents, Held, held_in
 from finality.core.records import Record
@@ -46,7 +46,8 @@ def begin(cluster: ModelCluster, genesis: bytes, home: Home, partition: int) -> 
         raise IntegrityFault("LOG_SHRUNK", f"partition {partition} has no block for the flushed state")
     state = restore_state(contents, genesis, marker)
     inputs = cluster.topics["input"][partition].held(marker.offset, marker.offset + 1)
-    reason = check_input(next(iter(inputs), None), home, marker)
+    is_covered = covers_deleted(marker, cluster.topics["input"][partition].first)
+    reason = "" if is_covered else check_input(next(iter(inputs), None), home, marker)
     if isinstance(state, str) or reason:
         return Begun(Replica(genesis, partition, home), 0, 0, reason or str(state))
     start = Start(state, marker.chain, marker.after, block)

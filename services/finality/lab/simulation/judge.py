@@ -29,7 +29,7 @@ from finality.lab.simulation.models.job_rows import ModelRows
 from finality.lab.simulation.models.kafka import ModelCluster, Partition
 from finality.lab.simulation.simulated_site import PARTITIONS, PROCESSES, Place, Projection, SimulatedSite
 from finality.lab.simulation.takeover import accepted_input, check_passed_on
-from finality.lab.simulation.workload import RAW, Work
+from finality.lab.simulation.workload import Work
 from finality.verify import Finding, LogReport, check_log, check_outcomes, check_sent, compare_sequences, said_of_jobs
 from finality.verify.check_input import taken
 from finality.workers.reconciler import Reconciler
@@ -105,7 +105,8 @@ def judge(site: SimulatedSite, work: Work) -> list[Finding]:
         check_other = check_passed_on if site.takeover else _check_copy
         findings += check_other(site, partition, report)
     sources = site.cluster.topics
-    sent = {(f"id-{topic}", place.number): list(_events(site, place)) for topic in RAW for place in sources[topic]}
+    partitions = site.group.former | {place: sources[place.topic][place.partition] for place in site.group.places}
+    sent = {(place.topic_id, place.partition): list(_events(site, held)) for place, held in partitions.items()}
     missing, dropped = check_sent(sent, {number: accepted_input(leading, number) for number in range(PARTITIONS)})
     findings += missing
     for reason, number in dropped.items():
@@ -156,6 +157,7 @@ def _check_jobs(site: SimulatedSite, work: Work, said: dict[str, tuple[str, str]
     if site.forgets:
         return []
     unsure = {job for _, record in _lost(site) for job in work.wanted if f'"{job}"'.encode() in (record.value or b"")}
+    unsure |= work.unsure
     wanted, found = ({job: row for job, row in rows.items() if job not in unsure} for rows in (work.wanted, said))
     return check_outcomes(wanted, found)
 

@@ -14,6 +14,7 @@ from finality.core.records import COMMAND, KIND
 from finality.lab.simulation.failures.plan import KINDS, Fault, draw_faults, draw_takeover
 from finality.lab.simulation.failures.striking import heal, strike
 from finality.lab.simulation.judge import Said, have_met, judge, judge_cut
+from finality.lab.simulation.long_stop import check_forgotten, stop_and_start
 from finality.lab.simulation.operator import command
 from finality.lab.simulation.signers import can_sign
 from finality.lab.simulation.simulated_site import SimulatedSite
@@ -65,10 +66,18 @@ def run_seed(
         struck = [fault for number, fault in enumerate(struck) if number in keep]
     try:
         watches = (TickWatch(site), CopyWatch(site))
-        findings = _play(world, site, Work(world.dice("work"), jobs), struck)
+        work = Work(world.dice("work"), jobs)
+        for fault in [fault for fault in struck if fault.kind == "absurd-times"]:
+            work.add_absurd(world.dice(f"absurd/{fault}"), fault.at / _LOAD)
+        findings = _play(world, site, work, struck)
+        if not findings and site.second is None and any(fault.kind == "long-stop" for fault in struck):
+            finished = stop_and_start(site, work)
+            findings = _settle(world, site, work) or check_forgotten(site, finished)
         findings += [finding for watch in watches for finding in watch.findings[:3]]
         lines = list(world.lines)
-        return Outcome(seed, struck, findings, world.steps, world.now / SECOND, world.events, world.trace, lines)
+        return Outcome(
+            seed, struck, findings, world.steps, (world.now - world.skipped) / SECOND, world.events, world.trace, lines
+        )
     finally:
         world.close()
 
@@ -104,6 +113,11 @@ def _play(world: World, site: SimulatedSite, work: Work, faults: Sequence[Fault]
     if any(place.cuts for place in site.cluster.topics["log"]):
         world.sleep(5 * SECOND)
         return judge_cut(site)
+    return _settle(world, site, work)
+
+
+def _settle(world: World, site: SimulatedSite, work: Work) -> list[Finding]:
+    """Wait until everything has been processed, and judge it."""
     said = Said(site)
     findings: list[Finding] = []
     judged_at = -_AGAIN

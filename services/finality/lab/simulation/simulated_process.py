@@ -44,6 +44,7 @@ class Process:
         self.wakes_at = 0  # from a pause at a step, which outlasts the other faults
         self.lies = 0
         self.has_lied = False
+        self.is_stopping = False  # it has received SIGTERM
         self.lives = 0
         self.task: Task | None = None
         self.loop: Loop | None = None

@@ -14,7 +14,7 @@ from hashlib import sha256
 from typing import NamedTuple
 
 from finality.core.errors import DependencyError, Disposition, Fenced, FinalityError, IntegrityFault
-from finality.core.interfaces import GroupReader, NoOtherSites, OtherSites, Sink
+from finality.core.interfaces import NoOtherSites, OtherSites, Sink
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.accept_input import Home
 from finality.core.log.control_topic import ControlLog
@@ -46,9 +46,20 @@ from finality.workers.read_model_writer import ReadModelWriter
 from finality.workers.reconciler import Reconciler, ReconcilerInterfaces, ReconcilerOptions
 from finality.workers.reconciler.leader import Identity
 
-__all__ = ["PARTITIONS", "PROCESSES", "TAKERS", "VOTERS", "Place", "Projection", "SimulatedSite", "owed_sources"]
+__all__ = [
+    "MEMORY",
+    "PARTITIONS",
+    "PROCESSES",
+    "TAKERS",
+    "VOTERS",
+    "Place",
+    "Projection",
+    "SimulatedSite",
+    "owed_sources",
+]
 
 PARTITIONS = 2
+MEMORY = 3_600 * SECOND  # for finished jobs; only a long stop outlasts it
 VOTERS = ("r1", "r2", "r3")
 PROCESSES = (*VOTERS, "i1", "i2", "p1", "p2")
 STANDBY = ("d1", "d2")
@@ -117,7 +128,7 @@ class SimulatedSite:
             self.places.append(self.second)
         self.forgets = forgets
         self.fold = fold  # the version that it begins with
-        fixed = Parameters(digest_every=20, memory=str(2**62), max_finished=3 if forgets else 10**6)
+        fixed = Parameters(digest_every=20, memory=str(MEMORY), max_finished=3 if forgets else 10**6)
         nonce = sha256(world.seed.encode()).hexdigest()[:32]
         self.signers = signers_of(VOTERS) if signs else {}
         keys = tuple([signer.key for signer in self.signers.values()])
@@ -140,6 +151,7 @@ class SimulatedSite:
         """Begin a life of a process, if it does not live."""
         process = self.processes.setdefault(name, Process(self.world, name))
         if process.task is None or process.task.is_done or process.task.is_killed:
+            process.is_stopping = False
             process.task = self.world.start(name, lambda: self._live(process))
 
     def kill(self, name: str) -> None:
@@ -162,8 +174,12 @@ class SimulatedSite:
             self.world.note("start", process.name)
             loop = process.loop = self._build(process)
             try:
-                while True:
+                while not process.is_stopping:
                     self._step(loop)
+                getattr(loop, "drain", lambda: None)()
+                loop.close()
+                self._free(process)
+                return
             except FinalityError as error:
                 self.world.note("stop", error)
                 loop.close()
@@ -251,14 +267,14 @@ class SimulatedSite:
         place = self.place_of(process.name)
         link = process.kafka if place is self.places[0] else process.far
         owed = (lambda: owed_sources(self)) if place is not self.places[0] else dict
-        reader: GroupReader = ModelGroupReader(self.group, link, owed)
+        reader = ModelGroupReader(self.group, link, owed)
         appender = open_appender(process, place.cluster, "input", None)
         control = open_reader(process, place.cluster, "control")
         is_later = place is not self.places[0]  # it reads the first site's sources, and may begin before it should
         is_open = partial(self._is_open, place)
         reads = partial(self._reads_packs, place)
         roles = Roles(place.home, control, ControlLog(), self._others(process, place), is_open, is_later, reads)
-        return Ingest(reader, appender, PARTITIONS, choose, process, process, roles=roles)
+        return Ingest(reader, appender, PARTITIONS, choose, process, process, roles=roles, watch=reader)
 
     def _is_open(self, place: Place, epoch: int) -> bool:
         """A site's log names it as active in every partition, so its input does, too."""

@@ -40,15 +40,24 @@ class Send(NamedTuple):
 
 
 class Work:
-    """sends: in order of time. wanted: (phase, outcome) by job key."""
+    """sends: in order of time. wanted: (phase, outcome) by job key. unsure: jobs whose outcome is left open."""
 
     def __init__(self, dice: Random, jobs: int) -> None:
         self.sends: list[Send] = []
         self.wanted: dict[str, tuple[str, str]] = {}
+        self.unsure: set[str] = set()
         for number in range(jobs):
             self._add_job(dice, number)
         for number in range(jobs // 8):
             self._tell(dice, dice.random(), b"no event %d" % number)
+        self.sends.sort()
+
+    def add_absurd(self, dice: Random, begin: float) -> None:
+        """Add jobs that end with no time or an absurd one. begin: as `Send.at`."""
+        for at in ("", "-1", str(2**63 - 1), str(_BASE + 75 * 365 * 86_400 * 10**9)):
+            job = f"default/sim/x/run/absurd-{len(self.wanted)}"
+            self._tell(dice, min(begin + dice.random() * 0.1, 1), encode_event(Event(job=job, at=at, phase="FAILED")))
+            self.wanted[job] = ("FAILED", "VIOLATED")
         self.sends.sort()
 
     def _add_job(self, dice: Random, number: int) -> None:

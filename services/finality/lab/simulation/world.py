@@ -50,7 +50,7 @@ class World:
 
     def __init__(self, seed: str) -> None:
         self.seed = seed
-        self.now = 0
+        self.now = self.skipped = 0
         self.steps: Counter[str] = Counter()
         self.lines: deque[str] = deque(maxlen=_KEPT_LINES)
         self._hash = hashlib.sha256()
@@ -103,6 +103,11 @@ class World:
             raise Killed
         if me is self._main and self._error is not None:
             raise self._error
+
+    def skip(self, delay: int) -> None:
+        """As `sleep`, for a time in which no process runs. It does not count as simulated time."""
+        self.skipped += delay
+        self.sleep(delay)
 
     def pause(self, delay: int) -> None:
         """The running process stands still for `delay` ns, whoever wants to wake it."""

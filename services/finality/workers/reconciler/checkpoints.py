@@ -64,6 +64,11 @@ class LastSave:
         if not place.claim.holds(place.view):
             return replica.tip.active != replica.home or now - self._began > _FOLLOWER_NS
         flusher.hurry()
+        voters = replica.tip.voters_of(replica.home.site)
+        if voters is None or len(set(voters.voters).intersection(place.clocks.moving(now))) < voters.quorum:
+            return True  # Nothing more can be certified.
+        if place.seat.role is Role.CANDIDATE:
+            return False
         digest_at = replica.marker.position if replica.marker is not None else 0
         asked = self._asked.setdefault(replica.partition, [])
         if asked and digest_at <= asked[-1]:

@@ -15,7 +15,7 @@ from finality.core.results.plain_record import index_of
 from finality.lab.simulation.simulated_site import Projection, SimulatedSite, owed_sources
 from finality.lab.simulation.world import MS
 
-__all__ = ["compact", "overtake", "retire"]
+__all__ = ["compact", "overtake", "recreate", "retire"]
 
 
 def compact(site: SimulatedSite) -> None:
@@ -47,6 +47,16 @@ def overtake(site: SimulatedSite) -> None:
     for place in site.group.places:
         partition = site.cluster.topics[place.topic][place.partition]
         partition.retire(len(partition.records))
+
+
+def recreate(site: SimulatedSite, topic: str, until: int) -> None:
+    """Delete a source topic and create it again, once all its records were read. until: ns, when to give up."""
+    places, partitions = [place for place in site.group.places if place.topic == topic], site.cluster.topics[topic]
+    if all(site.group.resume(place) == len(partitions[place.partition].records) for place in places):
+        site.group.recreate(topic)
+        site.world.note("source.recreated", topic)
+    elif site.world.now < until:
+        site.world.after(50 * MS, lambda: recreate(site, topic, until))
 
 
 def _flushed(site: SimulatedSite, partition: int) -> int:

@@ -16,6 +16,10 @@
 | redis-forgets, redis-rewinds | the vote store is empty, or as it was seconds ago, leases included |
 | retention | first records vanish that every service has behind it, from source topics and the input |
 | compaction | the cleaner takes from `state` what newer flushes replaced |
+| clock-jump | the clock of a voter is a year ahead or behind, for the span |
+| absurd-times | jobs end with no time, or with one that is decades or centuries off |
+| recreate | a source topic that was read to its end is deleted and created again (without a second site) |
+| long-stop | after all else, the site stops for 1, 8 or 30 days; see `long_stop.py` (without a second site) |
 | takeover | the second site takes over; `step` says how (`takeover.py`) |
 | overtake (only when asked for) | source records vanish unread: ingest stops by name, until a command names the loss |
 | truncate (only when asked for) | the log loses its last records: then everybody who had read them must stop by name |
@@ -29,6 +33,7 @@ from typing import NamedTuple
 
 __all__ = ["AT_STEP", "KINDS", "ON_DEMAND", "STEPS", "Fault", "draw_faults", "draw_takeover"]
 
+_AGEING = ("clock-jump", "absurd-times", "recreate", "long-stop")
 AT_STEP = ("crash-at", "pause-at")
 KINDS = (
     *(
@@ -45,6 +50,7 @@ KINDS = (
         "twin",
     ),
     *("liar", "duplicate", "hole", "redis-lost", "redis-forgets", "redis-rewinds", "retention", "compaction"),
+    *_AGEING,
 )
 ON_DEMAND = ("overtake", "truncate")
 STEPS = {
@@ -83,6 +89,7 @@ def draw_faults(dice: Random, kinds: Sequence[str], processes: Sequence[str], se
     """A list for one seed: few or many, in order of time."""
     faults = []
     wrong = ""
+    ageing, kinds = [kind for kind in kinds if kind in _AGEING], [kind for kind in kinds if kind not in _AGEING]
     for _ in range(dice.choice((0, 2, 4, 8, 12)) if kinds else 0):
         kind = dice.choice(tuple(kinds))
         voters = [name for name in processes if name.startswith("r")]
@@ -101,6 +108,11 @@ def draw_faults(dice: Random, kinds: Sequence[str], processes: Sequence[str], se
         step = dice.choice(steps) if steps else ""
         span = dice.choice((0.05, 0.5, 2.0, 7.0, 15.0)) * (0.5 + dice.random())
         faults.append(Fault(round(dice.random() * seconds, 3), kind, target, round(span, 3), step))
+    for kind in ageing:  # They are drawn last, so that a seed keeps its other faults.
+        is_possible = "c1" not in processes or kind in ("clock-jump", "absurd-times")
+        if dice.random() < (0.25 if kinds else 0.9) and is_possible:
+            target = (wrong or "r1") if kind == "clock-jump" else ""
+            faults.append(Fault(round(dice.random() * seconds, 3), kind, target, round(0.5 + 5 * dice.random(), 3)))
     return sorted(faults)
 
 

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from finality.lab.simulation.failures.expiry import compact, overtake, retire
+from finality.lab.simulation.failures.expiry import compact, overtake, recreate, retire
 from finality.lab.simulation.failures.plan import AT_STEP, Fault
 from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.takeover import meet_again, take_over
+from finality.lab.simulation.workload import RAW
 from finality.lab.simulation.world import SECOND
 
 __all__ = ["heal", "strike"]
+
+_YEAR = 365 * 86_400 * SECOND
 
 
 def strike(site: SimulatedSite, fault: Fault) -> None:
@@ -90,6 +93,9 @@ def _strike_one(site: SimulatedSite, fault: Fault, span: int) -> None:
     elif fault.kind == "skew":
         process.skew = world.dice(f"skew/{fault}").choice((-7200, -5, 5, 7200)) * SECOND
         world.after(span, lambda: setattr(process, "skew", 0))
+    elif fault.kind == "clock-jump":
+        process.skew = world.dice(f"skew/{fault}").choice((-1, 1)) * _YEAR
+        world.after(span, lambda: setattr(process, "skew", 0))
     elif fault.kind == "liar":
         process.lies = 1
     elif fault.kind == "hole":
@@ -114,6 +120,8 @@ def _strike_all(site: SimulatedSite, fault: Fault, span: int) -> None:
         world.after(span, cluster.behave)
     elif fault.kind == "retention":
         retire(site, world.now + span)
+    elif fault.kind == "recreate":
+        recreate(site, world.dice(f"topic/{fault}").choice(tuple(RAW)), world.now + span)
     elif fault.kind == "overtake":
         overtake(site)
     elif fault.kind == "compaction":

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from finality.core.errors import Retry
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.log.control_topic import ControlLog
-from finality.lab.simulation.models.kafka import ModelCluster
+from finality.lab.simulation.models.kafka import ModelCluster, Partition
 from finality.lab.simulation.models.network import NetworkLink
 from finality.lab.simulation.world import MS, SECOND
 
@@ -22,8 +22,13 @@ _LAG = SECOND
 _LOOK = 200 * MS
 
 
+def _name_of(place: SourcePartition) -> tuple[str, int]:
+    return place.topic, place.partition
+
+
 class ModelGroup:
-    """The coordinator. places: all source partitions. committed: next offset to read, by place."""
+    """The coordinator. places: all source partitions. committed: next offset to read, by place. former: the
+    partitions of topics that were deleted and created again."""
 
     def __init__(self, cluster: ModelCluster, topics: Sequence[str]) -> None:
         self.cluster = cluster
@@ -33,7 +38,8 @@ class ModelGroup:
             for topic in topics
             for partition in cluster.topics[topic]
         ]
-        self._owners: dict[SourcePartition, ModelGroupReader | None] = dict.fromkeys(self.places)
+        self.former: dict[SourcePartition, Partition] = {}
+        self._owners: dict[tuple[str, int], ModelGroupReader | None] = dict.fromkeys(map(_name_of, self.places))
         self._control = ControlLog()
         self._control_read = 0
         self._heard: dict[ModelGroupReader, int] = {}
@@ -46,6 +52,15 @@ class ModelGroup:
         self._control_read = len(records)
         first = self.cluster.topics[place.topic][place.partition].first
         return self._control.over_gaps(place.topic_id, place.partition, self.committed.get(place, first))
+
+    def recreate(self, topic: str) -> None:
+        """The topic is empty and has a new id. As in Kafka, its members keep it and notice nothing."""
+        partitions = self.cluster.topics[topic]
+        self.former |= {place: partitions[place.partition] for place in self.places if place.topic == topic}
+        self.cluster.topics[topic] = [Partition(topic, partition.number) for partition in partitions]
+        self.places = [
+            place._replace(topic_id=f"{place.topic_id}+") if place.topic == topic else place for place in self.places
+        ]
 
     def hear(self, member: ModelGroupReader) -> list[SourcePartition]:
         """A member asks what it holds now. Partitions that it should give up are free afterwards."""
@@ -60,7 +75,7 @@ class ModelGroup:
             owner = self._owners[place]
             if (owner is member and wanted is not member) or (owner is None and wanted is member):
                 self._owners[place] = None if owner is member else member
-        return [place for place, owner in self._owners.items() if owner is member]
+        return [place for place in self.places if self._owners[_name_of(place)] is member]
 
     def leave(self, member: ModelGroupReader) -> None:
         """A member is gone, or taken for dead."""
@@ -71,7 +86,7 @@ class ModelGroup:
 
     def commit(self, member: ModelGroupReader, offsets: Sequence[tuple[SourcePartition, int]]) -> None:
         """Store offsets of places that the member holds. Raises `Retry` otherwise."""
-        if any(self._owners[place] is not member for place, _ in offsets):
+        if any(self._owners[_name_of(place)] is not member for place, _ in offsets):
             raise Retry("the group moved on")
         self.committed.update(offsets)
 
@@ -112,6 +127,15 @@ class ModelGroupReader:
         """Nobody asks here."""
         return {}
 
+    def topic_ids(self) -> dict[str, str]:
+        """See `SourceWatch`."""
+        return {place.topic: place.topic_id for place in (self._held if self._link.is_cut else self._group.places)}
+
+    def rejoin(self) -> None:
+        """See `SourceWatch`."""
+        self._closed += self._held
+        self._held, self._opened = {}, []
+
     def commit(self, offsets: Sequence[tuple[SourcePartition, int]]) -> None:
         """Store resume offsets."""
         if self._link.is_cut:
@@ -128,11 +152,11 @@ class ModelGroupReader:
         if self._link.is_cut:
             return
         places = self._group.hear(self)
-        for place in [place for place in self._held if place not in places]:
+        for place in [place for place in self._held if _name_of(place) not in map(_name_of, places)]:
             del self._held[place]
             self._closed.append(place)
         for place in places:
-            if place not in self._held:
+            if _name_of(place) not in map(_name_of, self._held):
                 resume = self._group.resume(place)
                 resume = min(resume, self._owed().get((place.topic_id, place.partition), resume))
                 self._held[place] = resume
@@ -147,7 +171,7 @@ class ModelGroupReader:
             if at < partition.first:
                 raise partition.overtaken(at)
             found += [RawRecord(place, record) for record in partition.held(at, at + limit)]
-            self._held[place] = min(at + limit, len(partition.records))
+            self._held[place] = max(at, min(at + limit, len(partition.records)))
         return found
 
 

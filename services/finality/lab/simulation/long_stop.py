@@ -1,0 +1,62 @@
+"""Internal. A site that has done all its work stops for days, and must then work as before.
+
+After one day it was killed, and everything is retained. After 8 or 30 days it was stopped with SIGTERM, and retention
+has deleted all its input and source records. New jobs must get their full deadline, and old ones must be forgotten.
+"""
+
+from __future__ import annotations
+
+from finality.core.event import Event, encode_event
+from finality.lab.simulation.simulated_process import WALL
+from finality.lab.simulation.simulated_site import MEMORY, SimulatedSite
+from finality.lab.simulation.workload import RAW, Work
+from finality.lab.simulation.world import SECOND
+from finality.verify import Finding
+from finality.workers.reconciler import Reconciler
+
+__all__ = ["check_forgotten", "stop_and_start"]
+
+_DAY = 86_400 * SECOND
+_MILESTONE = MEMORY // 720  # The fold dates a finished job at the next milestone.
+_SHUTDOWN = 6 * SECOND
+
+
+def stop_and_start(site: SimulatedSite, work: Work) -> set[str]:
+    """Stop the site, start it days later, and send new jobs. Returns the jobs that it must now forget."""
+    world = site.world
+    days = world.dice("stop").choice((1, 8, 8, 30))
+    world.sleep(_MILESTONE + 2 * SECOND)
+    finished = {
+        key for loop in _reconcilers(site) for seat in loop.seats.values() for key in seat.replica.fold.state.tombstones
+    }
+    for name, process in site.processes.items():
+        process.is_stopping = True
+        if days == 1:
+            site.kill(name)
+    world.sleep(_SHUTDOWN)
+    for partition in [one for topic in ("input", *RAW) for one in site.cluster.topics[topic]] if days > 7 else ():
+        partition.retire(len(partition.records))
+    world.note("stopped.days", days)
+    world.skip(days * _DAY)
+    for name in site.names:
+        site.start(name)
+    for job in [job for job, wanted in work.wanted.items() if not wanted[1]]:
+        work.unsure.add(job)  # It never ends, so it may be closed as stale.
+    for number, phase, delay in [(number, *step) for number in range(3) for step in (("RUNNING", 2), ("SUCCEEDED", 5))]:
+        job = f"default/sim/x/timely/after-{number}"
+        value = encode_event(Event(job=job, at=str(WALL + world.now + delay * SECOND), attempt=1, phase=phase))
+        world.after(delay * SECOND, lambda value=value: site.cluster.append("raw.b", 0, None, value, ()))  # type: ignore[misc]
+        work.wanted[job] = ("SUCCEEDED", "SATISFIED")
+    world.sleep(5 * SECOND)
+    return finished
+
+
+def check_forgotten(site: SimulatedSite, finished: set[str]) -> list[Finding]:
+    """No voter may still remember a job that finished before the stop."""
+    states = [seat.replica.fold.state for loop in _reconcilers(site) for seat in loop.seats.values()]
+    kept = sorted({key for state in states for key in state.tombstones} & finished)
+    return [Finding("NOT_FORGOTTEN", key, f"with {len(kept) - 1} others") for key in kept[:1]]
+
+
+def _reconcilers(site: SimulatedSite) -> list[Reconciler]:
+    return [loop for _, loop in site.living() if isinstance(loop, Reconciler)]
