@@ -102,8 +102,8 @@ def test_a_new_machine_goes_on_from_kafka_alone(case: Callable[..., Case], stack
     applied.ends(0)
     assert "processed by 2 of 2 partitions" in applied.said
     verify = here.finality("verify")
-    verify.ends(4)  # this needs the whole log, and says so
-    assert "RETENTION_OVERTOOK" in verify.said
+    verify.ends(0)
+    assert "that the log no longer holds" in verify.said
 
 
 def test_a_spoilt_state_is_named_and_mended_or_refused(case: Callable[..., Case]) -> None:
@@ -134,7 +134,7 @@ def test_a_spoilt_state_is_named_and_mended_or_refused(case: Callable[..., Case]
     assert "DIGEST_DIFFERS" in last.said
     verify = here.finality("verify", "--site", "primary")
     verify.ends(4)
-    assert "RETENTION_OVERTOOK" in verify.said
+    assert "class SNAPSHOT" in verify.said
 
 
 def test_flushers_killed_or_fighting_leave_a_state_that_proves_itself(case: Callable[..., Case], stack1: Stack) -> None:

@@ -38,6 +38,7 @@ ELSEWHERE = {  # a pattern of the command: the test that runs it, and a text in 
     r"site voters|--replica r2": ("agreement/test_quorum_kept.py", '"site", "voters"'),
     r"site (add|rebuild|remove)": ("serve/test_site_changes.py", '"site", "rebuild"'),
     r"curl -N": ("stack/api/test_api_served.py", "API.md"),
+    r"archive (status|restore)|--archive": ("aged/test_proof_at_any_age.py", '"archive", "restore"'),
 }
 PAGES = sorted(
     (path.relative_to(DOCS).as_posix() for path in [*DOCS.glob("*.md"), *DOCS.glob("sources/*.md")]),

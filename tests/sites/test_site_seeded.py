@@ -80,8 +80,8 @@ def test_an_empty_site_begins_with_the_verified_state_of_the_other(sites: Callab
     for row in done.document["partitions"]:
         assert (row["ok"], row["behind"]) == (True, 0)
         assert row["index"] > 50
-    refused = finality("--config", here.config, "verify", "--site", "dr", folder=here.folder)
-    assert (refused.code, "RETENTION_OVERTOOK" in refused.err) == (4, True), "what needs the beginning says so"
+    done = finality("--config", here.config, "verify", "--site", "dr", folder=here.folder)
+    assert (done.code, "every certified entry" in done.err) == (0, False), done
     marks = [index for index, kind, _ in expected(here, 1)["outcomes"] if kind == MARK]
     words = ("setup", "resume", "outcomes", "--site", "dr", "--partition", "1", "--after", str(marks[-1]))
     assert finality("--config", here.config, *words, folder=here.folder).code == 0
