@@ -16,6 +16,7 @@ __all__ = [
     "IndexOptions",
     "IssuerOptions",
     "ReceiverOptions",
+    "RedactOptions",
     "SnapshotOptions",
     "SourceOptions",
     "TenantOptions",
@@ -24,10 +25,20 @@ __all__ = [
 PAGERDUTY_URL = "https://events.pagerduty.com/v2/enqueue"  # for a receiver that specifies no url
 
 
+class RedactOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What ingest removes from events. Labels are chosen by glob patterns, and parts of messages by RE2 patterns."""
+
+    drop_labels: Annotated[tuple[str, ...], msgspec.Meta(max_length=64)] = ()
+    mask_labels: Annotated[tuple[str, ...], msgspec.Meta(max_length=64)] = ()
+    drop_messages: bool = False
+    mask_messages: Annotated[tuple[str, ...], msgspec.Meta(max_length=64)] = ()
+
+
 class SourceOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Options of one source: tenant, instance, zone of times without one, and what decides the input partition.
 
     topics: further raw topics that are pinned to it, by the part of their names behind `raw.`.
+    url_template: the URL of a job whose record has none. redact: applies in addition to the top-level table.
     """
 
     tenant: str = "default"
@@ -35,6 +46,8 @@ class SourceOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     zone: str = ""
     partition_by: Literal["job", "root"] = "job"
     topics: tuple[str, ...] = ()
+    url_template: Annotated[str, msgspec.Meta(max_length=1_024)] = ""
+    redact: RedactOptions = RedactOptions()
 
 
 class TenantOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -18,6 +18,7 @@ from finality.options import (
     ArchiveOptions,
     FleetOptions,
     IndexOptions,
+    RedactOptions,
     SnapshotOptions,
     SourceOptions,
     TenantOptions,
@@ -37,6 +38,7 @@ _NOT_COMPUTED = (
     "fleets",
     "tenants",
     "index",
+    "redact",
 )  # by a voter
 
 
@@ -93,6 +95,7 @@ class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     index: IndexOptions = IndexOptions()
     snapshots: SnapshotOptions = SnapshotOptions()
     archive: ArchiveOptions = ArchiveOptions()
+    redact: RedactOptions = RedactOptions()
 
     def site(self, name: str) -> Site:
         """A site by name. Raises `UsageError` with the nearest known name."""
@@ -107,6 +110,8 @@ class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         document = msgspec.to_builtins(self)
         for name in _NOT_COMPUTED:
             document.pop(name, None)
+        for source in document["sources"].values():
+            del source["redact"], source["url_template"]
         clean = _without_secrets(document)
         return sha256(msgspec.json.encode(clean, order="sorted")).hexdigest()[:12]
 
