@@ -29,7 +29,7 @@ from finality.runtime.snapshot_keeper import keep_snapshot
 from finality.settings import load_context
 from finality.site.open_site import open_site
 from finality.site.verify import verify_partition
-from serve.served import request
+from serve.served import Served, request
 from support.cases.drill_proof import is_proved
 from support.command import faults_of, finality
 from support.servers.aging import DAYS, age, mark
@@ -201,6 +201,10 @@ def test_an_archive_that_retention_overtook_reports_its_gap_and_continues(here: 
     done = here.run("archive", "write", "--once", config=config)
     assert (done.code, "before they were archived" in done.err) == (1, True), done
     assert here.run("archive", "write", "--once", config=config).code == 0
+    continuous = Served(here.case.finality("archive", "write", config=config))
+    continuous.logs("running", service="archive")
+    continuous.process.stop()
+    assert continuous.process.code == 0
     (stream,) = here.document("archive-status", "archive", "status", config=config)["streams"]
     lost = {gap["topic"]: gap["last"] + 1 for gap in stream["partitions"][0]["gaps"]}
     assert lost == {kind: here.old["primary"][here.case.site.names.topic(kind), 0] for kind in ("input", "log")}
