@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from aged.aged_history import HOME, AgedHistory, changed, run_of
 from finality.core.log.accept_blocks import first_tip
 from finality.core.log.accept_input import Home
 from finality.core.log.copying import LogTail
@@ -21,7 +22,6 @@ from finality.verify import FarLog, compare_logs
 from finality.verify.history import Run, Stored, verify_history
 from finality.verify.refold.writing import digest_of
 from support.command import faults_of
-from support.histories.aged_history import HOME, AgedHistory, changed, run_of
 
 
 @pytest.fixture(scope="module")

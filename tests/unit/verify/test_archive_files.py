@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from aged.aged_history import HOME, AgedHistory
 from finality.archive.check import verify_archived
 from finality.archive.layout import FORMAT, Span, Stream, Track, line_of, streams_in
 from finality.archive.service import Archiver
@@ -20,7 +21,6 @@ from finality.options import ArchiveOptions
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import Context, Site
 from support.command import finality
-from support.histories.aged_history import HOME, AgedHistory
 from support.waiting import until
 
 
