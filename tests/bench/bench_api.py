@@ -1,4 +1,4 @@
-"""The HTTP API on an index of a million jobs: one process serves, this one asks over real connections."""
+"""The HTTP API on an index of a million jobs in 5,000 series. One process serves, and this one sends the requests."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPConnection
 from pathlib import Path
-from statistics import quantiles
+from statistics import median, quantiles
 from urllib.parse import quote
 
 from bench.bench_rows import Row, Table
@@ -34,11 +34,20 @@ from support.api.api_case import given_of
 __all__ = ["api"]
 
 _JOBS = 1_000_000
+_SERIES = 5_000
 _RATE, _SECONDS, _ASKERS = 200, 10, 8
 _PAGES = 20
 _STREAMS = 500
-_FIRST_MS = 1_772_000_000_000
+_FIRST_MS = int(time.time()) * 1_000  # One job ended in each second before this, so the last 24 hours are full.
 _OUTCOMES = ("SATISFIED",) * 17 + ("VIOLATED", "EXPIRED", "")
+_OTHERS = "jobs?ungrouped=true&order=time&limit=5"
+_DASHBOARD = {  # the requests of each page that read the index
+    "dashboard: first page": ("series", "summary", f"{_OTHERS}&unmet=true", _OTHERS),
+    "dashboard: a series": (
+        "series/detail?tenant=default&name=pipeline-{}&zone=Europe/Zurich",
+        "jobs?tenant=default&series=pipeline-{}&order=time&limit=60",
+    ),
+}
 
 
 def _key(number: int) -> str:
@@ -46,15 +55,23 @@ def _key(number: int) -> str:
 
 
 def _change(number: int) -> Change:
-    outcome = _OUTCOMES[number % len(_OUTCOMES)]
+    outcome = _OUTCOMES[(number + number // _SERIES) % len(_OUTCOMES)]
+    series = number % _SERIES
     said = {"expected": {"phase": "SUCCEEDED"}, "actual": {"phase": "FAILED"}, "delta": {"phase": "UNMET"}}
+    said |= {"message": f"task load_{number % 97} failed: connection to the warehouse timed out"}
     document = {
         "kind": "outcome" if outcome else "delta",
         "job": _key(number),
         "contract": ["borg", "aaebe7c49e85"],
         "phase": "SUCCEEDED" if outcome == "SATISFIED" else "FAILED",
         "outcome": outcome,
-        "end": str((_FIRST_MS + number) * 1_000_000),
+        "end": str((_FIRST_MS + 1_000 * (number - _JOBS)) * 1_000_000),
+        "start": str((_FIRST_MS + 1_000 * (number - _JOBS) - 60_000) * 1_000_000),
+        "name": f"pipeline-{series}",
+        "series": f"pipeline-{series}",
+        "labels": {"team": f"team-{series % 40}", "trigger": "scheduled"},
+        "metrics": {"rows": str(number % 9_973)},
+        "url": f"https://airflow.example.com/runs/{number}",
         **({} if outcome == "SATISFIED" else said),
     }
     entry = CertifiedEntry(number, number, 0, encode(document), bytes(32), bytes(32), number, 1, 1, ("r1",))
@@ -118,6 +135,20 @@ def _asked(address: str, paths: Iterator[str], every_s: float, seconds: float) -
     return took
 
 
+def _page(address: str, name: str, paths: tuple[str, ...]) -> Row:
+    """The time for all requests of a page, one after the other. Each round shows another series."""
+    connection, took = HTTPConnection(address, timeout=60), []
+    for turn in range(_PAGES):
+        began = time.monotonic()
+        for path in paths:
+            connection.request("GET", f"/api/v1/{path.format(turn * 241)}")
+            answer = connection.getresponse()
+            body = answer.read()
+            assert answer.status == 200, body
+        took.append(1000 * (time.monotonic() - began))
+    return Row(f"{name}, slowest of {_PAGES}", max(took), "ms", None, f"median {median(took):.0f} ms")
+
+
 def _memory_mb(pid: int) -> float:
     rows = Path(f"/proc/{pid}/status").read_text().splitlines()
     return next(int(row.split()[1]) for row in rows if row.startswith("VmRSS")) / 1024
@@ -159,20 +190,24 @@ def api() -> list[Table]:
             states = _asked(address, (f"/api/v1/jobs/{quote(key)}/contract-state" for key in keys), 1 / _RATE, _SECONDS)
             pages = {
                 "summary": "/api/v1/summary",
-                "first page": "/api/v1/jobs",
-                "first page of the violated": "/api/v1/jobs?outcome=VIOLATED",
+                "list of jobs": "/api/v1/jobs",
+                "list of violated jobs": "/api/v1/jobs?outcome=VIOLATED",
                 "search for a number": "/api/v1/jobs?text=777777",
+                "search for a series' name": "/api/v1/jobs?text=pipeline-4321&order=time",
+                "jobs with a label": "/api/v1/jobs?label=team=team-7&order=time",
             }
             rows = [Row(f"contract-state at {_RATE} requests/s, p95", quantiles(states, n=20)[-1], "ms")]
+            rows += [_page(address, name, paths) for name, paths in _DASHBOARD.items()]
             for name, page in pages.items():
                 took = _asked(address, itertools.repeat(page), 0.1, _PAGES * 0.1)
                 rows.append(Row(f"{name}, slowest of {len(took)}", max(took), "ms"))
             rows.append(_streams(address, server.pid))
             rows.append(Row("writing the index, a job", 1e6 * filled / _JOBS, "µs"))
+            rows.append(Row("size of the index, a job", path.stat().st_size / _JOBS, "bytes"))
         finally:
             server.kill()
             server.wait()
-    return [Table(f"HTTP API, {_JOBS:,} jobs", rows)]
+    return [Table(f"HTTP API, {_JOBS:,} jobs in {_SERIES:,} series", rows)]
 
 
 if __name__ == "__main__":

@@ -9,11 +9,14 @@ from pathlib import Path
 import pytest
 
 from finality.alerting.listing import Listing
+from finality.api.access.session_routes import session_routes
 from finality.api.http.serve import Server
 from finality.api.routes.alerts import alert_routes
 from finality.core.log.read_entries import CertifiedEntry
 from finality.runtime.telemetry.serve_pages import Address
 from support.api.api_case import ApiCase, model_events
+from support.api.gate_case import GateCase
+from support.api.recurring_jobs import served_series
 from support.histories.borg_history import sample_events
 from support.web.dashboard_server import DashboardServer
 from support.web.visits import visited
@@ -34,6 +37,11 @@ def test_a_visit_finds_what_is_wrong() -> None:
     assert [word for word in words if word not in said] == []
 
 
+def test_an_engineer_on_call_finds_and_handles_a_failure(tmp_path: Path) -> None:
+    with served_series(tmp_path) as address:
+        assert visited("on_call", address) == []
+
+
 def test_the_real_api_shows_all_jobs_of_the_sample(tmp_path: Path) -> None:
     known: list[CertifiedEntry] = []
     said = re.compile(rb'"job":"acme/canonical/nightly/training/ranking-0309"')
@@ -44,6 +52,7 @@ def test_the_real_api_shows_all_jobs_of_the_sample(tmp_path: Path) -> None:
         history=lambda key, partition: (0, [entry for entry in known if said.search(entry.entry)]),
     )
     case.app.register(alert_routes(case, Listing()))
+    case.app.register(session_routes(GateCase(is_local=True).gate))
     known += case.entries()[:1000]  # the models' come first
     case.read()
     server = Server(case.app, Address("127.0.0.1", 0))

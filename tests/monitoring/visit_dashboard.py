@@ -10,14 +10,11 @@ import json
 import sys
 from collections.abc import Callable
 
-from axe_playwright_python.sync_playwright import Axe
-from open_pages import SCREENS, WIDE
-from playwright.sync_api import Browser, Page, expect, sync_playwright
+from dashboard_visitor import LOADED, PAGES, RANKING, SECONDS, SERIES, Visitor
+from open_pages import SCREENS
+from playwright.sync_api import Browser, expect, sync_playwright
+from visit_real_api import crowd, on_call, whole
 
-RANKING = "/jobs/acme/canonical/nightly/training/ranking-0309"
-PAGES = ["/", "/jobs", RANKING, "/sites", "/fleets", "/drills", "/contracts"]
-LOADED = "#content:not(:has(> .loading))"
-SECONDS = 120  # a busy machine may be slow; what is right comes at once
 FOCUS = """() => {
   const one = document.activeElement, box = one.getBoundingClientRect(), style = getComputedStyle(one)
   const name = (one.labels?.[0] ?? one).textContent.trim().slice(0, 30)
@@ -26,64 +23,18 @@ FOCUS = """() => {
 }"""
 
 
-class Visitor:
-    """A browser's window on the dashboard, with what is wrong so far. noisy: errors of requests are meant."""
-
-    def __init__(
-        self,
-        browser: Browser,
-        base: str,
-        width: int = 1280,
-        scheme: str = "light",
-        noisy: bool = False,
-        zone: str = "Europe/Zurich",
-    ) -> None:
-        self.base = base
-        self.wrong: list[str] = []
-        self._browser = browser
-        self.context = browser.new_context(
-            viewport={"width": width, "height": 900}, color_scheme=scheme, timezone_id=zone
-        )
-        self.context.set_default_timeout(SECONDS * 1000)
-        self.page: Page = self.context.new_page()
-        self.page.on("pageerror", lambda error: self.wrong.append(f"error: {error}"))
-        self.page.on("request", lambda asked: self._asked(asked.url))
-        if not noisy:
-            self.page.on("console", lambda said: self.wrong.append(f"console: {said.text}"))
-
-    def _asked(self, url: str) -> None:
-        if not url.startswith(self.base + "/"):
-            self.wrong.append(f"request: {url}")
-
-    def control(self, **wanted: object) -> None:
-        """Change what the server says."""
-        self.context.request.post(f"{self.base}/control", data=json.dumps(wanted))
-
-    def open(self, path: str) -> None:
-        """Go there, and wait until it has something to show."""
-        self.page.goto(self.base + path)
-        self.page.wait_for_selector(LOADED)
-
-    def look(self) -> None:
-        """What does not fit, and what a screen reader could not read."""
-        self.wrong += self.page.evaluate(WIDE)
-        if self.page.evaluate("document.documentElement.scrollWidth > innerWidth"):
-            self.wrong.append("scrolls sideways")
-        rules = Axe().run(self.page).response
-        assert rules["passes"], "no rule of accessibility was tried"
-        self.wrong += [f"{rule['id']}: {rule['nodes'][0]['html'][:200]}" for rule in rules["violations"]]
-
-
 def every_page(browser: Browser, base: str, case: str) -> list[str]:
-    """Each page on both screens."""
+    """Each page on both screens. Pages without data differ little, so the narrow screen is enough for them."""
     found = []
-    for width, scheme, _ in SCREENS:
+    for width, scheme, _ in SCREENS[1:] if case == "empty" else SCREENS:
         visitor = Visitor(browser, base, width, scheme)
         visitor.control(case=case)
         visitor.page.goto(f"{base}/jobs")
         visitor.page.wait_for_selector(LOADED)
         links = visitor.page.eval_on_selector_all("a.job", "all => all.slice(0, 2).map(one => one.pathname)")
-        for path in [page for page in PAGES if page != RANKING] + links:
+        for path in [page for page in PAGES if page != RANKING and (links or page != SERIES)] + links[
+            : 1 + (case != "usual")
+        ]:
             visitor.open(path)
             visitor.look()
             found += [f"{path[:60]} {width}: {one}" for one in visitor.wrong]
@@ -99,34 +50,42 @@ def usual(browser: Browser, base: str) -> list[str]:
     reader = {"name": "r", "role": "reader", "tenants": None}
     visitor.control(answers={"/session": reader, "/dead-letters": "nobody asks for this"})
     visitor.open("/sites")
-    expect(visitor.page.locator("#letters")).to_contain_text("Operators see them here.")
+    expect(visitor.page.locator("#letters")).to_contain_text("Only operators can see rejected records.")
     return found + visitor.wrong
 
 
 def empty(browser: Browser, base: str) -> list[str]:
-    """A line that has seen nothing yet."""
-    return every_page(browser, base, "empty")
+    """A new installation shows how to send the first event."""
+    found, visitor = every_page(browser, base, "empty"), Visitor(browser, base)
+    visitor.open("/")
+    expect(visitor.page.locator(".welcome pre")).to_contain_text(f"curl {base}/api/v1/events/canonical")
+    return found + visitor.wrong
 
 
 def doubtful(browser: Browser, base: str) -> list[str]:
-    """The first page is green only when all is known to be well; it counts all that owe, not those that it shows."""
+    """The first page is green only when everything is known to be well."""
     visitor = Visitor(browser, base)
     visitor.control(case="usual")
-    visitor.open("/")
-    expect(visitor.page.locator("a[href='#owing']")).to_have_text("312 jobs")
-    well = visitor.context.request.get(f"{base}/api/v1/summary").json()
-    site = well["sites"][0]
-    well |= {"sites": [site], "broken": [], "owing": [], "all_owing": 0, "unproven": 0, "alerts": []}
+    summary, series, jobs, alerts = (
+        visitor.context.request.get(f"{base}/api/v1/{path}").json()
+        for path in ("summary", "series", "jobs", "job-alerts")
+    )
+    site = summary["sites"][0]
+    summary |= {"sites": [site], "alerts": []}
+    series |= {"series": series["series"][1:], "counts": {"failing": 0, "late": 0, "running": 0, "ok": 1}}
+    overdue = [job for job in jobs["jobs"] if job["state"] == "overdue"]
+    well = {"/summary": summary, "/series": series, "/job-alerts": [], "/jobs?ungrouped": jobs | {"jobs": []}}
     for change, kind, words in (
-        ({}, "met", "Nothing is broken"),
-        ({"unproven": 3}, "broken", "3 jobs ended without enough evidence"),
-        ({"sites": [site | {"unreachable": ["Redis"]}]}, "broken", "How the line stands is not known"),
-        ({"sites": []}, "broken", "How the line stands is not known"),
+        ({}, "succeeded", "No series is failing"),
+        ({"/series": series | {"unproven": 1}}, "unproven", "1 series is unproven"),
+        ({"/series": series | {"catching_up": "it is catching up"}}, "unproven", "results may be delayed"),
+        ({"/summary": summary | {"sites": [site | {"unreachable": ["Redis"]}]}}, "unproven", "results may be delayed"),
+        ({"/jobs?ungrouped": jobs | {"jobs": overdue}}, "failed", "Recent jobs need attention"),
+        ({"/job-alerts": alerts}, "overdue", "1 job alert is open"),
     ):
-        visitor.control(answers={"/summary": well | change})
+        visitor.control(answers=well | change)
         visitor.open("/")
-        expect(visitor.page.locator(f".verdict.{kind}")).to_contain_text(words)
-    expect(visitor.page.locator("a[href='#line']")).to_have_text("not known")
+        expect(visitor.page.locator(f"#verdict .{kind}")).to_contain_text(words)
     return visitor.wrong
 
 
@@ -134,9 +93,10 @@ def strange(browser: Browser, base: str) -> list[str]:
     """Names with markup, without end, from right to left, and with characters that nobody sees."""
     found = every_page(browser, base, "strange")
     visitor = Visitor(browser, base)
-    for path in ("/", "/jobs", "/sites", "/fleets", "/drills", "/contracts"):
+    hostile = visitor.context.request.get(f"{base}/api/v1/jobs").json()["jobs"][0]["key"].replace("%", "%25")
+    for path in ("/", SERIES, f"/jobs/{hostile}", "/jobs", "/sites", "/fleets", "/drills", "/contracts"):
         visitor.open(path)
-        made = visitor.page.locator("main img, main script, main b, [onerror]").count()
+        made = visitor.page.locator("main img, main script, main b, [onerror], a[href^=javascript]").count()
         shown = visitor.page.locator("main").inner_text()
         found += [f"{path}: a name became markup"] if made else []
         found += (
@@ -169,7 +129,11 @@ def keyboard(browser: Browser, base: str) -> list[str]:
     for path in PAGES:
         visitor.open(path)
         page.evaluate("document.activeElement.blur()")
-        wanted = page.locator("a, button, input, select, summary, pre").filter(visible=True).count()
+        wanted = (
+            page.locator(":is(a, button, input, select, summary, pre):not([tabindex='-1'])")
+            .filter(visible=True)
+            .count()
+        )
         seen = []
         while len(seen) < wanted + 5:
             page.keyboard.press("Tab")
@@ -178,12 +142,17 @@ def keyboard(browser: Browser, base: str) -> list[str]:
                 break
             seen.append(focus)
         found += [f"{path}: {name} is not seen in focus" for name, shown in seen if not shown]
-        if len(seen) != wanted or seen[0][0] != "A To the content":
+        if len(seen) != wanted or seen[0][0] != "A Skip to content":
             found.append(f"{path}: {len(seen)} of {wanted} reached, the first is {seen[:1]}")
     visitor.open(RANKING)
     page.get_by_role("button", name="Verify").focus()
     page.keyboard.press("Enter")
-    expect(page.get_by_role("status").filter(has_text="Equal. ")).to_contain_text("13,501 entries")
+    expect(page.get_by_role("status").filter(has_text="Verified")).to_contain_text("13,501 entries recomputed")
+    ranges = [{"first": 1, "last": 20, "check": "chain"}, {"first": 21, "last": 30, "check": "recomputed"}]
+    partly = {"ok": True, "partition": 1, "recomputed": 10, "chain_only": 20, "ranges": ranges}
+    visitor.control(answers={f"{RANKING}/verify": partly})
+    page.keyboard.press("Enter")
+    expect(page.get_by_role("status").filter(has_text="was not recomputed")).to_contain_text("20 checked only by hash")
     return found + visitor.wrong
 
 
@@ -197,17 +166,17 @@ def live(browser: Browser, base: str) -> list[str]:
     expect(state).to_have_text("Live")
     before = rows.count()
     jobs = visitor.context.request.get(f"{base}/api/v1/jobs").json()
-    first = jobs["jobs"][0] | {"outcome": "SATISFIED", "delta": {}}
+    first = jobs["jobs"][0] | {"outcome": "SATISFIED", "state": "succeeded", "delta": {}}
     new = first | {"key": "acme/github/shop/run/new"}
     visitor.control(answers={"/jobs": jobs | {"jobs": [new, first, *jobs["jobs"][1:]]}}, event=first)
-    expect(rows.first).to_contain_text("SATISFIED")
+    expect(rows.first).to_contain_text("Succeeded")
     assert "changed" in (rows.first.get_attribute("class") or ""), "a changed row is not marked"
     assert rows.count() == before, "rows jumped"
-    page.get_by_role("button", name="Show what is new").click()
+    page.get_by_role("button", name="Show updates").click()
     expect(rows).to_have_count(before + 1)
     expect(rows.first).to_contain_text("new")
     visitor.control(down=503, drop=True)
-    expect(state).to_contain_text("Not live since")
+    expect(state).to_contain_text("Disconnected since")
     assert rows.count() == before + 1, "what was known is gone"
     visitor.control(down=0)
     expect(state).to_have_text("Live")
@@ -232,7 +201,7 @@ def trouble(browser: Browser, base: str) -> list[str]:
     visitor.look()
     page.get_by_label("Token").fill("wrong")
     page.keyboard.press("Enter")
-    expect(page.get_by_role("alert")).to_contain_text("not known")
+    expect(page.get_by_role("alert")).to_contain_text("not valid")
     page.get_by_label("Token").fill("the-token-of-this-test")
     page.keyboard.press("Enter")
     expect(page.locator("#proof")).to_contain_text("r1, r2")
@@ -246,7 +215,7 @@ def filters(browser: Browser, base: str) -> list[str]:
     visitor.control(case="usual")
     page = visitor.page
     visitor.open("/jobs?tenant=acme")
-    page.get_by_label("Any part of a job’s key").fill("شغل %1&x")
+    page.get_by_label("Search by name, error message or job key").fill("شغل %1&x")
     page.get_by_label("Ended since").fill("2026-05-04T05:00")
     page.get_by_label("Outcome").select_option("VIOLATED")
     page.keyboard.press("Tab")
@@ -254,7 +223,7 @@ def filters(browser: Browser, base: str) -> list[str]:
         page.get_by_role("button", name="Search").click()
     wanted = "text=%D8%B4%D8%BA%D9%84+%251%26x&outcome=VIOLATED&tenant=acme&since=2026-05-04T03%3A00%3A00Z"
     assert sorted(page.url.partition("?")[2].split("&")) == sorted(wanted.split("&")), page.url
-    assert asked.value.url.partition("?")[2] == page.url.partition("?")[2], asked.value.url
+    assert asked.value.url.partition("?")[2] == page.url.partition("?")[2] + "&order=time", asked.value.url
     page.wait_for_selector(LOADED)
     expect(page.get_by_label("Ended since")).to_have_value("2026-05-04T05:00")
     expect(page.get_by_role("link", name="CSV")).to_have_attribute(
@@ -275,7 +244,7 @@ def zones(browser: Browser, base: str) -> list[str]:
         visitor = Visitor(browser, base, zone=zone)
         visitor.control(case="usual")
         page, jobs = visitor.page, visitor.context.request.get(f"{base}/api/v1/jobs").json()
-        visitor.control(answers={"/jobs": jobs | {"jobs": [jobs["jobs"][0] | {"ended": moment, "changed": moment}]}})
+        visitor.control(answers={"/jobs": jobs | {"jobs": [jobs["jobs"][0] | {"time": moment}]}})
         visitor.open(f"/jobs?until={moment}")
         expect(page.locator(f"tbody time[datetime='{moment}']").first).to_have_text(shown)
         typed = shown[:16].replace(" ", "T")
@@ -288,67 +257,9 @@ def zones(browser: Browser, base: str) -> list[str]:
     return found
 
 
-def crowd(browser: Browser, base: str) -> list[str]:
-    """54,042 jobs at the real API: the first page, a search, older pages, and a job with its proof."""
-    found = []
-    for width, scheme, _ in SCREENS:
-        visitor = Visitor(browser, base, width, scheme)
-        page = visitor.page
-        visitor.open("/")
-        expect(page.locator("#broken")).to_contain_text("of 680 jobs")
-        visitor.look()
-        visitor.open("/jobs?outcome=OPEN")
-        first = page.locator("a.job").first.inner_text()
-        page.get_by_role("link", name="Older").click()
-        expect(page.locator("caption")).to_contain_text("older jobs")
-        assert page.locator("a.job", has_text=first).count() == 0, "a page shows what the one before it showed"
-        visitor.look()
-        page.get_by_role("searchbox").fill("ranking-0309")
-        page.keyboard.press("Enter")
-        page.wait_for_url("**/jobs?text=ranking-0309&outcome=OPEN")
-        expect(page.locator(".empty")).to_contain_text("No job matches.")
-        visitor.open("/jobs?text=ranking-0309")
-        expect(page.locator("tbody tr")).to_have_count(2)
-        page.locator("tr", has_text="training").locator("a.job").click()
-        expect(page.locator("#contract")).to_contain_text("0.907")
-        page.get_by_role("button", name="Verify").click()
-        expect(page.locator("#proof")).to_contain_text("Equal.")
-        visitor.look()
-        found += [f"{width}: {one}" for one in visitor.wrong]
-        visitor.context.close()
-    return found
-
-
-def whole(browser: Browser, base: str) -> list[str]:
-    """Each page of two real sites with those jobs; a picture of each goes to the current folder."""
-    shown = {
-        "now": ("/", "The newest 5 of 1,619 jobs"),
-        "jobs": ("/jobs", "borg"),
-        "job": (RANKING, "0.907"),
-        "sites": ("/sites", "did you mean SUCCEEDED?"),
-        "fleets": ("/fleets", "trainers"),
-        "drills": ("/drills", "quick"),
-        "contracts": ("/contracts", "runTime at most 1h"),
-    }
-    assert [path for path, _ in shown.values()] == PAGES
-    found = []
-    for width, scheme, _ in SCREENS:
-        visitor = Visitor(browser, base, width, scheme)
-        for name, (path, words) in shown.items():
-            visitor.open(path)
-            expect(visitor.page.locator("main")).to_contain_text(words)
-            expect(visitor.page.locator("#live")).to_have_text("Live")
-            visitor.look()
-            visitor.page.screenshot(path=f"{name}-{width}.png", full_page=True, caret="initial")
-            found += [f"{path} {width}: {one}" for one in visitor.wrong]
-            visitor.wrong.clear()
-        visitor.context.close()
-    return found
-
-
 VISITS: dict[str, Callable[[Browser, str], list[str]]] = {
     visit.__name__: visit
-    for visit in (usual, empty, doubtful, strange, bad, keyboard, live, trouble, filters, zones, crowd, whole)
+    for visit in (usual, empty, doubtful, strange, bad, keyboard, live, trouble, filters, zones, crowd, on_call, whole)
 }
 
 

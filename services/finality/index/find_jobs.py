@@ -19,6 +19,7 @@ from finality.index.said import tag_of
 __all__ = ["Found", "find_jobs", "kinds_of", "span_of", "sql_list"]
 
 _MOST_KINDS = 300  # More kinds than this are not queried one by one.
+_UNGROUPED = " and series is null"
 _LOOKED_AT = 10_000  # the number of newest jobs that are scanned first
 
 
@@ -85,6 +86,8 @@ def find_jobs(base: sqlite3.Connection, query: JobQuery, limit: int, after: Curs
         numbers = base.execute("select id from series where name = ?", (query.series,)).fetchall()
         each = [search.among("jobs indexed by jobs_by_series", "series = ?", row, after, limit) for row in numbers]
         return list(islice(heapq.merge(*each, reverse=True), limit))
+    if conditions == _UNGROUPED and query.order == "time":  # The index by series already has these in order.
+        return search.among("jobs indexed by jobs_by_series", "series is null", (), after, limit)
     found, last = search.among_newest(after, limit)
     if len(found) == limit or last is None:
         return found
@@ -136,7 +139,7 @@ def _conditions(query: JobQuery) -> tuple[str, list[object]]:
 
     Filtering in Python would take the interpreter lock for each row, so concurrent searches would block each other.
     """
-    conditions = " and series is null" if query.ungrouped else ""
+    conditions = _UNGROUPED if query.ungrouped else ""
     values: list[object] = []
     if query.since is not None or query.until is not None:
         conditions += " and ended >= ? and ended < ?"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 import msgspec
@@ -30,61 +30,36 @@ from finality.api.documents import (
     Verdict,
     Voter,
 )
-from finality.core.job_key import job_key, parse_job_key
+from finality.core.job_key import job_key
 from support.api.fleet_answers import ACHIEVED, DECISIONS, FLEETS, NOTHING, decision
+from support.api.series_answers import NIGHT, OWED, job, series_answers
 
 __all__ = ["EMPTY", "HOSTILE", "RANKING", "USUAL", "job"]
 
 HOSTILE = "<img src=x onerror=alert(1)> \u202egnp.exe\u202c \x07 שלום עולם " + "x" * 60
 LONG = "very-long-name-" * 34
-NIGHT = "2026-05-04T03:{:02}:07Z"
 ROOT = ("acme", "canonical", "nightly")
-OWED = {"metrics.accuracy": ">= 0.92", "metrics.throughput": ">= 1200 req/s", "phase": "SUCCEEDED"}
-SHOWN = {"metrics.accuracy": "0.907", "metrics.throughput": "MISSING", "phase": "FAILED"}
 _RANGES = [{"first": 1, "last": 13_501, "check": "recomputed"}]
 _VERDICT = Verdict(ok=True, partition=1, entries=13_501, difference=None, recomputed=13_501, ranges=_RANGES)
 
 
-def job(key: str, outcome: str = "", unmet: Iterable[str] = (), **other: Any) -> Job:
-    """A job with its last word."""
-    made: dict[str, Any] = {
-        "key": key,
-        "tenant": parse_job_key(key).tenant,
-        "source": parse_job_key(key).source,
-        "kind": parse_job_key(key).kind,
-        "name": "",
-        "phase": {"SATISFIED": "SUCCEEDED", "": "RUNNING"}.get(outcome, "FAILED"),
-        "outcome": outcome,
-        "contract": "nightly-models",
-        "delta": dict.fromkeys(unmet, "UNMET"),
-        "expected": {name: OWED.get(name, "<= 6h") for name in unmet},
-        "actual": {name: SHOWN.get(name, "7h10m") for name in unmet},
-        "due": bool(outcome),
-        "marks": [],
-        "ended": NIGHT.format(20) if outcome else "",
-        "changed": NIGHT.format(21),
-        "partition": 1,
-        "index": 8,
-    }
-    return Job(**made | other)
-
-
 RANKING = job_key(*ROOT, "training", "ranking-0309")
 BROKEN = [
-    job(RANKING, "VIOLATED", ["metrics.accuracy"]),
+    job(RANKING, "VIOLATED", ["metrics.accuracy"], group="ranking"),
     job(job_key(*ROOT, "scoring", "churn-0310"), "VIOLATED", ["metrics.accuracy", "metrics.throughput", "phase"]),
     job(job_key(*ROOT, "training", "churn-0310"), "EXPIRED", ["deadline"]),
 ]
 OWING = [job(job_key(*ROOT, "training", "fraud-0311"), "", ["deadline", "phase"], due=True)]
-MET = [job(job_key("acme", "github", "shop/api", "run", f"81{n:06}"), "SATISFIED", name="build") for n in range(1, 40)]
+MET = [job(job_key("acme", "github", "shop/api", "run", f"81{n:06}"), "SATISFIED", group="build") for n in range(1, 40)]
 OTHERS = [
     job(job_key(*ROOT, "scoring", "fraud-0310"), "UNPROVEN", delta={"metrics.accuracy": "UNKNOWN"}),
     job(job_key("acme", "slurm", "birch", "job", "50104"), "CANCELLED", ["phase"], marks=["CASCADED"]),
     job(job_key("acme", "airflow", "prod", "task", "daily/load %1"), "", []),
 ]
+_HOSTILE = dict.fromkeys(("group", "message"), HOSTILE) | {"url": "javascript:alert(3)", "labels": {HOSTILE: HOSTILE}}
 STRANGE = [
-    job(job_key("acme", "canonical", HOSTILE, "<b>", "<script>alert(2)</script>"), "VIOLATED", [HOSTILE], name=HOSTILE),
-    job(job_key("acme", "canonical", "..", "run", "l" * 450), "", [], name=LONG),
+    job(job_key("acme", "canonical", HOSTILE, "<b>", "<script>alert(2)</script>"), "VIOLATED", [HOSTILE], **_HOSTILE),
+    job(job_key("acme", "canonical", "..", "run", "l" * 450), "", [], group=LONG, url="https://" + LONG),
 ]
 SITES = [
     SiteRow(
@@ -288,10 +263,12 @@ def _by_path(jobs: list[Job], **other: Any) -> Mapping[str, Any]:
     return {
         "/session": {"name": "local", "role": "admin", "tenants": None},
         "/jobs": JobPage(jobs=jobs, next="older" if len(jobs) > 30 else None),
+        "/silences": [],
+        **series_answers(jobs),
         **{f"{at(row.key)}/contract-state": _state_of(row) for row in jobs},
         **{f"{at(row.key)}/history": HISTORY for row in jobs},
         **{
-            f"{at(row.key)}/orders": [msgspec.structs.replace(ORDERS[0], answer=row.name)] if row.delta else []
+            f"{at(row.key)}/orders": [msgspec.structs.replace(ORDERS[0], answer=row.group)] if row.delta else []
             for row in jobs
         },
         **{f"{at(row.key)}/verify": _VERDICT for row in jobs},
@@ -301,16 +278,16 @@ def _by_path(jobs: list[Job], **other: Any) -> Mapping[str, Any]:
 def _state_of(row: Job) -> ContractState:
     """That of the ranking job for it; what others lack, they lack in their own words."""
     if row.key == RANKING:
-        return STATE
-    owed = dict.fromkeys(row.delta, row.name or "yes") or OWED
-    changed = {
-        "key": row.key,
-        "phase": row.phase,
-        "outcome": row.outcome,
-        "final": bool(row.outcome),
-        "marks": row.marks,
+        return msgspec.structs.replace(STATE, display_name="ranking", group="ranking", state="failed")
+    owed = dict.fromkeys(row.delta, row.group or "yes") or OWED
+    same = ("key", "phase", "outcome", "marks", "display_name", "group", "state", "message", "url", "labels")
+    changed = {name: getattr(row, name) for name in same} | {"final": bool(row.outcome)}
+    shown = {
+        "expected": owed,
+        "actual": dict.fromkeys(row.delta, row.group or "no"),
+        "delta": row.delta,
+        "due": row.due,
     }
-    shown = {"expected": owed, "actual": dict.fromkeys(row.delta, row.name or "no"), "delta": row.delta, "due": row.due}
     return ContractState(**{name: getattr(STATE, name) for name in STATE.__struct_fields__} | changed | shown)
 
 

@@ -73,6 +73,8 @@ class _Handler(BaseHTTPRequestHandler):
         path = urlsplit(self.path).path
         if path == "/api/v1/events/stream":
             self._stream()
+        elif path == "/api/v1/jobs" and "ungrouped=" in self.path:
+            self._api("/jobs?ungrouped")
         elif path.startswith("/api/v1/"):
             self._api(unquote(path.removeprefix("/api/v1")))
         else:

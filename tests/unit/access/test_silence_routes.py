@@ -68,8 +68,12 @@ def test_a_name_is_never_a_pattern(desk: Desk, tenant: str, change: dict[str, st
 
 def test_silencing_one_series_leaves_other_alerts_alone(desk: Desk) -> None:
     desk.open_alert()
-    desk.ask("post", "silences", ASKED | {"contract": "", "series": "another"})
+    made = desk.ask("post", "silences", ASKED | {"contract": "", "series": "sync"}).json()
     assert desk.ask("get", "job-alerts").json()[0]["silence"] == ""
+    desk.open_alert(series="sync")
+    assert desk.ask("get", "job-alerts").json()[0]["silence"] == made["id"]
+    covering = [desk.ask("get", f"silences?tenant=acme&contract=c&series={name}").json() for name in ("sync", "other")]
+    assert covering == [[made], []]
 
 
 def test_a_silence_of_all_tenants_is_not_ended_by_one_of_them(desk: Desk) -> None:

@@ -6,9 +6,10 @@ upgrade no page meets the module of another release.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from hashlib import sha256
 from importlib.resources import files
+from importlib.resources.abc import Traversable
 from string import Template
 from typing import NamedTuple
 
@@ -20,7 +21,8 @@ _TYPES = {
     "svg": "image/svg+xml",
 }
 _TITLES = {  # address to title; the module that fills a page is called as its title
-    "/": "Now",
+    "/": "Overview",
+    "/series": "Series",
     "/jobs": "Jobs",
     "/jobs/{key:path}": "Job",
     "/sites": "Sites",
@@ -28,6 +30,7 @@ _TITLES = {  # address to title; the module that fills a page is called as its t
     "/drills": "Drills",
     "/contracts": "Contracts",
 }
+_WITHIN = {"Job": "Jobs", "Series": "Overview"}  # pages without a link of their own in the navigation
 _POLICY = {
     "default-src": "'none'",
     "script-src": "'self'",
@@ -59,7 +62,7 @@ class PageFile(NamedTuple):
 
 def page_files() -> Mapping[str, PageFile]:
     """Every file by its path. They are the same for everybody, and hold no data: a visitor needs no token for them."""
-    static = {file.name: file.read_bytes() for file in files("finality.api.pages").joinpath("static").iterdir()}
+    static = dict(_files_in(files("finality.api.pages").joinpath("static")))
     document = Template(static.pop("page.html").decode())
     digest = sha256(b"\0".join(part for name in sorted(static) for part in (name.encode(), static[name])))
     folder = f"/assets/{digest.hexdigest()[:16]}"
@@ -68,9 +71,17 @@ def page_files() -> Mapping[str, PageFile]:
     return {file.path: file for file in made}
 
 
+def _files_in(folder: Traversable, prefix: str = "") -> Iterator[tuple[str, bytes]]:
+    for item in folder.iterdir():
+        if item.is_dir():
+            yield from _files_in(item, f"{prefix}{item.name}/")
+        else:
+            yield prefix + item.name, item.read_bytes()
+
+
 def _page(path: str, title: str, document: Template, folder: str) -> PageFile:
     links = {f"at_{name.lower()}": "" for name in _TITLES.values()}
-    links |= {"at_jobs": ' aria-current="true"'} if title == "Job" else {f"at_{title.lower()}": ' aria-current="page"'}
+    links |= {f"at_{_WITHIN.get(title, title).lower()}": f' aria-current="{"true" if title in _WITHIN else "page"}"'}
     content = document.substitute(links, title=title, module=title.lower(), assets=folder)
     return PageFile(path, content.encode(), "text/html; charset=utf-8", _HEADERS | {"cache-control": "no-cache"})
 

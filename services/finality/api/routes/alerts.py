@@ -24,6 +24,7 @@ from finality.api.http.moments import time_of_ms
 from finality.api.http.problems import may_answer
 from finality.api.http.visitors import doorkeeper, must_be, visitor_of
 from finality.api.noted import Noted
+from finality.api.routes.jobs import Word
 from finality.api.visitor import Access, Visitor
 from finality.core.contracts.glob import Glob
 from finality.core.errors import UsageError
@@ -58,12 +59,13 @@ def alert_routes(access: Access, listing: Listing, notes: NoteWriter | None = No
         return [_alert(row, known) for row in listing.alerts(_now()) if visitor.sees(row.alert.tenant)]
 
     @get("/silences", summary="List silences", responses=may_answer(), sync_to_thread=False)
-    def silences(request: Ask) -> list[SilenceRow]:
-        """Lists current and future silences of job alerts."""
+    def silences(request: Ask, tenant: Word = "", contract: Word = "", series: Word = "") -> list[SilenceRow]:
+        """Lists current and future silences of job alerts. With a tenant, only those that cover the given job."""
         found = []
         for ident, row in sorted(listing.silences.items(), key=lambda item: (item[1].begins, item[0])):
-            if tenant := _tenant_for(visitor_of(request), row):
-                found.append({**silence_row(ident, row, _now()), "tenant": tenant})
+            seen = _tenant_for(visitor_of(request), row)
+            if seen and (not tenant or (visitor_of(request).sees(tenant) and _covers(row, tenant, contract, series))):
+                found.append({**silence_row(ident, row, _now()), "tenant": seen})
         return msgspec.convert(found, list[SilenceRow])
 
     handlers = [job_alerts, silences]
@@ -143,20 +145,14 @@ def _alert(row: Listed, acknowledgements: Mapping[str, Acknowledgement]) -> JobA
 def _silence(asked: SilenceAsked, visitor: Visitor, now: int) -> Silence:
     if not asked.contract and not asked.series:
         raise UsageError("a silence needs a contract or a series")
-    fields = {
-        "tenant": _exactly(asked.tenant),
-        "contract": _exactly(asked.contract) or "*",
-        "series": asked.series,
-        "reason": asked.reason,
-        "owner": visitor.name[:_OWNER],
-        "begins": now,
-        "ends": now + asked.minutes * 60_000,
-    }
-    silence = msgspec.convert(fields, Silence)
-    if getattr(silence, "series", "") != asked.series:  # Ignoring the series would silence far more than was asked.
-        raise UsageError("alerts are grouped by contract, so one series cannot be silenced; silence its contract")
+    tenant, contract, ends = _exactly(asked.tenant), _exactly(asked.contract) or "*", now + asked.minutes * 60_000
+    silence = Silence(tenant, contract, asked.reason, visitor.name[:_OWNER], now, ends, series=asked.series)
     check_silence(silence, now)
     return silence
+
+
+def _covers(row: Silence, tenant: str, contract: str, series: str) -> bool:
+    return row.series in ("", series) and (row.covers(tenant, contract) if contract else row.covers_tenant(tenant))
 
 
 def _exactly(name: str) -> str:

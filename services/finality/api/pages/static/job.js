@@ -1,128 +1,136 @@
-// One job: how it stands to its contract, what happened to it, and the proof.
+// One run: its name, error and link first, then its timeline and requirements, and the proof last.
 
-import { ask, keyIn, pathOf, Refused } from './api.js'
-import { element, facts, section, table, users } from './elements.js'
-import { timeline } from './entries.js'
-import { jobName } from './job_rows.js'
-import { run } from './run.js'
-import { between, count, found, mark, outcome, OUTCOMES, plural, time, verdict } from './words.js'
+import { alertActions, alertList, isAbout, silencesPath } from './shared/alerts.js'
+import { ask, askAll, contractPath, keyIn, partsOf, pathOf, query, Refused, seriesPath } from './shared/api.js'
+import { element, facts, heading, notice, section, table, users } from './shared/elements.js'
+import { origin } from './shared/job_rows.js'
+import { actionList, result } from './shared/result.js'
+import { run } from './shared/run.js'
+import { badge, isProblem } from './shared/states.js'
+import { children, timeline } from './shared/timeline.js'
+import { count, duration, found, mark, plural, time, verdict } from './shared/words.js'
+
+const CHILDREN = 100
 
 const key = keyIn(location.pathname)
 const path = pathOf(key)
-let checked = null // what the second computation said, or that it runs
+const { tenant, id } = partsOf(key)
+let checked = null // the result of Verify, or that it is running
 
-const { name, rest } = jobName({ key })
-document.title = `${name} · Finality`
-document.getElementById('title').replaceChildren(users(name), element('span', { class: 'place' }, rest.map((part, at) => [at ? ' · ' : '', users(part)])))
+heading(id, origin({ key, display_name: id }))
 
-function standing(state) {
-  const known = state.outcome || 'OPEN'
-  const items = Object.entries(state.delta).map(([item, code]) => element('li', {}, element('code', {}, users(item)),
-    ' is owed ', element('strong', {}, users(state.expected[item] ?? 'nothing')),
-    state.actual[item] === undefined ? `, ${verdict(code)}` : [', is ', element('strong', {}, users(found(state.actual[item])))]))
-  const kind = { SATISFIED: 'met', VIOLATED: 'missed', EXPIRED: 'missed' }[known] ?? (state.due || state.outcome ? 'broken' : 'open')
-  const said = state.outcome ? OUTCOMES[state.outcome] : state.due ? 'has not ended, and owes what is due' : 'has not ended'
-  return element('div', { class: `verdict ${kind}` },
-    element('p', {}, element('strong', { class: 'sign' }, known), `: it ${said}.`),
-    items.length && (state.outcome || state.due) ? element('ul', {}, items) : null)
-}
+const entries = (number) => plural(number, 'entry', 'entries')
+const subject = (state) => ({ tenant, contract: state.contract[0], group: state.group })
 
 const about = (state) => facts([
-  ['Contract', state.contract[0] ? [element('a', { href: `/contracts#${encodeURIComponent(state.contract[0])}` }, users(state.contract[0])), ' ', element('code', {}, state.contract[1])] : 'none'],
-  ['Phase', state.phase || 'unknown', state.reason ? [', ', users(state.reason)] : ''],
-  ['Created', time(state.created)],
-  ['Started', time(state.started)],
-  ['Ended', time(state.ended, state.outcome ? 'unknown' : 'not yet')],
-  state.started && state.ended ? ['Ran for', between(state.started, state.ended)] : null,
-  state.attempts === null ? null : ['Attempts', count(state.attempts)],
-  state.probe ? ['Liveness probe', element('strong', { class: 'missed' }, 'fails'), ': ', users(state.probe)] : null,
-  ['May change', state.final ? 'only by an amendment' : 'yes, it is open'],
-])
+  state.state === 'missed' ? ['Expected at', time(state.slot || state.created)] : ['Started', time(state.started, state.outcome ? 'Unknown' : 'Not reported')],
+  state.started && state.ended ? ['Duration', duration(Date.parse(state.ended) - Date.parse(state.started))] : null,
+  state.attempts ? ['Attempts', count(state.attempts)] : null,
+  state.group ? ['Series', element('a', { href: seriesPath(tenant, state.group) }, users(state.group))] : null,
+  state.parent ? ['Part of', element('a', { href: pathOf(state.parent) }, users(partsOf(state.parent).id))] : null,
+  ['Contract', ['', 'default'].includes(state.contract[0]) ? 'None' : element('a', { href: contractPath(state.contract[0]) }, users(state.contract[0]))],
+  ['Outcome', element('code', {}, state.outcome || 'OPEN'), state.reason ? element('span', { class: 'place' }, users(state.reason)) : null],
+  state.probe ? ['Liveness probe', element('strong', { class: 'missed' }, 'Failing'), ': ', users(state.probe)] : null,
+], 'card')
 
 function judged(state, item) {
-  if (!state.delta[item]) return element('strong', { class: 'met' }, 'met')
-  return state.due || state.outcome ? element('strong', { class: 'missed' }, verdict(state.delta[item])) : 'not yet'
+  const code = state.delta[item]
+  if (!code) return badge('succeeded', 'Met')
+  return state.due ? badge(code === 'UNMET' ? 'failed' : 'unproven', verdict(code)) : badge('running', 'Pending')
 }
 
-function terms(state) {
-  const items = Object.keys(state.expected)
-  const rows = items.map((item) => [item, [element('code', {}, users(item)), users(state.expected[item]),
-    state.actual[item] === undefined ? 'not known yet' : users(found(state.actual[item])), judged(state, item)]])
-  return section('contract', 'What it owes',
-    rows.length ? table('Each term of its contract', ['Term', 'Owed', 'Is', 'Verdict'], rows) : element('p', {}, 'Nothing: no contract says anything of it.'),
+function requirements(state) {
+  const rows = Object.keys(state.expected).map((item) => [item, [element('code', {}, users(item)), users(state.expected[item]),
+    state.actual[item] === undefined ? 'unknown' : users(found(state.actual[item])), judged(state, item)]])
+  return section('contract', 'Requirements',
+    rows.length ? table(['Version ', element('code', {}, users(state.contract[1])), ' of the contract'], ['Requirement', 'Expected', 'Actual', 'Verdict'], rows) : element('p', {}, 'No requirement is recorded for this job.'),
     state.marks.length ? element('ul', {}, state.marks.map((one) => element('li', {}, mark(one)))) : null)
 }
 
-const ORDERED = { begun: 'runs', done: 'done', failed: 'failed', expired: 'came too late', 'in doubt': 'in doubt: nobody knows whether it was done' }
-
-const orderPart = (orders) => (orders.length
-  ? section('orders', 'What was done about it', element('ol', { class: 'timeline' }, orders.map((order) => element('li', { 'data-key': `order ${order.id}` },
-    element('div', { class: 'when' }, time(order.begun), element('span', { class: 'note' }, `order ${order.attempt}`)),
-    element('div', {}, element('code', {}, users(order.action)), ' ', element('strong', {}, ORDERED[order.state]), order.tries > 1 ? ` after ${count(order.tries)} tries` : '',
-      element('dl', { class: 'proof' }, [['Sent', order.request], ['Answer', order.answer]].filter(([, said]) => said)
-        .map(([term, said]) => [element('dt', {}, term), element('dd', {}, element('code', {}, users(said)))])))))))
-  : null)
-
-// Says which check this job's entry got, because older entries can no longer be recomputed.
-function passed({ partition, recomputed, chain_only: chainOnly, ranges, note }, index) {
-  const entries = (number) => plural(number, 'entry', 'entries')
-  const [word, own] = {
-    recomputed: ['Equal.', 'This job’s entry was recomputed from its input.'],
-    chain: ['Chain intact.', 'This job’s entry was checked only by hash chain and quorum, because the earlier input has expired.'],
-    none: ['Not checked.', 'This job’s entry is not in the retained log that was checked.'],
-  }[ranges.find(({ first, last }) => first <= index && index <= last)?.check ?? 'none']
-  const older = chainOnly ? `, and checked ${entries(chainOnly)} by hash chain and quorum` : ''
-  return [element('strong', word === 'Not checked.' ? {} : { class: 'met' }, word),
-    ` ${own} A second program recomputed ${entries(recomputed)} of partition ${partition}${older}.`, note ? ` Note: ${note}.` : '']
+function labels(state) {
+  const [named, measured] = [Object.entries(state.labels), Object.entries(state.metrics)]
+  if (!named.length && !measured.length) return null
+  return section('labels', 'Labels and metrics', element('dl', { class: 'pairs card' },
+    named.map(([name, value]) => [element('dt', {}, users(name)), element('dd', {}, element('a', { href: `/jobs${query({ label: `${name}=${value}` })}` }, users(value || '(empty)')))]),
+    measured.map(([name, value]) => [element('dt', {}, users(name)), element('dd', {}, users(value))])))
 }
 
-function verified(index) {
-  if (!checked) return 'Another program, which shares no code with the first, checks this job’s partition and recomputes it as far as its input is retained.'
-  if (checked.runs) return 'Verifying the partition …'
-  if (checked.refused) return [element('strong', {}, checked.refused.message), `. ${checked.refused.detail}`]
-  const { ok, partition, difference } = checked
-  return ok
-    ? passed(checked, index)
-    : [element('strong', { class: 'missed' }, 'Not equal.'), ` This is the first difference in partition ${partition}. Report it to the operator of this site.`,
+/** Which check this job's own entry got. */
+function ownCheck({ ranges }, { proof }) {
+  const check = proof.chain ? ranges.find((range) => range.first <= proof.index && proof.index <= range.last)?.check : ''
+  if (check === 'recomputed') return ['succeeded', 'Verified', 'This result was recomputed from its input, and is identical.']
+  if (check) return ['unproven', 'Checked by hash chain only', 'This result was not recomputed. Its hash chain and votes are intact.']
+  return ['unproven', 'Not checked', 'This result is outside the part of the log that was checked.']
+}
+
+function verified(state) {
+  if (!checked) return 'Recompute this result from the recorded events with an independent implementation.'
+  if (checked.runs) return 'Verifying this job’s partition of the log. This can take a few minutes…'
+  if (checked.refused) return [element('strong', {}, checked.refused.message), `: ${checked.refused.detail}`]
+  const { ok, partition, recomputed, chain_only: chainOnly, expired, note, difference } = checked
+  if (!ok) {
+    return [badge('failed', 'Verification failed'), ` Partition ${partition} has a difference. Tell the people who operate Finality.`,
       element('pre', { tabindex: '0' }, element('code', {}, JSON.stringify(difference, null, 1)))]
+  }
+  const [kind, word, sentence] = ownCheck(checked, state)
+  return [badge(kind, word), ` ${sentence}`, element('span', { class: 'place' }, `Partition ${partition}: ${entries(recomputed)} recomputed`,
+    chainOnly ? `, ${count(chainOnly)} checked only by hash chain and quorum` : '', expired ? `, ${count(expired)} no longer in the log` : '', '.', note ? [' ', users(note)] : null)]
 }
 
-function proof({ proof: link }) {
-  if (!link.chain) return section('proof', 'Proof', element('p', {}, 'There is no proof: the entries of this job have expired from the certified log, so this is its saved state.'))
+function proof(state, history) {
+  const link = state.proof
+  if (!link.chain) return section('proof', 'Proof', element('p', {}, 'There is no proof. This job’s entries have expired from the certified log, so this page shows its saved state.'))
   const rows = [
-    ['Entry', `${count(link.index)} of partition ${link.partition}, from input record ${count(link.position)}`],
-    ['Computed alike by', link.voters.map((voter, at) => [at ? ', ' : '', users(voter)]), ' at ', users(link.site), ` (epoch ${link.epoch}, term ${link.term})`],
-    ['Hash of the entry', element('code', {}, link.entry_hash)],
-    ['Chain before it', element('code', {}, link.previous_chain)],
-    ['Chain with it', element('code', {}, link.chain)],
+    ['Job key', element('code', {}, users(key))],
+    ['Log entry', `${count(link.index)} in partition ${link.partition}, from input record ${count(link.position)}`],
+    ['Certified by', link.voters.map((voter, at) => [at ? ', ' : '', users(voter)]), ' at site ', users(link.site), ` (epoch ${link.epoch}, term ${link.term})`],
+    ['Entry hash', element('code', {}, link.entry_hash)],
+    ['Previous chain hash', element('code', {}, link.previous_chain)],
+    ['Chain hash', element('code', {}, link.chain)],
   ]
-  return section('proof', 'Proof',
-    element('p', { class: 'verify' },
+  const raw = (title, text) => element('details', {}, element('summary', {}, title), element('pre', { tabindex: '0' }, element('code', {}, text)))
+  return section('proof', 'Proof', element('div', { class: 'card' },
+    element('div', { class: 'verify' },
       element('button', { type: 'button', 'data-do': 'verify', 'aria-disabled': checked?.runs ? 'true' : null }, 'Verify'),
-      element('span', { role: 'status' }, verified(link.index))),
-    element('dl', { class: 'proof' }, rows.map(([term, ...said]) => [element('dt', {}, term), element('dd', {}, said)])),
-    element('details', {}, element('summary', {}, 'The entry as it was hashed'), element('pre', { tabindex: '0' }, element('code', {}, link.entry))))
+      element('div', { role: 'status' }, verified(state))),
+    element('dl', { class: 'pairs' }, rows.map(([term, ...said]) => [element('dt', {}, term), element('dd', {}, said)])),
+    raw('The entry as it was hashed', link.entry),
+    history.length ? raw(`All log entries of this job (${count(history.length)})`, JSON.stringify(history, null, 1)) : null))
 }
 
 async function verify() {
   if (checked?.runs) return
   checked = { runs: true }
-  redraw()
+  page.redraw()
   try {
     checked = await ask(`${path}/verify`, { method: 'POST', patience: 0 })
   } catch (error) {
     if (!(error instanceof Refused)) throw error
     checked = { refused: error }
   }
-  redraw()
+  page.redraw()
 }
 
-const redraw = run({
-  load: async () => {
-    const [state, history, orders] = await Promise.all(['contract-state', 'history', 'orders'].map((part) => ask(`${path}/${part}`)))
-    return { state, history, orders }
-  },
-  draw: ({ state, history, orders }) => [standing(state), about(state), terms(state), orderPart(orders), timeline(history), proof(state)],
-  concerns: (job) => job.key === key,
-  actions: { verify },
-})
+function draw({ state, history, orders, family, alerts, silences, session }) {
+  const known = (part) => (part instanceof Refused ? [] : part)
+  const told = isProblem(state.state) ? alertList(known(alerts).filter((alert) => isAbout(alert, subject(state))), known(silences), session) : null
+  heading(state.display_name, origin(state))
+  return [
+    result(state), about(state),
+    told ? section('alerts', 'Alerts', told) : null,
+    section('history', 'Timeline', history instanceof Refused ? notice('The full history is unavailable', history.detail) : null,
+      timeline(state, known(history)), family.jobs?.length ? children(family) : null),
+    known(orders).length ? section('orders', 'Actions', actionList(orders.map((order) => ({ order })))) : null,
+    requirements(state), labels(state), proof(state, known(history)),
+  ]
+}
+
+async function load() {
+  const [state, history, orders, family, alerts, session] = await askAll(...['contract-state', 'history', 'orders'].map((part) => `${path}/${part}`),
+    `/jobs${query({ parent: key, order: 'time', limit: CHILDREN })}`, '/job-alerts', '/session')
+  if (state instanceof Refused) throw state
+  const [silences] = isProblem(state.state) ? await askAll(silencesPath(subject(state))) : [[]]
+  return { state, history, orders, family, alerts, silences, session }
+}
+
+const page = run({ load, draw, concerns: (job) => job.key === key || job.parent === key, actions: { verify, ...alertActions(() => page.reload()) } })

@@ -1,12 +1,14 @@
 // All jobs: one search box, filters that lie in the address, pages by cursor.
 
-import { ask, query } from './api.js'
-import { element } from './elements.js'
-import { jobTable } from './job_rows.js'
-import { run } from './run.js'
-import { OUTCOMES, plural } from './words.js'
+import { ask, query } from './shared/api.js'
+import { element } from './shared/elements.js'
+import { jobTable } from './shared/job_rows.js'
+import { run } from './shared/run.js'
+import { plural } from './shared/words.js'
 
-const FILTERS = ['text', 'outcome', 'owing', 'tenant', 'source', 'contract', 'since', 'until']
+const FILTERS = ['text', 'outcome', 'unmet', 'owing', 'series', 'ungrouped', 'label', 'tenant', 'source', 'contract', 'since', 'until']
+const OUTCOMES = [['', 'Any'], ['SATISFIED', 'Succeeded (SATISFIED)'], ['VIOLATED', 'Failed or missed (VIOLATED)'], ['EXPIRED', 'Timed out (EXPIRED)'],
+  ['UNPROVEN', 'Unproven'], ['CANCELLED', 'Cancelled'], ['OPEN', 'Not finished']]
 const TIMES = ['since', 'until']
 
 const asked = new URLSearchParams(location.search)
@@ -34,22 +36,23 @@ function choice(name, label, options) {
       element('option', { value, selected: filters[name].toUpperCase() === value.toUpperCase() }, text))))
 }
 
+const flag = (name, label) => element('label', { class: 'flag' }, element('input', { type: 'checkbox', name, value: 'true', checked: filters[name] === 'true' }), label)
+
 function form() {
-  const outcomes = [['', 'any'], ['OPEN', 'OPEN: has not ended'], ...Object.entries(OUTCOMES).map(([name, means]) => [name, `${name}: ${means}`])]
   const more = [
-    choice('outcome', 'Outcome', outcomes),
-    choice('owing', 'Owes', [['', 'anything or nothing'], ['true', 'something that is due']]),
+    choice('outcome', 'Outcome', OUTCOMES), field('series', 'Series'), field('label', 'Label', { placeholder: 'name=value', pattern: '.*=.*' }),
     field('contract', 'Contract'), field('tenant', 'Tenant'), field('source', 'Source'),
     field('since', 'Ended since', { type: 'datetime-local' }), field('until', 'Ended until', { type: 'datetime-local' }),
   ]
   const opened = FILTERS.slice(1).some((name) => filters[name])
   const made = element('form', { class: 'search', role: 'search', action: '/jobs' },
     element('p', { class: 'field box' },
-      element('label', { for: 'text' }, 'Any part of a job’s key'),
-      element('input', { id: 'text', name: 'text', type: 'search', minlength: 3, value: filters.text, autocomplete: 'off', spellcheck: 'false' }),
+      element('label', { for: 'text' }, 'Search by name, error message or job key'),
+      element('input', { id: 'text', name: 'text', type: 'search', value: filters.text, autocomplete: 'off', spellcheck: 'false' }),
       element('button', { type: 'submit' }, 'Search')),
-    element('details', { open: opened }, element('summary', {}, 'Filters'), element('div', { class: 'fields' }, more)),
-    some ? element('p', {}, element('a', { href: '/jobs' }, 'Drop all filters')) : null)
+    element('details', { open: opened }, element('summary', {}, 'Filters'), element('div', { class: 'fields' }, more),
+      element('p', { class: 'flags' }, flag('unmet', 'Only problems'), flag('owing', 'Only overdue jobs'), flag('ungrouped', 'Only jobs without a series'))),
+    some ? element('p', {}, element('a', { href: '/jobs' }, 'Clear all filters')) : null)
   made.addEventListener('submit', (event) => {
     event.preventDefault()
     const said = Object.fromEntries([...new FormData(made)].map(([name, value]) => [name, value.trim()]))
@@ -60,23 +63,23 @@ function form() {
 }
 
 function draw({ jobs, next }) {
-  const exports = element('p', { class: 'exports' }, 'All that match, as ',
+  const exports = element('p', { class: 'exports' }, 'Export all matching jobs as ',
     element('a', { href: `/api/v1/jobs.csv${query(filters)}`, download: 'jobs.csv' }, 'CSV'), ' or ',
     element('a', { href: `/api/v1/jobs.ndjson${query(filters)}`, download: 'jobs.ndjson' }, 'NDJSON'))
   if (!jobs.length) {
-    return element('div', { class: 'empty' }, element('p', {}, element('strong', {}, some ? 'No job matches.' : cursor ? 'No older jobs.' : 'No job has reported yet.')),
+    return element('div', { class: 'empty card' }, element('p', {}, element('strong', {}, some ? 'No job matches.' : cursor ? 'No older jobs.' : 'No job has reported yet.')),
       element('p', {}, some
-        ? 'Fewer filters find more. Text is looked for in keys: tenant, source, instance, kind and id.'
-        : cursor ? element('a', { href: `/jobs${query(filters)}` }, 'To the newest') : 'Jobs appear a second or two after their source told of them.'))
+        ? 'Try a shorter search text or fewer filters.'
+        : cursor ? element('a', { href: `/jobs${query(filters)}` }, 'Show the newest jobs') : element('a', { href: '/' }, 'See how to send your first event')))
   }
   return [
-    jobTable(cursor ? `${plural(jobs.length, 'older job')}, latest change first` : `The ${plural(jobs.length, 'job')} that changed last`, jobs),
+    jobTable(cursor ? `${plural(jobs.length, 'older job')}, newest first` : `${plural(jobs.length, 'job')}, newest first`, jobs),
     element('nav', { class: 'turn', 'aria-label': 'More jobs' },
       cursor ? element('a', { href: `/jobs${query(filters)}` }, 'Newest') : null,
-      next ? element('a', { href: `/jobs${query({ ...filters, cursor: next })}`, rel: 'next' }, 'Older') : element('span', { class: 'note' }, 'These are all.')),
+      next ? element('a', { href: `/jobs${query({ ...filters, cursor: next })}`, rel: 'next' }, 'Older') : element('span', { class: 'note' }, 'There are no more jobs.')),
     exports,
   ]
 }
 
 document.getElementById('content').before(form())
-run({ load: () => ask(`/jobs${query({ ...filters, cursor })}`), draw, holds: true })
+run({ load: () => ask(`/jobs${query({ ...filters, cursor, order: 'time' })}`), draw, holds: true })

@@ -1,17 +1,17 @@
 // Elements of a page, and the one way by which text gets into them: as text. No markup is ever parsed.
 // Characters that nobody sees, or that turn the direction of what stands around them, are shown as codes.
 
-const DRAWN = new Set(['svg', 'rect', 'line', 'path', 'text', 'g'])
+const DRAWN = new Set(['svg', 'rect', 'line', 'path', 'text', 'g', 'circle'])
 const HIDDEN = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u00ad\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\uffff]|\p{Cs}/gu
 
 /** The text with a code such as \u202e for each character that would not be seen, or would change others. */
 export const plain = (text) =>
-  String(text).replace(HIDDEN, (found) => '\\u' + found.charCodeAt(0).toString(16).padStart(4, '0'))
+  String(text).replaceAll('\r\n', '\n').replace(HIDDEN, (found) => '\\u' + found.charCodeAt(0).toString(16).padStart(4, '0'))
 
 /** An element. Attributes that are null, undefined or false are left out; parts may be lists, texts, elements, null. */
 export function element(name, attributes = {}, ...parts) {
-  const made = DRAWN.has(name)
-    ? document.createElementNS('http://www.w3.org/2000/svg', name)
+  const made = DRAWN.has(name) || name.startsWith('svg:')
+    ? document.createElementNS('http://www.w3.org/2000/svg', name.replace('svg:', ''))
     : document.createElement(name)
   for (const [key, value] of Object.entries(attributes)) {
     if (value !== null && value !== undefined && value !== false) made.setAttribute(key, value === true ? '' : plain(value))
@@ -28,14 +28,25 @@ export const users = (text) => element('bdi', {}, text)
 export const section = (name, title, ...parts) =>
   element('section', { id: name, 'aria-labelledby': `${name}-title` }, element('h2', { id: `${name}-title` }, title), ...parts)
 
+/** Sets the page's title, and the smaller line below it. */
+export function heading(name, below) {
+  const fresh = element('h1', { id: 'title' }, users(name), ' ', element('span', { class: 'place' }, below))
+  const title = document.getElementById('title')
+  document.title = `${plain(name)} · Finality`
+  if (!title.isEqualNode(fresh)) title.replaceChildren(...fresh.childNodes)
+}
+
+/** A warning that something on the page is missing or out of date. */
+export const notice = (title, detail) => element('p', { class: 'notice' }, element('strong', {}, title), detail ? [': ', detail] : null)
+
 /** Pairs of a term and what it is, as the first thing to see. */
-export const facts = (pairs) =>
-  element('dl', { class: 'facts' }, pairs.filter(Boolean).map(([term, ...said]) =>
+export const facts = (pairs, kind = '') =>
+  element('dl', { class: `facts ${kind}` }, pairs.filter(Boolean).map(([term, ...said]) =>
     element('div', {}, element('dt', {}, term), element('dd', {}, ...said))))
 
 /**
  * A table. kind: `cards` becomes a list on narrow screens, `figures` is short enough to stay. heads: a `#` before one
- * means numbers. rows: [key, cells]; the first cell is the header of its row. Roles are said in full, since browsers
+ * means numbers. rows: [key, cells, state]; the first cell is the header of its row. Roles are said in full, since browsers
  * forget them with the layout.
  */
 export function table(caption, heads, rows, kind = 'cards') {
@@ -43,7 +54,7 @@ export function table(caption, heads, rows, kind = 'cards') {
   const type = (at) => (heads[at].startsWith('#') ? 'number' : 'text')
   const head = element('tr', { role: 'row' }, names.map((name, at) =>
     element('th', { scope: 'col', role: 'columnheader', class: type(at) }, name)))
-  const body = rows.map(([key, cells]) => element('tr', { role: 'row', 'data-key': key }, cells.map((cell, at) =>
+  const body = rows.map(([key, cells, state]) => element('tr', { role: 'row', 'data-key': key, 'data-state': state }, cells.map((cell, at) =>
     at === 0
       ? element('th', { scope: 'row', role: 'rowheader' }, cell)
       : element('td', { role: 'cell', class: type(at), 'data-head': names[at] }, element('div', {}, cell)))))

@@ -17,17 +17,19 @@ export function patchRows(old, fresh) {
   }
 }
 
-/** Makes `old` say what `fresh` says. Both have the same name. A row that says something else is marked as changed. */
+/** Makes `old` say what `fresh` says. Both have the same name. A row is marked as changed if its `data-state` differs or,
+ * without one, its text. */
 export function patch(old, fresh) {
   if (old.isEqualNode(fresh)) return
   if (old.nodeType !== Node.ELEMENT_NODE) {
     old.data = fresh.data
     return
   }
-  const said = old.textContent
+  const stateOf = () => old.dataset.state ?? old.textContent
+  const said = stateOf()
   patchAttributes(old, fresh)
   patchChildren(old, fresh)
-  if (keyOf(old) !== undefined && old.textContent !== said) old.classList.add('changed')
+  if (keyOf(old) !== undefined && stateOf() !== said) old.classList.add('changed')
 }
 
 function patchAttributes(old, fresh) {

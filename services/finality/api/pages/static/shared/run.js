@@ -16,15 +16,15 @@ const live = document.getElementById('live')
 
 /**
  * Fills the page. load: gives its data; draw: makes elements of them; concerns: whether a changed job may change them;
- * holds: new rows always wait for the reader; actions: what its buttons do, by their `data-do`. Gives a function that
- * draws again what was loaded last.
+ * holds: new rows always wait for the reader; actions: what its buttons do, by their `data-do`. Returns `redraw`,
+ * which draws the last data again, and `reload`, which fetches new data first.
  */
 export function run({ load, draw, concerns = () => true, holds = false, actions = {} }) {
-  const newer = element('button', { type: 'button', class: 'newer', hidden: true }, 'Show what is new')
+  const newer = element('button', { type: 'button', class: 'newer', hidden: true }, 'Show updates')
   const page = { data: undefined, drawn: false, since: '', streams: false, asking: false, timer: 0, took: 0, touched: 0 }
 
   const tell = () => {
-    const told = page.drawn && page.since ? `Not live since ${page.since}, trying again` : page.streams ? 'Live' : 'Connecting …'
+    const told = page.drawn && page.since ? `Disconnected since ${page.since}; retrying` : page.streams ? 'Live' : 'Connecting…'
     if (live.textContent !== told) live.replaceChildren(told)
     live.className = `live ${page.since ? 'away' : page.streams ? 'on' : ''}`
   }
@@ -38,7 +38,7 @@ export function run({ load, draw, concerns = () => true, holds = false, actions 
     page.drawn = true
   }
   const ask = async (patient = true) => {
-    if (page.asking) return
+    if (page.asking) return (page.again ||= !patient)
     page.asking = true
     clearTimeout(page.timer)
     const began = Date.now()
@@ -61,7 +61,10 @@ export function run({ load, draw, concerns = () => true, holds = false, actions 
       page.took = Date.now() - began
     }
     tell()
-    if (!document.hidden) page.timer = setTimeout(ask, EVERY)
+    if (page.again) {
+      page.again = false
+      ask(false)
+    } else if (!document.hidden) page.timer = setTimeout(ask, EVERY)
   }
   const soon = () => {
     if (page.soon) return
@@ -92,17 +95,17 @@ export function run({ load, draw, concerns = () => true, holds = false, actions 
     tell()
   })
   ask(false)
-  return () => show(true)
+  return { redraw: () => show(true), reload: () => ask(false) }
 }
 
 /** What is wrong, and what to do. */
 function trouble(error) {
   const known = error instanceof Refused
-  return element('div', { class: 'verdict broken' },
-    element('p', {}, element('strong', {}, known ? error.message : 'This page has a fault')),
+  return element('div', { class: 'result card overdue' },
+    element('p', {}, element('strong', {}, known ? error.message : 'This page could not be displayed')),
     element('p', {}, known ? error.detail : `${error}`),
     element('p', {}, element('button', { type: 'button', 'data-do': 'again' }, 'Try again')))
 }
 
 const zone = Intl.DateTimeFormat().resolvedOptions().timeZone
-document.getElementById('zone').replaceChildren(zone === 'UTC' ? 'Times are UTC.' : `Times are ${zone}, then UTC.`)
+document.getElementById('zone').replaceChildren(zone === 'UTC' ? 'Times are in UTC.' : `Times are in ${zone}, with UTC in parentheses.`)

@@ -10,12 +10,12 @@ export function signIn(content) {
   const said = element('p', { class: 'said', role: 'alert' })
   const input = element('input', { id: 'token', type: 'password', autocomplete: 'current-password', required: true, spellcheck: 'false' })
   const button = element('button', { type: 'submit' }, 'Sign in')
-  const form = element('form', { class: 'sign-in', 'aria-labelledby': 'sign-in-title' },
+  const form = element('form', { class: 'sign-in card', 'aria-labelledby': 'sign-in-title' },
     element('h2', { id: 'sign-in-title' }, 'Sign in'),
-    element('p', {}, 'This server shows jobs only to those whom it knows.'),
+    element('p', {}, 'This dashboard requires authentication.'),
     element('input', { type: 'text', autocomplete: 'username', value: 'token', hidden: true }), // for keepers of passwords
     element('label', { for: 'token' }, 'Token'), input, said, button,
-    element('p', { class: 'note' }, 'An administrator makes one with ', element('code', {}, 'finality api token add'), '.'))
+    element('p', { class: 'note' }, 'An administrator can create a token with ', element('code', {}, 'finality api token add'), '.'))
   form.addEventListener('submit', async (event) => {
     event.preventDefault()
     button.disabled = true
@@ -24,7 +24,7 @@ export function signIn(content) {
       location.reload()
     } catch (error) {
       if (!(error instanceof Refused)) throw error
-      said.replaceChildren(error.status === 401 || error.status === 403 ? 'This token is not known here, or it has ended.' : `${error.message}. ${error.detail}`)
+      said.replaceChildren(error.status === 401 || error.status === 403 ? 'This token is not valid, or it has expired.' : `${error.message}. ${error.detail}`)
       button.disabled = false
       input.focus()
       input.select()
@@ -43,7 +43,7 @@ async function offerIssuer(form) {
   })
   if (!issuer) return
   const to = encodeURIComponent(location.pathname + location.search)
-  form.querySelector('h2').after(element('p', {}, element('a', { class: 'button', href: `/api/v1/sign-in/begin?to=${to}` }, `Sign in at ${issuer}`)))
+  form.querySelector('h2').after(element('p', {}, element('a', { class: 'button', href: `/api/v1/sign-in/begin?to=${to}` }, `Sign in with ${issuer}`)))
 }
 
 /** Shows the way out to who came in by a session. */

@@ -21,16 +21,16 @@ export async function ask(path, { method = 'GET', body, patience = PATIENCE } = 
     answer = await fetch(`/api/v1${path}`, { method, headers, signal, body: body && JSON.stringify(body) })
     text = await answer.text()
   } catch (error) {
-    if (error.name === 'TimeoutError') throw new Refused(0, 'No answer yet', `The server took longer than ${patience / 1000} s.`)
-    throw new Refused(0, 'The server cannot be reached', 'Is the network up, and does the API still run?')
+    if (error.name === 'TimeoutError') throw new Refused(0, 'The request timed out', `The server did not respond within ${patience / 1000} seconds.`)
+    throw new Refused(0, 'The server cannot be reached', 'Check your network connection and that the API is running.')
   }
   let said = null
   try {
     said = text ? JSON.parse(text) : null
   } catch {
-    if (answer.ok) throw new Refused(answer.status, 'The answer cannot be read', 'Something between here and the API changed it.')
+    if (answer.ok) throw new Refused(answer.status, 'The response is not valid', 'A proxy between your browser and the API may have changed it.')
   }
-  if (!answer.ok) throw new Refused(answer.status, said?.title ?? `The server says ${answer.status}`, said?.detail ?? '')
+  if (!answer.ok) throw new Refused(answer.status, said?.title ?? `The server responded with status ${answer.status}`, said?.detail ?? '')
   return said
 }
 
@@ -49,6 +49,12 @@ export const pathOf = (key) => {
   const parts = key.split('/').map((part) => (/^\.\.?$/.test(part) ? part.replaceAll('.', '%2E') : part))
   return `/jobs/${parts.join('/').replaceAll('%', '%25')}`
 }
+
+/** The address of a series. */
+export const seriesPath = (tenant, name) => `/series${query({ tenant, name })}`
+
+/** The address of a contract. */
+export const contractPath = (name) => `/contracts#${encodeURIComponent(name)}`
 
 /** The key in the address of a job. */
 export const keyIn = (path) => {

@@ -1,0 +1,83 @@
+// One series: its latest result, alerts, calendar, charts, runs and actions.
+
+import { alertActions, alertList, isAbout, isOperator, silenceButton, silencesPath } from './shared/alerts.js'
+import { askAll, contractPath, pathOf, query, Refused } from './shared/api.js'
+import { calendar, chart, strip } from './shared/charts.js'
+import { element, facts, heading, notice, section, users } from './shared/elements.js'
+import { runTable } from './shared/job_rows.js'
+import { actionList, result } from './shared/result.js'
+import { run } from './shared/run.js'
+import { isProblem, legend, seriesBadge } from './shared/states.js'
+import { minute, percent, plural, relative, seconds } from './shared/words.js'
+
+const CHARTED = 60 // runs
+const LISTED = 15
+const METRICS = 8 // charts
+
+const asked = new URLSearchParams(location.search)
+const [tenant, name] = [asked.get('tenant') || 'default', asked.get('name') ?? '']
+const zone = Intl.DateTimeFormat().resolvedOptions().timeZone
+if (!name) location.replace('/')
+heading(name, ['Series', tenant === 'default' ? null : [' of tenant ', users(tenant)]])
+
+const note = (...parts) => element('span', { class: 'place' }, parts)
+
+function figures({ series }) {
+  const { last_run: last, next_expected: next, runs } = series
+  return facts([
+    ['Status', seriesBadge(series), note('Last run ', relative(last.time))],
+    ['Success rate', series.success_rate === null ? 'No result yet' : percent(series.success_rate), element('span', { class: 'place' }, strip(runs))],
+    ['Typical duration', series.typical_duration_s === null ? 'Unknown' : seconds(series.typical_duration_s), note(`Median, last ${plural(runs.length, 'run')}`)],
+    ['Next run', next ? relative(next) : 'Unknown', note(next ? `${minute(next)}${series.next_basis === 'estimate' ? ', estimated' : ''}` : 'No schedule in its contract')],
+    ['Contract', last.contract === 'default' ? ['None', note('Runs only have to succeed')] : element('a', { href: contractPath(last.contract) }, users(last.contract))],
+  ], 'figures-row card')
+}
+
+/** A series without a contract is silenced alone. A contract's alerts usually cover all of its series. */
+function alertPart({ detail: { series }, alerts, silences, session }) {
+  if (alerts instanceof Refused) return section('alerts', 'Alerts', notice('Job alerts are unavailable', alerts.detail))
+  const last = series.last_run
+  const isAffected = series.runs.some((one) => isProblem(one.state))
+  const own = alerts.filter((alert) => isAbout(alert, last) && (alert.series || isAffected || alert.cause === 'PROBE'))
+  const scope = { tenant, contract: last.contract, series: last.contract === 'default' ? name : '' }
+  return section('alerts', 'Alerts', alertList(own, silences instanceof Refused ? [] : silences, session) ??
+    element('ul', { class: 'alerts card' }, element('li', {}, element('div', {}, 'No alert is open.'), isOperator(session) ? silenceButton(scope) : null)))
+}
+
+function charts({ days, zone: used, limits }, jobs) {
+  const runs = jobs.toReversed()
+  const limited = limits.filter((limit) => limit.item.startsWith('metrics.')).map((limit) => limit.item.slice('metrics.'.length))
+  const metrics = [...new Set([...limited, ...jobs.flatMap((job) => Object.keys(job.metrics))])]
+  const times = limits.filter((limit) => !limit.item.startsWith('metrics.'))
+    .map(({ item, value }) => ({ value, label: `${item === 'deadline' ? 'Deadline' : 'Limit'} ${seconds(value)}` }))
+  const metricChart = (metric) => chart(users(metric), runs, (job) => (Object.hasOwn(job.metrics, metric) ? Number(job.metrics[metric]) : null),
+    limits.filter((limit) => limit.item === `metrics.${metric}`).map(({ value, text }) => ({ value, label: `Required ${text}` })))
+  return section('history', 'History',
+    element('div', { class: 'near' }, calendar(days, used), chart('Duration', runs, (job) => job.duration_s, times, true), metrics.slice(0, METRICS).map(metricChart)),
+    element('div', { class: 'below' }, legend(), element('p', { class: 'note' }, `Charts show the last ${plural(runs.length, 'run')}`,
+      metrics.length > METRICS ? `, and ${METRICS} of ${metrics.length} metrics.` : '.')))
+}
+
+function draw(data) {
+  const { detail, jobs } = data
+  const last = detail.series.last_run
+  return [
+    figures(detail),
+    isProblem(last.state) ? section('latest', 'Latest run', result(last, element('a', { class: 'button', href: pathOf(last.key) }, 'View this run'))) : null,
+    alertPart(data),
+    charts(detail, jobs),
+    section('runs', 'Runs', runTable('Newest first', jobs.slice(0, LISTED)),
+      element('p', {}, element('a', { href: `/jobs${query({ tenant, series: name })}` }, 'Search and export all runs'))),
+    detail.actions.length ? section('actions', 'Actions', actionList(detail.actions)) : null,
+  ]
+}
+
+async function load() {
+  const [detail, runs, alerts, session] = await askAll(`/series/detail${query({ tenant, name, zone })}`,
+    `/jobs${query({ tenant, series: name, order: 'time', limit: CHARTED })}`, '/job-alerts', '/session')
+  for (const part of [detail, runs]) if (part instanceof Refused) throw part
+  const [silences] = await askAll(silencesPath(detail.series.last_run))
+  return { detail, jobs: runs.jobs, alerts, silences, session }
+}
+
+const page = run({ load, draw, concerns: (job) => job.tenant === tenant && job.group === name, actions: alertActions(() => page.reload()) })

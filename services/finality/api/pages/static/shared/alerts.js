@@ -1,0 +1,108 @@
+// Job alerts and silences, with the buttons by which operators acknowledge and silence them.
+
+import { ask, query, Refused, seriesPath } from './api.js'
+import { element, users } from './elements.js'
+import { badge } from './states.js'
+import { plural, relative, time } from './words.js'
+
+const CAUSES = {
+  VIOLATED: ['failed', 'Failed'],
+  EXPIRED: ['expired', 'Timed out'],
+  UNPROVEN: ['unproven', 'Unproven'],
+  DRIFT: ['overdue', 'Overdue'],
+  PROBE: ['failed', 'Probe failing'],
+}
+const PERIODS = [[60, '1 hour'], [240, '4 hours'], [720, '12 hours'], [1440, '1 day'], [4320, '3 days'], [10_080, '1 week']]
+
+/** Whether an alert is about a job's series or, if it is not grouped by series, about the job's contract. */
+export const isAbout = (alert, { tenant, contract, group }) =>
+  alert.tenant === tenant && (alert.series ? alert.series === group : alert.contract === contract)
+
+/** Whether the visitor may acknowledge and silence. */
+export const isOperator = (session) => ['operator', 'admin'].includes(session.role)
+
+const button = (action, label, data) => element('button', { type: 'button', class: 'quiet', 'data-do': action, 'data-with': encodeURIComponent(JSON.stringify(data)) }, label)
+const dataOf = (pressed) => JSON.parse(decodeURIComponent(pressed.dataset.with))
+
+/** The button that silences a series, or a whole contract if `series` is empty. */
+export const silenceButton = ({ tenant, contract, series }) => button('silence', 'Silence…', series ? { tenant, series } : { tenant, contract })
+
+function alertItem(alert, session) {
+  const { tenant, contract, series, acknowledged: taken } = alert
+  const [state, word] = CAUSES[alert.cause] ?? ['failed', alert.cause]
+  const subject = series ? element('a', { href: seriesPath(tenant, series) }, users(series))
+    : ['contract ', element('a', { href: `/jobs${query({ tenant, contract, unmet: true })}` }, users(contract))]
+  return element('li', { 'data-key': `alert ${alert.id}`, 'data-state': alert.jobs },
+    element('div', {}, badge(state, word), ' · ', alert.summary ? 'Several series at the same time' : [`${plural(alert.jobs, 'run')} of `, subject], alert.silence ? element('span', { class: 'tag' }, 'Silenced') : null,
+      element('span', { class: 'place' }, 'Opened ', relative(alert.opened), tenant === 'default' ? null : [' · tenant ', users(tenant)],
+        taken ? [' · acknowledged by ', users(taken.owner), ' ', relative(taken.at), taken.comment ? [': ', users(taken.comment)] : null] : null)),
+    isOperator(session) ? element('div', { class: 'buttons' },
+      taken ? button('withdraw', 'Unacknowledge', alert.id) : button('acknowledge', 'Acknowledge', alert.id),
+      alert.silence || alert.summary ? null : silenceButton(alert)) : null)
+}
+
+const silenceItem = (silence, session) => element('li', { 'data-key': `silence ${silence.id}`, 'data-state': silence.is_on },
+  element('div', {}, badge('cancelled', silence.is_on ? 'Silenced' : 'Silence planned'), ' · ', users(silence.reason),
+    element('span', { class: 'place' }, silence.series ? ['Series ', users(silence.series)] : ['Contract ', users(silence.contract)], ' · by ', users(silence.owner),
+      silence.every ? [' · every ', users(`${silence.every} ${silence.zone}`), ` for ${silence.lasts}`] : null,
+      silence.ends ? [' · until ', time(silence.ends)] : null)),
+  isOperator(session) ? element('div', { class: 'buttons' }, button('unsilence', 'End silence', silence.id)) : null)
+
+/** Alerts and silences in one list, or null if there are none. */
+export const alertList = (alerts, silences, session) => (alerts.length || silences.length
+  ? element('ul', { class: 'alerts card' }, alerts.map((alert) => alertItem(alert, session)), silences.map((silence) => silenceItem(silence, session)))
+  : null)
+
+/** The silences that cover a job's contract or series. */
+export const silencesPath = ({ tenant, contract, group }) => `/silences${query({ tenant, contract, series: group })}`
+
+/** A modal dialog. `send` gets the form's values; the dialog shows its error, or closes. */
+function dialog(title, fields, submit, send, done) {
+  const said = element('p', { class: 'said', role: 'alert' })
+  const [confirm, cancel] = [element('button', { type: 'submit' }, submit), element('button', { type: 'button', class: 'quiet' }, 'Cancel')]
+  const form = element('form', {}, element('h2', { id: 'dialog-title' }, title), fields, said, element('div', { class: 'buttons' }, confirm, cancel))
+  const made = element('dialog', { 'aria-labelledby': 'dialog-title' }, form)
+  cancel.addEventListener('click', () => made.close())
+  made.addEventListener('close', () => made.remove())
+  form.addEventListener('submit', async (event) => {
+    event.preventDefault()
+    if (confirm.hasAttribute('aria-disabled')) return
+    confirm.setAttribute('aria-disabled', 'true')
+    try {
+      await send(Object.fromEntries(new FormData(form)))
+      made.close()
+      done()
+    } catch (error) {
+      if (!(error instanceof Refused)) throw error
+      said.replaceChildren(users(error.detail || error.message))
+      confirm.removeAttribute('aria-disabled')
+    }
+  })
+  document.body.append(made)
+  made.showModal()
+}
+
+const field = (name, label, control, attributes, ...parts) =>
+  element('p', {}, element('label', { for: name }, label), element(control, { id: name, name, ...attributes }, parts))
+const acknowledgement = (pressed) => `/job-alerts/${encodeURIComponent(dataOf(pressed))}/acknowledgement`
+
+/** What the buttons do, for `run`. `done` is called after each change. */
+export const alertActions = (done) => ({
+  acknowledge: (pressed) => dialog('Acknowledge this alert', [
+    element('p', {}, 'Others will see that you are handling it, and Finality stops sending reminders. The alert stays open until the problem is resolved.'),
+    field('comment', 'Comment (optional)', 'input', { maxlength: 200, autocomplete: 'off' }),
+  ], 'Acknowledge', (body) => ask(acknowledgement(pressed), { method: 'PUT', body }), done),
+  withdraw: (pressed) => dialog('Withdraw the acknowledgement?', element('p', {}, 'Reminders for this alert will resume.'),
+    'Unacknowledge', () => ask(acknowledgement(pressed), { method: 'DELETE' }), done),
+  silence: (pressed) => {
+    const scope = dataOf(pressed)
+    dialog('Silence notifications', [
+      element('p', {}, 'Finality will send no notifications for ', scope.series ? 'the series ' : 'any job of the contract ', element('strong', {}, users(scope.series ?? scope.contract)),
+        '. It still records every run, and reports alerts that are still open when the silence ends.'),
+      field('reason', 'Reason', 'input', { required: true, maxlength: 200, autocomplete: 'off' }),
+      field('minutes', 'Duration', 'select', {}, PERIODS.map(([value, text]) => element('option', { value }, text))),
+    ], 'Silence', ({ reason, minutes }) => ask('/silences', { method: 'POST', body: { ...scope, reason, minutes: Number(minutes) } }), done)
+  },
+  unsilence: (pressed) => dialog('End this silence?', element('p', {}, 'Finality will send the alerts that are still open.'),
+    'End silence', () => ask(`/silences/${encodeURIComponent(dataOf(pressed))}`, { method: 'DELETE' }), done),
+})

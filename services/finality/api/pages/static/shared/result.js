@@ -1,0 +1,52 @@
+// The result of a run with its error and its link, and the actions that Finality took. Series and run pages share these.
+
+import { pathOf } from './api.js'
+import { element, users } from './elements.js'
+import { runBadge, STATES } from './states.js'
+import { count, time, unmet } from './words.js'
+
+const ACTION_STATES = {
+  begun: 'is running',
+  done: 'succeeded',
+  failed: 'failed',
+  expired: 'expired before it could start',
+  'in doubt': 'may or may not have run',
+}
+
+/** A link to the run in its own system. Anything but a plain HTTP or HTTPS URL is shown as text. */
+function sourceLink(text) {
+  if (!text) return null
+  const url = /^https?:\/\//i.test(text) && URL.canParse(text) ? new URL(text) : null
+  if (!url || url.username || url.password) return element('span', { class: 'note' }, 'The source gave this address, which is not a safe link: ', element('code', {}, users(text)))
+  return element('a', { class: 'button quiet', href: url.href, target: '_blank', rel: 'noopener noreferrer' }, 'Open in ', users(url.host),
+    element('span', { 'aria-hidden': 'true' }, ' ↗'), element('span', { class: 'unseen' }, ' (new tab)'))
+}
+
+function explanation({ state, outcome, phase, contract }) {
+  if (state === 'failed' && !outcome) return 'The latest attempt failed. The outcome is not final yet.'
+  if (state === 'failed' && phase === 'FAILED') return 'This run reported a failure.'
+  if (state === 'failed' && phase === 'SUCCEEDED') return 'This run reported success, but it did not meet its contract.'
+  if (state === 'succeeded' && [contract].flat()[0] === 'default') return 'This run reported success.'
+  return STATES[state][1]
+}
+
+/** How a run ended and why. job: a job or its contract state. more: further buttons. */
+export function result(job, ...more) {
+  const message = job.state === 'missed' ? '' : job.message
+  const items = job.due && !['missed', 'cancelled'].includes(job.state) ? Object.keys(job.delta).filter((item) => item !== 'phase' || job.phase !== 'FAILED') : []
+  const buttons = [...more, sourceLink(job.url)].filter(Boolean)
+  return element('div', { class: `result card ${job.state}`, 'data-key': 'result', 'data-state': job.state },
+    element('p', {}, runBadge(job), ' ', explanation(job)),
+    message ? element('pre', { class: 'message', tabindex: '0', dir: 'auto' }, element('code', {}, message)) : null,
+    items.length ? element('ul', { class: 'lacks' }, items.map((item) => element('li', {}, unmet(job, item)))) : null,
+    buttons.length ? element('div', { class: 'buttons' }, buttons) : null)
+}
+
+/** Action requests. rows: each with an `order`, and with the key of its `job` if that should be linked. */
+export const actionList = (rows) => element('ol', { class: 'timeline card' }, rows.map(({ job, order }) =>
+  element('li', { 'data-key': `order ${order.id}`, class: { done: 'succeeded', begun: 'running', 'in doubt': 'unproven' }[order.state] ?? 'failed' },
+    element('div', { class: 'when' }, time(order.begun)),
+    element('div', {}, element('strong', {}, element('code', {}, users(order.action)), ` ${ACTION_STATES[order.state]}`),
+      order.tries > 1 ? ` after ${count(order.tries)} tries` : '', job ? [' · ', element('a', { href: pathOf(job) }, 'View the run')] : null,
+      element('dl', { class: 'pairs' }, [['Request', order.request], ['Response', order.answer]].filter(([, text]) => text)
+        .map(([term, text]) => [element('dt', {}, term), element('dd', {}, element('code', {}, users(text)))]))))))

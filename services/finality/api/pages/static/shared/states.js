@@ -1,0 +1,56 @@
+// The states of runs and series. Each has a word and a shape of its own, so that none depends on colour.
+
+import { element } from './elements.js'
+
+/** By the API's `state`, worst first: the word, and a sentence that explains it. */
+export const STATES = {
+  failed: ['Failed', 'This run did not meet its contract.'],
+  expired: ['Timed out', 'This run did not finish before its deadline.'],
+  missed: ['Missed', 'This run was expected, but it never started.'],
+  overdue: ['Overdue', 'This run has not finished, and a requirement is overdue.'],
+  unproven: ['Unproven', 'The evidence is missing or contradictory, so Finality cannot tell whether this run succeeded.'],
+  running: ['Running', 'This run has not finished yet.'],
+  cancelled: ['Cancelled', 'This run was cancelled.'],
+  succeeded: ['Succeeded', 'This run met its contract.'],
+}
+
+export const STATUSES = { failing: 'Failing', late: 'Late', running: 'Running', ok: 'OK' }
+
+const ICONS = {
+  failed: 'M5 5l6 6M11 5l-6 6',
+  expired: 'M8 4v4.5l3 1.5',
+  missed: 'M8 4v5M8 11.5v.5',
+  overdue: 'M8 4v4.5l3 1.5',
+  unproven: 'M6 6a2 2 0 1 1 3 1.7q-1 .5-1 1.5M8 11.8v.2',
+  running: 'M6.5 5.5v5l4-2.5z',
+  cancelled: 'M5 8h6',
+  succeeded: 'M4.5 8.5l2.5 2.5l4.5-5.5',
+}
+
+/** Whether a run in this state needs somebody's attention. */
+export const isProblem = (state) => ['failed', 'expired', 'missed', 'overdue', 'unproven'].includes(state)
+
+/** An icon with a word. */
+export const badge = (state, word = STATES[state][0]) => element('span', { class: `badge ${state}` },
+  element('svg', { viewBox: '0 0 16 16', 'aria-hidden': 'true' }, element('circle', { cx: 8, cy: 8, r: 8 }), element('path', { d: ICONS[state] })), word)
+
+/** The badge of a job. An open job that is not running yet, or has already ended, shows its phase. */
+export function runBadge({ state, phase }) {
+  const isOther = state === 'running' && phase && phase !== 'RUNNING'
+  return badge(state, isOther ? { SUCCEEDED: 'Finishing', FAILED: 'Unsettled' }[phase] ?? phase[0] + phase.slice(1).toLowerCase() : undefined)
+}
+
+/** The badge of a series. It never says OK unless the latest run succeeded. */
+export function seriesBadge({ status, note, last_run: run }) {
+  if (note || status === 'running') return runBadge(run)
+  return badge(run.state, STATUSES[status])
+}
+
+/** Numbers by state in words, such as "2 failed, 28 succeeded". */
+export const tally = (counts) => Object.keys(STATES).filter((state) => counts[state])
+  .map((state) => `${counts[state].toLocaleString('en-US')} ${STATES[state][0].toLowerCase()}`).join(', ')
+
+/** The key to the shapes in strips of runs. */
+export const legend = () => element('p', { class: 'key', 'aria-hidden': 'true' },
+  [['succeeded'], ['failed', 'Failed or timed out'], ['missed', 'Missed or overdue'], ['unproven'], ['running'], ['cancelled']].map(([state, word]) =>
+    element('span', {}, element('span', { class: `tick ${state}` }), word ?? STATES[state][0])))

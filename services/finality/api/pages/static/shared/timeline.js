@@ -1,0 +1,93 @@
+// A run's timeline, built from its certified entries (docs/FOLD.md, section 9), and the runs of its children.
+
+import { pathOf } from './api.js'
+import { element, table, users } from './elements.js'
+import { cause } from './job_rows.js'
+import { runBadge } from './states.js'
+import { none, plural, seconds, time, unmet } from './words.js'
+
+const ENDINGS = {
+  SATISFIED: ['succeeded', 'Succeeded'],
+  VIOLATED: ['failed', 'Failed'],
+  EXPIRED: ['expired', 'Timed out'],
+  CANCELLED: ['cancelled', 'Cancelled'],
+  UNPROVEN: ['unproven', 'Ended without enough evidence'],
+}
+
+/** Nanoseconds as an ISO time, or "". */
+const iso = (ns) => (ns ? new Date(Number(ns) / 1e6).toJSON() ?? '' : '')
+
+function unmetList(entry, omitsPhase = false) {
+  const items = Object.keys(entry.delta ?? {}).filter((item) => !omitsPhase || item !== 'phase')
+  return items.length ? element('ul', { class: 'lacks' }, items.map((item) => element('li', {}, unmet(entry, item)))) : null
+}
+
+/** What one entry adds, as {state, title, more, at}. Without `at`, only the time at which it was recorded is known. */
+function stepOf({ kind, entry }, phaseBefore, isRetried) {
+  const [state, title] = entry.reason === 'NEVER_BEGAN' ? ['missed', 'Declared missed'] : ENDINGS[entry.outcome] ?? ['running', entry.outcome]
+  const hasFailed = entry.phase === 'FAILED' && state !== 'missed'
+  const failure = isRetried && entry.attempts ? `Attempt ${entry.attempts} failed` : 'Failed'
+  const message = entry.message && state !== 'succeeded' ? element('span', { class: 'cause' }, users(entry.message)) : null
+  const ending = { state, title: hasFailed && state === 'failed' ? failure : title, at: iso(entry.end), more: [message, state === 'missed' ? null : unmetList(entry, hasFailed)] }
+  switch (kind) {
+    case 'outcome':
+      return ending
+    case 'amendment':
+      if (entry.class === 'evidence') return { title: 'Later events added details' }
+      if (entry.phase === 'RUNNING') return null // The step for the new attempt says enough.
+      return { ...ending, title: [ending.title, element('span', { class: 'tag' }, 'Amends the earlier outcome')] }
+    case 'command':
+      return { title: ['Action ', element('code', {}, users(entry.action)), ` requested (${entry.attempt} of ${entry.budget})`] }
+    case 'control':
+      return { title: ['An operator ran ', element('code', {}, users(entry.op))] }
+    case 'beyond-memory':
+      return { title: 'An event arrived too late to change the outcome' }
+    case 'delta':
+      if (hasFailed) return phaseBefore === 'FAILED' ? null : { state: 'failed', title: failure, at: iso(entry.end), more: message }
+      if (entry.class === 'due') return { state: 'overdue', title: 'Requirements became overdue', more: unmetList(entry) }
+      return entry.phase === phaseBefore || (entry.phase === 'RUNNING' && entry.start) ? null : { title: `Reported ${entry.phase || 'no phase'}` }
+    default:
+      return { title: kind }
+  }
+}
+
+/** The steps of a run. They have their event time wherever the source gave one. */
+export function timeline(state, history) {
+  const steps = []
+  if (state.slot) steps.push({ title: 'Scheduled', at: state.slot })
+  const starts = [state.slot, state.started, ...history.map((row) => iso(row.entry.start))].map(Date.parse)
+  if (state.created && !starts.some((at) => Math.abs(at - Date.parse(state.created)) < 1000)) steps.push({ title: 'Created', at: state.created })
+  let [start, phase] = ['', '']
+  for (const row of history) {
+    const { entry } = row
+    if (entry.start && entry.start !== start) {
+      start = entry.start
+      steps.push({ state: 'running', title: state.attempts > 1 && entry.attempts ? `Attempt ${entry.attempts} started` : 'Started', at: iso(start) })
+    }
+    const step = stepOf(row, phase, state.attempts > 1)
+    if (step) steps.push({ ...step, recorded: row.time })
+    phase = entry.phase ?? phase
+  }
+  if (!history.length) steps.push(...[['Started', state.started], ['Ended', state.ended]].filter(([, at]) => at).map(([title, at]) => ({ title, at })))
+  return element('ol', { class: 'timeline card' }, steps.map((step) => element('li', { class: step.state },
+    element('div', { class: 'when' }, time(step.at || step.recorded, 'Later'), step.at || !step.recorded ? null : element('span', { class: 'note' }, 'when Finality recorded it')),
+    element('div', {}, element('strong', {}, step.title), step.more))))
+}
+
+/** The children of a run, in the order in which they started, with bars on a common time axis. */
+export function children({ jobs, next }) {
+  const rows = jobs.toReversed().map((job) => {
+    const from = Date.parse(job.time)
+    return { job, from, to: Math.max(from, Date.parse(job.ended) || Date.now()) }
+  })
+  const known = rows.filter((row) => !Number.isNaN(row.from))
+  const [first, last] = [Math.min(...known.map((row) => row.from)), Math.max(...known.map((row) => row.to))]
+  const share = (ms) => (99 * ms) / Math.max(last - first, 1)
+  const bar = ({ job, from, to }) => element('svg', { class: `span ${job.state}`, height: 12, 'aria-hidden': 'true' },
+    element('rect', { x: `${share(from - first)}%`, width: `${Math.max(share(to - from), 1)}%`, height: 12, rx: 2 }))
+  return table(next ? `The latest ${jobs.length} child jobs` : plural(jobs.length, 'child job'), ['Job', 'Result', 'Timing', '#Duration'], rows.map((row) => [row.job.key, [
+    [element('a', { href: pathOf(row.job.key) }, users(row.job.display_name)), element('span', { class: 'cause place' }, cause(row.job))],
+    runBadge(row.job), [known.includes(row) ? bar(row) : null, element('span', { class: 'unseen' }, time(row.job.time))],
+    row.job.duration_s === null ? none() : seconds(row.job.duration_s),
+  ]]), 'cards children')
+}
