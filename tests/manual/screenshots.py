@@ -1,4 +1,4 @@
-"""Refreshes the screenshots in docs/images by following the quickstart: .venv/bin/python tests/manual/screenshots.py"""
+"""Refreshes the screenshots in docs/images: .venv/bin/python tests/manual/screenshots.py"""
 
 from __future__ import annotations
 
@@ -9,11 +9,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from finality.lab.demo import packaged
 from manual.pages import DOCS, Quickstart, user_shell
-from serve.served import request
+from support.api.recurring_jobs import served_series
 from support.servers.environments import clean_variables, programs_of
-from support.waiting import until
 from support.web.chromium import chromium
 
 JOBS = "/jobs/default/canonical/laptop/nightly"
@@ -28,17 +26,14 @@ def capture(url: str, name: str, text: str, height: int) -> None:
 
 
 def main() -> None:
-    """The overview also shows the sample model runs, so that it has some variety."""
+    """The pictures of runs come from the quickstart. The overview needs a history, so it uses recurring jobs."""
+    with tempfile.TemporaryDirectory() as folder, served_series(Path(folder)) as url:
+        capture(url, "dashboard", "billing-export", 800)
     with tempfile.TemporaryDirectory() as folder, user_shell(Path(folder)) as shell:
         quickstart = Quickstart(shell)
         quickstart.follow(6)
-        capture(f"{quickstart.url}{JOBS}/monday", "failed-job", "VIOLATED", 430)
-        capture(f"{quickstart.url}{JOBS}/tuesday", "rerun-job", "SATISFIED", 760)
-        shell.tell(f"finality contracts apply {packaged('contracts/models.yaml')}")
-        shell.tell(f"finality replay --source canonical {packaged('models.ndjson')}")
-        until(lambda: "nightly-models" in request(f"{quickstart.url}/api/v1/job-alerts")[1], "the sample jobs")
-        until(lambda: request(f"{quickstart.url}/api/v1/sites")[0] == 200, "the status of the site")
-        capture(quickstart.url, "dashboard", "ranking-0309", 640)
+        capture(f"{quickstart.url}{JOBS}/monday", "failed-job", "This run reported a failure", 520)
+        capture(f"{quickstart.url}{JOBS}/tuesday", "rerun-job", "This run met its contract", 860)
         quickstart.follow(7)
 
 

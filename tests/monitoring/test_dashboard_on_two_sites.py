@@ -5,6 +5,7 @@ Pictures of the pages stay in the test's folder; name it with `--basetemp` to lo
 
 from __future__ import annotations
 
+import json
 from contextlib import closing
 from pathlib import Path
 
@@ -53,4 +54,7 @@ def test_every_page_shows_what_the_sites_hold(stack1: Stack, tmp_path: Path) -> 
         until(lambda: alerted() == {"VIOLATED": 1_619, "UNPROVEN": 75}, lambda: f"all in alerts, not {alerted()}")
         for path in ("fleets", "dead-letters"):
             until(lambda path=path: site.ask(path), path)
+        listed = json.loads(site.command("series", "list", "--json"))["series"]
+        assert listed
+        assert [row["last_run"] for row in listed] == [row["last_run"] for row in site.ask("series")["series"]]
         assert visited("whole", site.address, tmp_path) == []

@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
@@ -35,7 +35,7 @@ from support.api.gate_case import GateCase
 from support.histories import log_history
 from support.histories.borg_history import genesis, written
 
-__all__ = ["served_series"]
+__all__ = ["CONTRACT", "current_fold", "recurring_events", "served_series"]
 
 MINUTE, HOUR = 60 * 10**9, 3_600 * 10**9
 ERROR = (
@@ -139,6 +139,12 @@ def recurring_events(now: int) -> list[Event]:
     return sorted(events, key=lambda event: int(event.at))
 
 
+def current_fold() -> AbstractContextManager[object]:
+    """Within this, `attested_log` uses the newest fold version, whose entries describe their jobs."""
+    current = encode_genesis(msgspec.structs.replace(decode_genesis(genesis()), fold_version=FOLD_VERSION))
+    return patch.object(log_history, "genesis", lambda: current)
+
+
 def _open_alerts(gate: GateCase) -> None:
     now = gate.now // 10**6 - 95 * 60_000
     for contract, series, jobs in (("nightly-data", "", 2), ("default", "crm-sync", 3)):
@@ -159,12 +165,12 @@ def served_series(folder: Path, port: int = 0) -> Iterator[str]:
     routes = [session_routes(gate.gate), alert_routes(gate.gate, gate.gate.noted.listing, gate.gate)]
     events = map(written, recurring_events(gate.now))
     given = {"contracts": lambda: [Applied(contract, 1)], "noted": gate.gate.noted}
-    current = encode_genesis(msgspec.structs.replace(decode_genesis(genesis()), fold_version=FOLD_VERSION))
-    with patch.object(log_history, "genesis", lambda: current):
+    with current_fold():
         case = ApiCase(folder, events, 1, routes, CONTRACT, sites=lambda patience_s: [SITE], **given)
     with closing(case):
         known = case.entries()
         case.entries = lambda: known  # type: ignore[method-assign]
+        case.records = [msgspec.structs.replace(row, timestamp=gate.now // 10**6) for row in case.records]
         case.read()
         with closing(Server(case.app, Address("127.0.0.1", port))) as server:
             yield f"http://{server.address}"

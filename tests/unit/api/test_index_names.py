@@ -20,7 +20,10 @@ KEY = "acme/airflow/prod/run/a"
 
 def test_omitted_fields_except_the_message_keep_their_last_value(tmp_path: Path) -> None:
     first = run_entry("a", 1, "", name="Billing 1", series="billing", labels={"team": "pay"}, message="first")
-    later = [change_of_entry(run_entry("a", 1, "", message="second", url="u"), 2), change_of_entry(run_entry("a", 1), 3)]
+    later = [
+        change_of_entry(run_entry("a", 1, "", message="second", url="u"), 2),
+        change_of_entry(run_entry("a", 1), 3),
+    ]
     index_runs(tmp_path / "i", [first])
     with closing(IndexWriter(open_tables(tmp_path / "i", "h"))) as writer:
         for change in later:

@@ -1,0 +1,45 @@
+"""`finality series list` builds its own index from a log that the real fold made."""
+
+from __future__ import annotations
+
+import json
+from types import SimpleNamespace
+
+import pytest
+from typer.testing import CliRunner
+
+from finality.cli import series
+from finality.core.log.genesis import decode_genesis
+from finality.core.names import Names
+from finality.index import follow_log, job_index
+from finality.settings import Context
+from finality.site import log_reader
+from support.api.recurring_jobs import CONTRACT, current_fold, recurring_events
+from support.api.written_runs import T0
+from support.histories.borg_history import HOME, written
+from support.histories.log_history import MemoryLog, attested_log
+
+
+def test_only_series_whose_latest_run_failed_are_failing(monkeypatch: pytest.MonkeyPatch) -> None:
+    with current_fold():
+        genesis, log = attested_log(map(written, recurring_events(T0)), 1, CONTRACT)
+    site = SimpleNamespace(name="primary", context=Context(sites={}), home=HOME, names=Names(), kafka=None)
+    site.genesis_value, site.genesis, site.is_mirrored = genesis, decode_genesis(genesis), False
+    site.reader = lambda *_: MemoryLog(log)
+    monkeypatch.setattr(series, "chosen_site", lambda *_: site)
+    monkeypatch.setattr(series, "applied_contracts", lambda _: {})
+    monkeypatch.setattr(job_index, "open_site", lambda *_, **__: site)
+    monkeypatch.setattr(log_reader, "start_offsets", lambda *_: {0: 0})
+    monkeypatch.setattr(follow_log, "end_offsets", lambda *_: {0: len(log)})
+    monkeypatch.setattr(follow_log, "describe", lambda *_: ("topic-id", 1))
+    done = CliRunner().invoke(series.app, ["list", "--json"], catch_exceptions=False)
+    rows = json.loads(done.stdout)["series"]
+    assert len(rows) == 20
+    assert {row["name"]: row["status"] for row in rows if row["status"] != "ok"} == {
+        "billing-export": "failing",
+        "crm-sync": "failing",
+        "warehouse-load": "late",
+        "churn-model-training": "running",
+        "fraud-scoring": "running",
+    }
+    assert rows[1]["last_run"]["message"] == "OOMKilled: exceeded 2Gi"
