@@ -1,6 +1,6 @@
 """`finality contracts`: look at contracts, try them on recorded data, apply them.
 
-`check` and `dry-run` need nothing but files: no broker, no settings. Faults are one line each, in the form that editors
+`check` and `dry-run` need nothing but files: no broker. Faults are one line each, in the form that editors
 and CI systems jump to (`FILE:LINE: PATH: reason; what to write instead`).
 """
 
@@ -16,6 +16,7 @@ import typer
 
 from finality.cli.output import plain, show_json, show_table
 from finality.cli.progress import Bar
+from finality.cli.recorded_jobs import first_line, rules_of, show_filled
 from finality.cli.site_option import chosen_site
 from finality.cli.sources import Zone, source_names
 from finality.core.contracts.contract import Contract, Fault
@@ -53,6 +54,7 @@ Files = Annotated[list[Path], typer.Argument(help="Contract files, YAML or JSON,
 Site = Annotated[str, typer.Option(help="Site to use. Default: the active site.")]
 ControlSite = Annotated[str, typer.Option(help="Site to send the command to. Default: the active site.")]
 MAX_LINE = 300  # characters of a fault
+_NAMES = 20  # rows that a dry run shows if it selects nothing
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 Tenant = Annotated[str, typer.Option(help="Tenant of the contract.")]
 Wait = Annotated[
@@ -295,6 +297,7 @@ def remove(
 
 @app.command("dry-run")
 def dry_run(
+    ctx: typer.Context,
     contract_file: Annotated[
         Path, typer.Argument(help="A file with one or more contracts, or a folder of such files.")
     ],
@@ -317,19 +320,19 @@ def dry_run(
     """
     wanted = _outcomes(fail_on)
     contracts = load_all([contract_file])
-    rehearsal, records = Rehearsal(contracts), FileRecords(files, source, zone)
+    rehearsal, records = Rehearsal(contracts), FileRecords(files, source, zone, rules=rules_of(ctx))
     with Bar("folding") as bar:
         rehearsal.read(records, bar.show)
     results = rehearsal.results()
     counts = rehearsal.count(results)
     rejected = rehearsal.rejected + records.refused.total()
     if as_json:
-        total = len(rehearsal.said)
-        show_json(
-            {"by_outcome": counts, "jobs": total, "selected": len(results), "rejected": rejected, "results": results}
-        )
+        numbers = {"by_outcome": counts, "jobs": len(rehearsal.said), "selected": len(results), "rejected": rejected}
+        show_json({**numbers, "results": results} | ({} if results else {"names": rehearsal.names()}))
     else:
         _print_results(contracts, results, rehearsal, rejected, limit)
+    for line in rehearsal.schedules.notes:
+        note(line)
     if any(counts.get(outcome) for outcome in wanted):
         raise typer.Exit(1)
 
@@ -347,10 +350,16 @@ def _outcomes(text: str) -> list[str]:
 def _print_results(
     contracts: Sequence[Contract], results: Sequence[dict[str, Any]], rehearsal: Rehearsal, rejected: int, limit: int
 ) -> None:
-    show_table(("outcome", "jobs"), [(name, str(count)) for name, count in rehearsal.count(results).items()])
+    if results or not rehearsal.said:
+        show_table(("outcome", "jobs"), [(name, str(count)) for name, count in rehearsal.count(results).items()])
+    else:
+        note("no job was selected; a selector can match these values, which the recorded jobs have")
+        show_filled(("source", "kind", "series", "name", "jobs"), rehearsal.names()[:_NAMES])
     short = [row for row in results if row["outcome"] not in ("SATISFIED", OPEN)]
     for row in short[: limit or None]:
         typer.echo(plain(f"{row['outcome']:9}  {row['job']}: {_owed(row)}"))
+        if about := ": ".join(filter(None, (row["name"] or row["series"], first_line(row["message"])))):
+            typer.echo(plain(f"{'':9}  {about}"))
     if 0 < limit < len(short):
         note(
             f"{counted(len(short) - limit, 'more job', grouped=True)} with unmet requirements; --limit 0 lists them all"

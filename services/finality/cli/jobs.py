@@ -15,12 +15,14 @@ import typer
 from finality.cli.open_jobs import close as close_jobs
 from finality.cli.open_jobs import limit as limit_jobs
 from finality.cli.output import plain, show_json, show_table
+from finality.cli.recorded_jobs import first_line, show_filled
 from finality.cli.site_option import chosen_site
 from finality.clock import SystemClock, moment_of, show_moment
 from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.errors import DependencyError, UsageError
 from finality.core.hashing import entry_hash
 from finality.core.job_key import is_job_key, partition_of
+from finality.core.jobs.describing.in_entries import NAMING
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.log.commands import CommandRecord
 from finality.core.log.read_entries import CertifiedEntry
@@ -31,7 +33,7 @@ from finality.runtime.notes import note
 from finality.runtime.run_loop import patiently
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.site.await_command import Answers, await_command
-from finality.site.jobs import JobFeed, LatestEntries, history_of, latest_entries, saved_job
+from finality.site.jobs import JobFeed, LatestEntries, description_of, history_of, latest_entries, saved_job
 from finality.site.leading import give_command
 from finality.site.open_site import OpenSite, read_model_of
 from finality.site.promises.orders import recorded_orders
@@ -45,6 +47,7 @@ _NO_PROOF = {
     "voters": [],
 }
 _SAYS = ("delta", "outcome", "amendment")
+_COLUMNS = ("job", "ended (UTC)", "phase", "outcome", "not met")
 
 
 def _outcome_names(begin: str) -> list[str]:
@@ -78,6 +81,9 @@ def list_jobs(
     site: Annotated[str, typer.Option(help="Site to use. Default: the active site.")] = "",
     tenant: Annotated[str, typer.Option(help="Only jobs of this tenant.")] = "",
     source: Annotated[str, typer.Option(help="Only jobs from this source, such as dbt.")] = "",
+    name: Annotated[
+        str, typer.Option(help="Only jobs whose name or series matches, written like the key pattern.")
+    ] = "",
     outcome: Annotated[
         str, typer.Option(help="Only this outcome; OPEN for jobs that have none.", autocompletion=_outcome_names)
     ] = "",
@@ -95,7 +101,7 @@ def list_jobs(
     Example: finality jobs list 'acme/*/training/*' --outcome VIOLATED --since 1d
     """
     moment = moment_of(since, SystemClock().wall_ns()) if since else 0
-    wanted = JobFilter(pattern, tenant, source, outcome, moment)
+    wanted = JobFilter(pattern, tenant, source, outcome, moment, name)
     if follow and outcome.upper() == OPEN:
         raise UsageError("--follow shows new outcomes, and open jobs have none; omit --follow or --outcome OPEN")
     handle = chosen_site(ctx, site)
@@ -103,7 +109,8 @@ def list_jobs(
     found = find_jobs(words.jobs, wanted)
     if follow:
         ended = [job for job in found if job.word.outcome]
-        _follow(handle, words, ended[:limit] if limit else ended, JobFilter(pattern, tenant, source, outcome), json)
+        coming = JobFilter(pattern, tenant, source, outcome, name=name)
+        _follow(handle, words, ended[:limit] if limit else ended, coming, json)
         return
     shown = found[:limit] if limit else found
     if json:
@@ -111,7 +118,8 @@ def list_jobs(
         read_model = {"partitions": coverage, "trouble": words.trouble}
         show_json({"jobs": [_document(job) for job in shown], "read_model": read_model, "total": len(found)})
         return
-    show_table(("job", "ended (UTC)", "phase", "outcome", "not met"), [_row(job) for job in shown])
+    rows = [dict(zip(_COLUMNS, _row(job), strict=True)) | _names(job) for job in shown]
+    show_filled((_COLUMNS[0], "name", *_COLUMNS[1:], "message"), rows)
     if len(shown) < len(found):
         typer.echo(f"{len(shown)} of {len(found)}; --limit 0 shows all")
     if words.jobs and not found:
@@ -133,7 +141,12 @@ def _document(job: FoundJob) -> dict[str, Any]:
         "index": word.index,
         "marks": word.marks,
         "partition": job.partition,
+        **{field: getattr(word, field) for field in NAMING},
     }
+
+
+def _names(job: FoundJob) -> dict[str, str]:
+    return {"name": job.word.name or job.word.series, "message": job.word.message}
 
 
 def _row(job: FoundJob) -> tuple[str, str, str, str, str]:
@@ -155,6 +168,7 @@ def _follow(site: OpenSite, words: LatestEntries, found: Iterable[FoundJob], wan
 
     def show(job: FoundJob) -> None:
         key, ended, _, standing, lack = _row(job)
+        lack = "  ".join(filter(None, (lack, job.word.name or job.word.series, first_line(job.word.message))))
         line = dumps(_document(job), sort_keys=True) if json else plain(f"{ended:<16}  {standing:<9}  {key}  {lack}")
         sys.stdout.write(line + "\n")
         sys.stdout.flush()
@@ -207,6 +221,7 @@ def show(
         raise UsageError(f"job {key} is not in the certified log; run 'finality jobs list' to list the jobs")
     answer = {
         "key": key,
+        **description_of([row.decoded() for row in said] or [document]),
         "phase": document.get("phase", ""),
         "outcome": document.get("outcome", ""),
         "contract": document["contract"],
@@ -254,7 +269,12 @@ def rebuild(
 
 
 def _print_job(answer: dict[str, Any]) -> None:
+    for field in NAMING:
+        for number, line in enumerate(answer[field].strip().splitlines()):
+            typer.echo(plain(f"{'' if number else field:8} {line}"))
     typer.echo(f"{answer['key']}\n  {answer['phase']}, {_standing(answer)}, contract {answer['contract'][0]}")
+    if answer["labels"]:
+        typer.echo(plain("  labels " + ", ".join(f"{name}={value}" for name, value in answer["labels"].items())))
     rows = [
         (item, expected, _with_excess(item, expected, answer["actual"].get(item, "")), answer["delta"].get(item, "met"))
         for item, expected in answer["expected"].items()

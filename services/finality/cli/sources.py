@@ -1,4 +1,4 @@
-"""`finality sources`: what formats are understood, and what your own file says. No broker, no settings."""
+"""`finality sources`: what formats are understood, and what your own file says. No broker is needed."""
 
 from __future__ import annotations
 
@@ -10,12 +10,14 @@ from typing import Annotated, Any
 import msgspec
 import typer
 
-from finality.cli.output import plain, show_json, show_table
+from finality.cli.output import plain, show_json
 from finality.cli.progress import Bar
+from finality.cli.recorded_jobs import rules_of, show_filled
 from finality.cli.site_option import chosen_site
 from finality.core.errors import Rejected
 from finality.core.event import ENDED, Event, encode_event
 from finality.core.job_key import parse_job_key
+from finality.core.jobs.describing.in_entries import names_of
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.state import State
@@ -55,6 +57,7 @@ def list_sources(as_json: Annotated[bool, typer.Option("--json", help="Print one
 
 @app.command()
 def check(
+    ctx: typer.Context,
     files: Annotated[list[Path], typer.Argument(help="Files of job events, plain or compressed; - = standard input.")],
     source: Annotated[
         str, typer.Option(help="Use this source instead of detecting it.", autocompletion=source_names)
@@ -67,7 +70,7 @@ def check(
 
     Example: finality sources check events.ndjson
     """
-    records_read = FileRecords(files, source, zone, shows=True)
+    records_read = FileRecords(files, source, zone, shows=True, rules=rules_of(ctx))
     found = _check(records_read)
     if as_json:
         show_json(found)
@@ -79,19 +82,15 @@ def check(
 def _show(found: dict[str, Any], limit: int) -> None:
     jobs = found["jobs"]
     shown = jobs[:limit] if limit else jobs
-    show_table(
-        ("job", "attempt", "phase", "reason", "word"),
-        [
-            (
-                job["key"],
-                job["attempt"],
-                job["phase"] + (" (conflict)" if job["conflict"] and job["phase"] != "CONFLICT" else ""),
-                job["reason"],
-                job["word"],
-            )
-            for job in shown
-        ],
-    )
+    rows = [
+        {
+            **job,
+            "job": job["key"],
+            "phase": job["phase"] + " (conflict)" * (job["conflict"] and job["phase"] != "CONFLICT"),
+        }
+        for job in shown
+    ]
+    show_filled(("job", "name", "series", "attempt", "phase", "reason", "word", "message"), rows)
     phases = ", ".join(f"{phase} {count}" for phase, count in found["by_phase"].items())
     note(f"{counted(len(jobs), 'job')} ({phases or 'none'}); {len(shown)} shown")
     records = found["records"]
@@ -239,4 +238,5 @@ def _row(job: Job) -> dict[str, Any]:
         "started": "" if job.start == NO_TIME else str(job.start),
         "ended": "" if job.end == NO_TIME or not ended else str(job.end),
         "conflict": bool(job.rivals),
+        **names_of(job),
     }

@@ -9,6 +9,7 @@ from typing import cast
 from finality.clock import SystemClock
 from finality.core.interfaces import GroupReader, NoStepHook, StepHook
 from finality.core.log.control_topic import ControlLog
+from finality.core.log.genesis import FOLD_VERSIONS
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.group import KafkaGroupReader
 from finality.kafka.client.reader import KafkaReader
@@ -21,13 +22,14 @@ from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_start
 from finality.runtime.telemetry.traces import TracedSources, Traces
 from finality.settings import Context
+from finality.site.changes.fold_switch import FoldSwitch
 from finality.site.open_site import OpenSite
 from finality.sources.base import Headers, Source, SourceSettings
+from finality.sources.event_rules import RuleSettings, with_rules
 from finality.sources.registry import build, pick, pin
-from finality.sources.unrevised import as_folded
 from finality.workers.ingest import Ingest, IngestOptions, PartitionKey, Roles, by_job, by_root
 
-__all__ = ["ingest_of", "sources_of"]
+__all__ = ["chooser", "ingest_of", "sources_of"]
 
 OverGaps = Callable[[str, int, int], int]
 
@@ -63,9 +65,7 @@ def ingest_of(
         for topic in (name, *row.topics)
     }
 
-    def choose(topic: str, value: bytes, headers: Headers) -> Source | None:
-        return as_folded(pick(sources, topic.removeprefix(prefix), value, headers), roles.fold)
-
+    choose = chooser(site, sources, lambda: roles.fold)
     rates = {name: row.events_per_second for name, row in site.context.tenants.items() if row.events_per_second}
     others = others_of(site, clock)
     over_gaps = roles.over_gaps if origin is None else _over_gaps_of(origin, roles.over_gaps)
@@ -94,6 +94,24 @@ def ingest_of(
         watch=reader,
         log=SERVICE_LOG,
     )
+
+
+def chooser(
+    site: OpenSite, sources: dict[str, Source], commanded: Callable[[], int]
+) -> Callable[[str, bytes, Headers], Source | None]:
+    """A function that gives a record's source, with the configured rules and in the form that all partitions accept.
+
+    commanded: the fold version that the control topic asks for. Raises `UsageError` for an invalid rule.
+    """
+    prefix, switch = site.names.raw(""), FoldSwitch(site)
+    settings = RuleSettings(site.context.redact, site.context.sources)
+    ruled = {fold: {one.name: with_rules(one, settings, fold) for one in sources.values()} for fold in FOLD_VERSIONS}
+
+    def choose(topic: str, value: bytes, headers: Headers) -> Source | None:
+        source, fold = pick(sources, topic.removeprefix(prefix), value, headers), commanded()
+        return source and ruled[2 if fold >= 3 and not switch.is_done() else fold][source.name]
+
+    return choose
 
 
 def _over_gaps_of(origin: OpenSite, here: OverGaps) -> OverGaps:

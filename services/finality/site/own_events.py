@@ -12,7 +12,9 @@ from finality.core.job_key import partition_of
 from finality.core.records import ADMITTED
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.read_to_end import describe
+from finality.site.changes.fold_switch import FoldSwitch
 from finality.site.open_site import OpenSite
+from finality.sources.own_events.older_form import older_record
 
 __all__ = ["OwnEvents"]
 
@@ -21,13 +23,14 @@ _PATIENCE_S = 10.0
 
 
 class OwnEvents:
-    """Connects when there is something to send."""
+    """Connects when there is something to send. Leaves out the fields of fold version 3 until the site has switched."""
 
     def __init__(self, site: OpenSite) -> None:
         self._kafka = site.kafka
         self._topic = site.names.raw(_SOURCE)
         self._appender: KafkaAppender | None = None
         self._partitions = 0
+        self._switch = FoldSwitch(site)
         self._headers = ((ADMITTED, b"own"),) if site.context.tenants else ()
 
     def send(self, events: Sequence[Mapping[str, Any]]) -> None:
@@ -39,8 +42,11 @@ class OwnEvents:
             _, self._partitions = describe(self._kafka, self._topic)
             self._appender = KafkaAppender(self._kafka, self._topic, message_timeout_s=_PATIENCE_S)
         for event in events:
-            target = partition_of(event["job"].encode(), self._partitions)
-            self._appender.append(target, None, msgspec.json.encode(event), self._headers)
+            value = msgspec.json.encode(event)
+            older = older_record(_SOURCE, value)
+            sent = value if older == value or self._switch.is_done() else older
+            if sent is not None:
+                self._appender.append(partition_of(event["job"].encode(), self._partitions), None, sent, self._headers)
         unsent = self._appender.flush(_PATIENCE_S)
         errors = [report.error for report in self._appender.poll() if report.error]
         if unsent or errors:

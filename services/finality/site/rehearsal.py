@@ -1,7 +1,8 @@
 """What contracts would come to on recorded data: the real fold, without any broker or clock.
 
 Time is that of the events. At the end of the recording the settle rules run out, so that what has ended has an outcome;
-open jobs stay open, for the recording may have ended before they did.
+open jobs stay open, for the recording may have ended before they did. A contract with `expect` also gets a job for
+each run that the recording shows to be missed.
 """
 
 from __future__ import annotations
@@ -14,16 +15,20 @@ import msgspec
 
 from finality.core.contracts.contract import Contract
 from finality.core.event import encode_event
+from finality.core.job_key import parse_job_key
+from finality.core.jobs.describing.in_entries import NAMING, names_of
 from finality.core.jobs.fold import Fold, Made
 from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
 from finality.core.plurals import counted
 from finality.core.records import COMMAND, EVENT
+from finality.site.promises.recorded_schedules import RecordedSchedules
 from finality.sources.files import FileRecords
 
 __all__ = ["OPEN", "Rehearsal", "rehearse"]
 
 OPEN = "OPEN"
 _SAYS = ("delta", "outcome", "amendment")
+_NAMES = 100
 _SHOW_EVERY = 1_000
 
 
@@ -35,6 +40,7 @@ class Rehearsal:
         voters = (Voters(1, "here", ("r1",)),)
         self._fold = Fold(Genesis(1, "0", "rehearsal", parameters, 1, "here", voters, FOLD_VERSION))
         self._position = 1
+        self.schedules = RecordedSchedules(contracts)
         self.said: dict[str, dict[str, Any]] = {}
         self.rejected = 0
         for number, contract in enumerate(contracts, 1):
@@ -45,9 +51,14 @@ class Rehearsal:
         """Fold all records, then let what has ended come to an outcome. shown: told now and then how far it is."""
         for _, mapped in records:
             for event in mapped.events:
-                self._step(EVENT, encode_event(event))
+                value = encode_event(event)
+                self._step(EVENT, value)
+                if slot := self.schedules.take(event, value):
+                    self._step(EVENT, msgspec.json.encode(slot))
             if records.total % _SHOW_EVERY == 0:
                 shown(records.total, f"{counted(records.total, 'record')}, {counted(len(self.said), 'job')}")
+        for missed in self.schedules.missed():
+            self._step(EVENT, msgspec.json.encode(missed))
         self._take(self._fold.let_end())
 
     def _step(self, kind: bytes, value: bytes) -> None:
@@ -75,10 +86,25 @@ class Rehearsal:
                 "expected": said["expected"],
                 "actual": said["actual"],
                 "delta": said["delta"],
+                **self._names_of(job),
             }
             for job, said in sorted(self.said.items())
             if said["contract"][1]  # the built-in contract has no version
         ]
+
+    def names(self) -> list[dict[str, Any]]:
+        """The source, kind, series and name of the recorded jobs, with their numbers, the most frequent first."""
+        found: Counter[tuple[str, ...]] = Counter()
+        for job, said in self.said.items():
+            key = parse_job_key(job)
+            found[key.source, key.kind, said.get("series", ""), said.get("name", "")] += 1
+        fields = ("source", "kind", "series", "name")
+        return [{**dict(zip(fields, row, strict=True)), "jobs": count} for row, count in found.most_common(_NAMES)]
+
+    def _names_of(self, key: str) -> dict[str, str]:
+        state = self._fold.state
+        job = state.jobs.get(key) or state.revive(key)
+        return names_of(job) if job is not None else {name: self.said[key].get(name, "") for name in NAMING}
 
     @staticmethod
     def count(results: Sequence[dict[str, Any]]) -> dict[str, int]:

@@ -11,8 +11,10 @@ from finality.core.job_key import partition_of
 from finality.core.plurals import counted
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.read_to_end import describe
+from finality.site.changes.fold_switch import FoldSwitch
 from finality.site.open_site import OpenSite
 from finality.sources.base import Reading, Source
+from finality.sources.own_events.older_form import older_record
 from finality.sources.registry import source_by_name
 
 __all__ = ["send_files"]
@@ -31,14 +33,18 @@ def send_files(site: OpenSite, source: str, files: Sequence[Path], rate: float =
     topic = site.names.raw(source)
     _, partitions = describe(site.kafka, topic)
     appender = KafkaAppender(site.kafka, topic, linger_ms=5, message_timeout_s=60)
+    is_switched = FoldSwitch(site).is_done()
     sent = 0
     too_large: list[str] = []
     began = time.monotonic()
     for file in files:
         for reading in reader.read(file):
+            value = reading.value if is_switched else older_record(source, reading.value)
+            if value is None:
+                continue
             target = partition_of(_key_of(reader, reading), partitions)
             try:
-                _append(appender, target, reading)
+                _append(appender, target, reading._replace(value=value))
             except Rejected as refusal:
                 too_large.append(f"{reading.where}: {refusal.detail}")
                 continue

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from finality.core.errors import Rejected, UsageError
 from finality.sources.base import Mapped, Reading, Source, SourceSettings
+from finality.sources.event_rules import RuleSettings, with_rules
 from finality.sources.reading.documents import read_json
 from finality.sources.reading.input_file import InputFile
 from finality.sources.reading.lenient_json import text_of
@@ -31,17 +32,25 @@ class FileRecords:
 
     source: "" = found by each record's shape. zone: of times that carry none. total: records read so far. refused: by
     code, how many; first: where the first one of a code lies, and what is wrong with it. shows: whoever iterates shows
-    what was refused before `check_read`; else that is asked at the end.
+    what was refused before `check_read`; else that is asked at the end. rules: the settings for redaction and URLs.
 
     Raises `UsageError` for a source or zone that does not exist, or, when iterated, a file whose shape no source knows
     or of which no record could be read.
     """
 
-    def __init__(self, files: Sequence[Path], source: str = "", zone: str = "", shows: bool = False) -> None:
+    def __init__(
+        self,
+        files: Sequence[Path],
+        source: str = "",
+        zone: str = "",
+        shows: bool = False,
+        rules: RuleSettings | None = None,
+    ) -> None:
         self._files = files
         self._shows = shows
         self._sources = build({kind.name: SourceSettings(zone=zone) for kind in SOURCES})
         self._pinned = source_by_name(source, SourceSettings(zone=zone)) if source else None
+        self._ruled = {name: with_rules(one, rules or RuleSettings()) for name, one in self._sources.items()}
         self.total = 0
         self.refused: Counter[str] = Counter()
         self.first: dict[str, str] = {}
@@ -84,7 +93,7 @@ class FileRecords:
         if reading.fault:
             raise Rejected("TOO_LARGE", reading.fault)
         chosen = self._pinned or detect(reading.value, reading.headers, self._sources.values()) or reader
-        return chosen.map(reading.value, reading.headers)
+        return self._ruled[chosen.name].map(reading.value, reading.headers)
 
     def _reader_of(self, file: InputFile) -> Source:
         """The source that knows most of a file's first records: as they stand there, else as each source reads them."""

@@ -1,33 +1,52 @@
-"""Sources whose events got an order of their own with fold version 2.
+"""Sources as they were before a fold version changed their events.
 
-While a site folds by version 1, its ingest may be an older release, or become one again. An event with a revision wins
-against every one without; so until version 2 rules, ingest leaves out what the older release does not give.
+While a site uses an earlier fold version, its voters and other ingest processes may run an older release, or be rolled
+back to one. Ingest therefore writes what that release writes:
+
+- Below version 2, there are no revisions from the sources that got them later, because an event with a revision
+  outranks every event without one.
+- Below version 3, there is no series, message, URL or event that ends children. Other systems' records also give no
+  slot and no label `trigger`. A source that differs in more than that has a method `map_before_3`.
 """
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
+from finality.core.event import TRIGGER, Event
 from finality.sources.base import Headers, Mapped, Source
 
 __all__ = ["as_folded"]
 
+_OWN_FORMAT = ("canonical", "cloudevents")  # Their slots and labels are the sender's.
+
 
 class _Unrevised:
-    """A source without the revisions of its events."""
+    """A source without what later fold versions added to its events."""
 
-    def __init__(self, source: Source) -> None:
-        self._source = source
+    def __init__(self, source: Source, fold: int) -> None:
+        self._map = getattr(source, "map_before_3", source.map)
+        self._has_schedule = source.name in _OWN_FORMAT or hasattr(source, "map_before_3")
+        self._has_revisions = fold >= getattr(source, "revised_in", 1)
         self.name = source.name
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """See `Source`."""
-        found = self._source.map(value, headers)
-        return found._replace(events=tuple([replace(event, revision="", revision_epoch="") for event in found.events]))
+        found = self._map(value, headers)
+        return Mapped(tuple([self._older(event) for event in found.events if not event.ends_children]), found.unknown)
+
+    def _older(self, event: Event) -> Event:
+        if event.series or event.message or event.url:
+            event = replace(event, series="", message="", url="")
+        if not self._has_schedule and (event.slot or TRIGGER in event.labels):
+            event = replace(
+                event, slot="", labels={name: text for name, text in event.labels.items() if name != TRIGGER}
+            )
+        return event if self._has_revisions else replace(event, revision="", revision_epoch="")
 
 
 def as_folded(source: Source | None, fold: int) -> Source | None:
     """The source as a site with this fold version has it. Its `revised_in` says since which one it gives revisions."""
-    if source is None or fold >= getattr(source, "revised_in", 1):
+    if source is None or fold >= 3:
         return source
-    return _Unrevised(source)  # type: ignore[return-value]  # ingest only maps
+    return _Unrevised(source, fold)  # type: ignore[return-value]  # ingest only maps

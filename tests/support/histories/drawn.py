@@ -24,7 +24,7 @@ from finality.core.log.genesis import FOLD_VERSIONS, Genesis, Parameters, Voters
 from finality.core.log.packs import STEPS, TRACES
 from finality.core.records import CAUSE, CHECKPOINT, COMMAND, EVENT, GENESIS, KIND, PACK, REJECTED, SOURCE, TICK, Record
 from support.histories.contracts import THEMES, Shape, Theme, contract_of
-from support.histories.drawn_events import JOBS, event_of
+from support.records.drawn_events import JOBS, event_of
 
 HOME = Home("primary", 1)
 CONTRACTS = ("one", "two", "three")

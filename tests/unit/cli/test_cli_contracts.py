@@ -96,7 +96,9 @@ def test_the_model_runs_end_as_a_person_wrote_it_down_in_any_company(tmp_path: P
 def test_outcomes_of_jobs_that_a_contract_does_not_select_are_not_its_own(tmp_path: Path) -> None:
     models, log = SHIPPED / "contracts" / "models.yaml", DATA / "slurm" / "sacct.log"
     done = finality("contracts", "dry-run", models, log, "--json", folder=tmp_path)
-    assert done.document == {"by_outcome": {}, "jobs": 40, "selected": 0, "rejected": 0, "results": []}
+    document = done.document
+    assert sum(row["jobs"] for row in document.pop("names")) == 40
+    assert document == {"by_outcome": {}, "jobs": 40, "selected": 0, "rejected": 0, "results": []}
     people = finality("contracts", "dry-run", models, log, folder=tmp_path)
     assert "nightly-models is for tenant acme, but these jobs belong to default" in people.err
 

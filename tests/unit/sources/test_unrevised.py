@@ -20,4 +20,5 @@ def test_revisions_come_with_fold_version_2() -> None:
 
 def test_sources_that_always_had_an_order_keep_it() -> None:
     source = next(kind for kind in SOURCES if kind.name == "kubernetes")(SourceSettings())
-    assert as_folded(source, 1) is source
+    job = b'{"apiVersion":"batch/v1","kind":"Job","metadata":{"name":"a","uid":"u","resourceVersion":"7"},"status":{}}'
+    assert [event.revision for event in as_folded(source, 1).map(job, ()).events] == ["7"]  # type: ignore[union-attr]

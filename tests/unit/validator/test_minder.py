@@ -13,9 +13,9 @@ from finality.core.contracts.contract import Contract
 from finality.core.errors import IntegrityFault
 from finality.core.names import Names
 from finality.core.records import EVENT, GENESIS, KIND, TICK, Record
-from finality.site.promises import schedule
+from finality.site.promises import schedule, timetable
 from finality.site.promises.expected_runs import decided_in, outlook
-from finality.validator.expected import minder, timetable
+from finality.validator.expected import minder
 from finality.validator.expected.timetable import Run, Timetable
 from support.api.kept_notes import KeptNotes
 from support.contract_documents import contract

@@ -8,6 +8,8 @@ used, the job is final.
 A circuit breaker for each (contract, action) opens after as many failures in a row as the contract says, for one
 expiry; while it is open no command of that action is given, and the next compensation of the contract is tried
 (degrade). After that one command is let through: its failure opens the breaker again.
+
+From fold version 3 on, a run that ended long before it was imported gets no command.
 """
 
 from __future__ import annotations
@@ -16,9 +18,9 @@ from collections.abc import Callable
 from hashlib import sha256
 
 from finality.core.contracts.contract import Compensation, Contract
-from finality.core.event import Answer
+from finality.core.event import ENDED, Answer
 from finality.core.jobs.entries import CommandEntry, Entry
-from finality.core.jobs.job import Job
+from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import COMMAND
 
@@ -26,10 +28,13 @@ __all__ = ["answered", "order", "superseded", "timed_out"]
 
 _WAITING = "-"  # the backoff before the next command runs
 _READY = "+"  # the backoff is over
+_HOUR = 3_600 * 10**9
 
 
 def order(state: State, job: Job, contract: Contract, outcome: str, emit: Callable[[Entry, Job | None], None]) -> bool:
     """Give a command, or begin the wait before it. False when nothing is left to try."""
+    if _is_imported(state, job, contract):
+        return False
     extra = job.more()
     ready = extra.command == _READY
     extra.command = ""
@@ -98,6 +103,16 @@ def superseded(state: State, job: Job) -> None:
     extra = job.more()
     extra.command = ""
     extra.command_timer = 0
+
+
+def _is_imported(state: State, job: Job, contract: Contract) -> bool:
+    """Whether the job ended long before its events arrived. A gap in the ticks does not count towards that time."""
+    if state.fold_version < 3 or state.parameters.log_time != "ticks" or (job.extra is not None and job.extra.budgets):
+        return False
+    if job.phase not in ENDED or job.end == NO_TIME or job.reason == "NEVER_BEGAN":
+        return False
+    earlier = [time for _, time in state.timeline.milestones[-2:-1]]
+    return job.end + contract.settle < min([state.log_time - _HOUR, *earlier])
 
 
 def _command_id(job: Job, contract: Contract, compensation: Compensation, attempt: int) -> str:

@@ -7,11 +7,11 @@ same certified data, so all arrive at the same state, and the hash chain continu
 | Entry | Effect on the state |
 | --- | --- |
 | outcome, amendment | The job is final, and later events cannot change its phase. |
-| delta | The job is open. If the saved state does not know it, its deadline counts from the time of the entry. |
+| delta | The job is open. If the saved state lacks it, its deadline counts from its slot or the time of the entry. |
 | control | The command is applied again from the control topic, unless it concerns jobs. |
 
-Evidence that no entry reports is lost, such as the metrics and labels of open jobs. A contract that needs it then gives
-UNPROVEN.
+A job's description is restored from its entries too. Evidence that no entry reports is lost, such as the later metrics
+of open jobs. A contract that needs it then gives UNPROVEN.
 """
 
 from __future__ import annotations
@@ -23,8 +23,9 @@ from typing import Any
 from finality.core.event import ENDED, Event
 from finality.core.hashing import encode
 from finality.core.jobs.apply_commands import Control
+from finality.core.jobs.describing.description import describe
 from finality.core.jobs.fold import Fold
-from finality.core.jobs.job import CASCADED, CLOSED, EXPIRED, NO_TIME, QUARANTINED, STALE, Job
+from finality.core.jobs.job import CASCADED, CLOSED, EXPIRED, NO_TIME, QUARANTINED, STALE, Job, OrderKey
 from finality.core.jobs.job_rules import JobRules
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import DEADLINE, SETTLE
@@ -39,7 +40,9 @@ from finality.core.quorum.replica import AcceptedBlock, Start
 __all__ = ["start_after_loss"]
 
 _HIGHEST = (2, 0, 0)  # This order key is above that of every event.
+_LOWEST = (-1, 0, NO_TIME)  # This is the lowest order key of an event.
 _FLAGS = {"CASCADED": CASCADED, "CLOSED": CLOSED, "STALE": STALE}
+_DESCRIBING = ("name", "series", "parent", "url", "labels", "slot", "message")
 _ABOUT_JOBS = ("quarantine", "release", "close")  # Their effects have entries of their own.
 
 
@@ -120,6 +123,11 @@ class _Rebuild:
             attempt = job.order[1] if job.order[0] == 0 else 0
             job.merge(Event(job=job.key, phase=phase, attempt=attempt), NO_TIME, version=state.fold_version)
             job.phase = phase
+        known = Event(job=job.key, **{field: entry[field] for field in ("created", "labels", "slot") if field in entry})
+        job.merge(known, NO_TIME, version=state.fold_version)
+        if known.slot and job.contract.deadline and job.counts_from_slot(known, state.fold_version):
+            job.deadline = state.timers.until(job.key, DEADLINE, job.begun + job.contract.deadline)
+        _redescribe(job, entry, max(job.order, _LOWEST))
         job.flags = job.flags | QUARANTINED if "QUARANTINED" in entry.get("marks", ()) else job.flags & ~QUARANTINED
         waits = phase in ENDED and not job.flags & QUARANTINED
         job.settle = state.timers.until(job.key, SETTLE, state.log_time + (job.contract.settle or 1)) if waits else 0
@@ -132,13 +140,24 @@ class _Rebuild:
         self._state.bury()
 
 
+def _redescribe(job: Job, entry: dict[str, Any], order: OrderKey) -> None:
+    """Give a job the description in an entry. Its values replace the known ones, and so does the lack of a message."""
+    said = {field: entry[field] for field in _DESCRIBING if field in entry}
+    if job.description is not None:
+        whole = job.description.whole
+        said = {field: getattr(whole, field) for field in _DESCRIBING[:5]} | {"slot": job.description.slot} | said
+    job.description = describe(None, Event(job=job.key, **said), order, int(entry.get("start") or NO_TIME))
+
+
 def _restate(job: Job, entry: dict[str, Any]) -> None:
     """Give a job the evidence that an outcome or an amendment reports."""
     metrics = {
         name.removeprefix("metrics."): value
         for name, value in entry["actual"].items()
         if name.startswith("metrics.") and value.lstrip("-").replace(".", "", 1).isdigit()
-    }
+    } | entry.get("metrics", {})
+    for name in entry.get("metrics", ()):
+        job.more().metrics.pop(name, None)
     known = Event(
         job=job.key,
         attempt=entry["attempts"],
@@ -152,6 +171,7 @@ def _restate(job: Job, entry: dict[str, Any]) -> None:
     job.phase, job.reason, job.word = entry["phase"], entry.get("reason", ""), entry.get("word", "")
     job.end = int(entry.get("end") or NO_TIME)
     job.latest = max(job.latest, job.end, job.created)
+    _redescribe(job, entry, _HIGHEST)
     job.flags &= ~QUARANTINED
     job.flags |= EXPIRED if entry["outcome"] == "EXPIRED" else 0
     job.flags |= sum(_FLAGS.get(mark, 0) for mark in entry.get("marks", ()))

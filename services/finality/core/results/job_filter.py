@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from finality.core.contracts.glob import Glob
 from finality.core.errors import Rejected, UsageError
+from finality.core.event import MAX_SERIES
 from finality.core.job_key import MAX_KEY_BYTES, is_job_key, job_key
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.results.read_model import LatestEntry
@@ -33,16 +34,20 @@ class JobFilter:
     """Conditions that a job must meet, all of them; "" and 0 ask for nothing.
 
     outcome: one of the five or OPEN, in any case. since: ended then or later, ns UTC; a job that is open, or of whose
-    end no time is known, did not. Raises `UsageError` for words that no job can fit.
+    end no time is known, did not. name: a pattern for the job's name or series, where a word without a star matches
+    anywhere. Raises `UsageError` for words that no job can fit.
     """
 
     def __init__(
-        self, pattern: str = "", tenant: str = "", source: str = "", outcome: str = "", since: int = 0
+        self, pattern: str = "", tenant: str = "", source: str = "", outcome: str = "", since: int = 0, name: str = ""
     ) -> None:
         if len(pattern) > MAX_KEY_BYTES:
             raise UsageError(f"the pattern has {len(pattern)} characters, but a job key has at most {MAX_KEY_BYTES}")
         is_whole = any(char in pattern for char in "*?[") or is_job_key(pattern)
         self._glob = Glob(pattern if is_whole else f"*{pattern}*") if pattern else None
+        if len(name) > MAX_SERIES:
+            raise UsageError(f"the name pattern has {len(name)} characters, but a name has at most {MAX_SERIES}")
+        self._names = Glob(name if any(char in name for char in "*?[") else f"*{name}*") if name else None
         self._tenants = _forms("tenant", tenant)
         self._sources = _forms("source", source)
         self._outcome = _outcome(outcome)
@@ -55,6 +60,8 @@ class JobFilter:
         if self._outcome is not None and word.outcome != self._outcome:
             return False
         if self._since and not (word.outcome and word.ended and int(word.ended) >= self._since):
+            return False
+        if self._names is not None and not any(map(self._names.matches, filter(None, (word.name, word.series)))):
             return False
         if self._tenants or self._sources:
             tenant, source, _ = key.split("/", 2)

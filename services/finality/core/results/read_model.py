@@ -22,6 +22,7 @@ from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import CertifiedEntry
 
 __all__ = [
+    "MAX_ROW_MESSAGE",
     "Checkpoint",
     "Extension",
     "JobRow",
@@ -37,6 +38,7 @@ __all__ = [
     "rows_of",
 ]
 
+MAX_ROW_MESSAGE = 256
 MANY = b"+"  # instead of places: more than a row holds
 
 
@@ -50,11 +52,13 @@ class Checkpoint(msgspec.Struct, frozen=True):
     since: int = 0
 
 
-class LatestEntry(msgspec.Struct, array_like=True, gc=False):
+class LatestEntry(msgspec.Struct, array_like=True, omit_defaults=True, gc=False):
     """What was said last of a job. index: of that entry. outcome "": it is open.
 
     ended: ns UTC as text; when its source says that it ended, else when its outcome was decided. "": nobody knows, or
     it is open. None: the row was written by a release that kept no times.
+
+    message: its first `MAX_ROW_MESSAGE` characters. url: only a finished job has it, because most deltas do not.
     """
 
     index: int
@@ -64,6 +68,10 @@ class LatestEntry(msgspec.Struct, array_like=True, gc=False):
     delta: dict[str, str]
     marks: tuple[str, ...] = ()
     ended: str | None = None
+    name: str = ""
+    series: str = ""
+    message: str = ""
+    url: str = ""
 
 
 class JobRow(NamedTuple):
@@ -116,9 +124,13 @@ class _Said(msgspec.Struct, gc=False):
     end: str = ""
     job: str = ""
     marks: tuple[str, ...] = ()
+    message: str = ""
+    name: str = ""
     outcome: str = ""
     phase: str = ""
+    series: str = ""
     time: str = ""
+    url: str = ""
 
 
 _said = msgspec.json.Decoder(_Said)
@@ -157,8 +169,9 @@ def latest_entry_of(attested: CertifiedEntry) -> tuple[str, LatestEntry | None]:
     if said.kind not in _WORDS:
         return said.job, None
     ended = (said.end or said.time) if said.outcome else ""
+    names = (said.name, said.series, said.message[:MAX_ROW_MESSAGE], said.url if said.outcome else "")
     return said.job, LatestEntry(
-        attested.number, said.phase, said.outcome, said.contract[0], said.delta, said.marks, ended
+        attested.number, said.phase, said.outcome, said.contract[0], said.delta, said.marks, ended, *names
     )
 
 

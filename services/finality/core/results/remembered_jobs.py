@@ -10,11 +10,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import chain
 
+from finality.core.jobs.describing.in_entries import names_of
 from finality.core.jobs.job_item import text
 from finality.core.jobs.outcome import judge, marks_of, outcome_of
 from finality.core.jobs.state import State
 from finality.core.jobs.unmet_terms import missed_deadline
-from finality.core.results.read_model import LatestEntry
+from finality.core.results.read_model import MAX_ROW_MESSAGE, LatestEntry
 
 __all__ = ["entries_of_state"]
 
@@ -34,4 +35,7 @@ def entries_of_state(state: State, index: int) -> Iterator[tuple[str, LatestEntr
         if is_overdue or (outcome == "EXPIRED" and missed_deadline(job, contract, job.deadline)):
             delta = {"deadline": "UNMET", **delta}
         ended = text(job.end) if job.final else ""
-        yield key, LatestEntry(job.final or index, job.phase, outcome, contract.name, delta, marks_of(job), ended)
+        word = LatestEntry(job.final or index, job.phase, outcome, contract.name, delta, marks_of(job), ended)
+        word.name, word.series, message, url = names_of(job).values()
+        word.message, word.url = message[:MAX_ROW_MESSAGE], url if job.final else ""
+        yield key, word

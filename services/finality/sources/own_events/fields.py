@@ -18,7 +18,18 @@ from math import isfinite
 from typing import Any, NoReturn
 
 from finality.core.errors import Rejected
-from finality.core.event import MAX_ATTEMPT, MAX_METRIC, MAX_REASON, MAX_TIME, MAX_WORD, PHASES, Event
+from finality.core.event import (
+    MAX_ATTEMPT,
+    MAX_MESSAGE,
+    MAX_METRIC,
+    MAX_REASON,
+    MAX_SERIES,
+    MAX_TIME,
+    MAX_URL,
+    MAX_WORD,
+    PHASES,
+    Event,
+)
 from finality.core.job_key import parse_job_key
 from finality.sources.own_events.key import same_key, shown
 from finality.sources.own_events.times import Times
@@ -46,7 +57,8 @@ _FIELDS_MEANT = {  # names that programs give to our fields, beyond what is spel
     **dict.fromkeys(("completed_at", "ended_at", "end_time", "finish", "finished", "finished_at"), "end"),
     **dict.fromkeys(("id", "job_id", "jobid", "key", "run", "run_id"), "job"),
     **dict.fromkeys(("exit_code", "duration", "values"), "metrics"),
-    **dict.fromkeys(("description", "error", "message"), "word"),
+    **dict.fromkeys(("description", "error", "error_message", "exception"), "message"),
+    **dict.fromkeys(("href", "link", "log_url", "logs", "uri"), "url"),
     **dict.fromkeys(("retries", "retry", "try", "try_number"), "attempt"),
     "tags": "labels",
 }
@@ -90,6 +102,20 @@ def _text(field: str, given: Any) -> str:
 
 def _word(field: str, given: Any) -> str:
     return clip(_text(field, given), MAX_WORD)
+
+
+def _message(field: str, given: Any) -> str:
+    return clip(_text(field, given), MAX_MESSAGE)
+
+
+def _series(field: str, given: Any) -> str:
+    return clip(_text(field, given), MAX_SERIES)
+
+
+def _url(field: str, given: Any) -> str:
+    """A URL that was cut would lead to the wrong place, so one that is too long is dropped."""
+    text = _text(field, given)
+    return text if len(text) <= MAX_URL else ""
 
 
 def _phase(field: str, given: Any) -> str:
@@ -166,9 +192,11 @@ _READERS: Mapping[str, Callable[[str, Any], Any]] = {
     "attempt": _count,
     "conditions": _each(_switch),
     "deleted": _switch,
+    "ends_children": _switch,
     "holder": _text,
     "labels": _each(_text),
     "max_attempts": _count,
+    "message": _message,
     "metrics": _each(_metric),
     "name": _text,
     "parts": _parts,
@@ -176,6 +204,8 @@ _READERS: Mapping[str, Callable[[str, Any], Any]] = {
     "reason": _reason,
     "revision": _whole,
     "revision_epoch": _whole,
+    "series": _series,
     "snapshot": _switch,
+    "url": _url,
     "word": _word,
 }

@@ -17,41 +17,22 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.selectors import SelectorIndex
 from finality.core.errors import IntegrityFault
 from finality.core.interfaces import Clock
-from finality.core.job_key import job_key
 from finality.core.notes import Followed, note_key
 from finality.core.plurals import counted
 from finality.kafka.client.read_to_end import offsets_at, start_offsets
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.open_site import OpenSite
 from finality.site.own_events import OwnEvents
-from finality.site.promises.admission import example_job
+from finality.site.promises.begun_runs import missed_job, missed_run, selectors_of
 from finality.site.promises.expected_runs import TIMETABLE, Decided, Unjudged, decided_in, moment, timetable_id
+from finality.site.promises.timetable import Timetable
 from finality.validator.expected.input_runs import InputRuns
-from finality.validator.expected.timetable import Timetable
 
 __all__ = ["Minder", "missed_job"]
 
 _HOUR = 3_600 * 10**9
 _RETIRED = 600 * 10**9  # A forced failover removes all contracts for a moment, which must not lose their progress.
 _SHOWN = 10  # missed slots that a note names
-
-
-def missed_job(contract: Contract, slot: int, over: int) -> dict[str, Any]:
-    """The event for a run that never began. over: when its grace had passed. Times in ns UTC."""
-    example = example_job(contract)
-    assert example is not None, "admission refuses such a contract"
-    source, kind, name, labels = example
-    return {
-        "job": job_key(contract.tenant, source, "expected", kind, f"{contract.name}@{moment(slot)}"),
-        "name": name,
-        "labels": labels,
-        "phase": "FAILED" if contract.target_phase != "FAILED" else "SKIPPED",
-        "reason": "NEVER_BEGAN",
-        "word": f"no run began by {moment(over)}",
-        "created": str(slot),
-        "at": str(over),
-        "slot": str(slot),
-    }
 
 
 class Minder:
@@ -96,10 +77,7 @@ class Minder:
                 continue
             self._timetables[ident] = self._resumed(ident, contract, same, decided.get(ident))
         self._retire({ident: note for ident, note in decided.items() if ident not in self._timetables})
-        tenants: dict[str, list[Contract]] = {}
-        for contract in every:
-            tenants.setdefault(contract.tenant, []).append(contract)
-        self._selectors = {tenant: SelectorIndex(rows) for tenant, rows in tenants.items()}
+        self._selectors = selectors_of(every)
         if not self._timetables:
             self.close()
         elif self._runs is None or any(known.get(ident) is not row for ident, row in self._timetables.items()):
@@ -128,7 +106,7 @@ class Minder:
                     self._unsent.append({"job": run.job, "slot": str(slot)})
         for ident, timetable in self._timetables.items():
             for slot in timetable.decide(self._runs.log_time, self._runs.blind_until):
-                event = missed_job(timetable.contract, slot, slot + timetable.grace)
+                event = missed_run(timetable, slot, self._selectors[timetable.contract.tenant])
                 self._unsent.append(event)
                 self._missed[ident] = ((slot // 10**6, event["job"]), *self._missed[ident])[:_SHOWN]
                 self._unsaid.add(ident)

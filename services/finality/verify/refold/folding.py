@@ -83,6 +83,12 @@ class Folding:
         """Whether a finished job became final before the switch to version 3."""
         return self.ageing.switch is not None and 0 < job.final <= self.ageing.switch[0]
 
+    def is_long_ago(self, time: int) -> bool:
+        """Whether a run that settled at this time counts as imported."""
+        milestones = self.ageing.milestones
+        is_before_gap = len(milestones) < 2 or time < milestones[-2][1]
+        return self.fold_version >= 3 and self.ticks and time + HOUR < self.log_time and is_before_gap
+
     def say(self, kind: str, entry: dict[str, Any], job: Job | None) -> None:
         """One entry of this step."""
         self._said.append((KINDS.index(kind), entry, job))

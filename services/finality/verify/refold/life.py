@@ -326,7 +326,8 @@ class Life:
         rest: dict[str, Any] = {"marks": job.marks, "phase": seen.phase, "stages": judgement.stages}
         if self.world.fold_version >= 3:
             rest |= {"attempts": seen.attempts, "created": _text(seen.created), "start": _text(seen.start)}
-            rest |= {field: value for field, value in self._described(job).items() if is_whole or field == "message"}
+            always = ("name", "series", "message")
+            rest |= {field: value for field, value in self._described(job).items() if is_whole or field in always}
         self.world.say("delta", {**entry, **{name: value for name, value in rest.items() if value}}, job)
 
     # -- families -----------------------------------------------------------------------------

@@ -20,6 +20,10 @@ class Orders:
 
     def give(self, job: Job, outcome: str) -> bool:
         """Give a command, or begin the wait before it. False when nothing is left to try."""
+        seen = job.evidence
+        is_dated = seen.ended and seen.reason != "NEVER_BEGAN" and not job.budgets
+        if is_dated and seen.end is not None and self.world.is_long_ago(seen.end + job.contract.settle):
+            return False
         job.rare = True
         waited, job.command = job.command == "+", ""
         contract, world = job.contract, self.world

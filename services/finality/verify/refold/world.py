@@ -39,6 +39,9 @@ class World(Protocol):
     def became_final_earlier(self, job: Job) -> bool:
         """Whether a finished job became final before the switch to version 3."""
 
+    def is_long_ago(self, time: int) -> bool:
+        """Whether a run that settled at this time counts as imported."""
+
     def say(self, kind: str, entry: dict[str, Any], job: Job | None) -> None:
         """One entry of this step."""
 

@@ -3,6 +3,7 @@
 | the record | becomes |
 | --- | --- |
 | says something of jobs | an `event` for each, or a part of a `pack` |
+| ends the children of a job | the same event in every partition, because the children may be in any |
 | is sound and says nothing of any job | nothing |
 | cannot be mapped | `rejected`: its raw bytes are the value, its headers are carried, the cause is a code in a header |
 | cannot be mapped, and is too large for one input record (it was packed) | the same in parts, each with its place |
@@ -156,7 +157,7 @@ class BatchMapper:
             else:
                 if self._rates is not None and (tenant := self._over_limit(self._rates, raw, events)):
                     self._counts["rejected"] += 1
-                    yield from self._divert(raw, session, tenant, [key_of(event) for event, _ in events])
+                    yield from self._divert(raw, session, tenant, events, key_of)
                 else:
                     taken += len(events)
                     if full := self._take(raw, session, events, most, key_of):
@@ -203,23 +204,24 @@ class BatchMapper:
         full = []
         for ordinal, (event, value) in enumerate(events):
             key = key_of(event)
-            target = self._targets.get(key)
-            if target is None:
-                target = partition_of(key.encode(), self._partitions)
+            home = self._targets.get(key)
+            if home is None:
+                home = partition_of(key.encode(), self._partitions)
                 if key == event.job:
-                    self._targets[key] = target
-            into = waiting.get(target)
-            if is_alone and into is not None:
-                full.append(_release(place, session, target))
-                into = None
-            if into is None:
-                into = waiting[target] = _Waiting(key.encode(), record.leader_epoch)
-            into.places.append((offset, ordinal))
-            into.values.append(value)
-            into.traces.append(trace)
-            into.size += len(value)
-            if is_alone or len(into.values) == most or into.size > _PACK_BYTES:
-                full.append(_release(place, session, target))
+                    self._targets[key] = home
+            for target in range(self._partitions) if event.ends_children else (home,):
+                into = waiting.get(target)
+                if is_alone and into is not None:
+                    full.append(_release(place, session, target))
+                    into = None
+                if into is None:
+                    into = waiting[target] = _Waiting(key.encode(), record.leader_epoch)
+                into.places.append((offset, ordinal))
+                into.values.append(value)
+                into.traces.append(trace)
+                into.size += len(value)
+                if is_alone or len(into.values) == most or into.size > _PACK_BYTES:
+                    full.append(_release(place, session, target))
         return full
 
     def _over_limit(self, rates: RateWindows, raw: RawRecord, events: Sequence[tuple[Event, bytes]]) -> str:
@@ -227,8 +229,10 @@ class BatchMapper:
         fits = len(raw.record.value or b"") <= self._part
         return rates.exceeded_by(raw, [event.job for event, _ in events], fits)
 
-    def _divert(self, raw: RawRecord, session: Session, tenant: str, keys: Sequence[str]) -> Iterator[Out]:
-        """The dead letter of a record over its tenant's limit. keys: the partition key of each of its events.
+    def _divert(
+        self, raw: RawRecord, session: Session, tenant: str, events: Sequence[tuple[Event, bytes]], key_of: PartitionKey
+    ) -> Iterator[Out]:
+        """The dead letter of a record over its tenant's limit.
 
         After a restart, ingest may decide differently about a record that it reads again. The letter therefore takes
         the partitions and source coordinates of the events that it replaces. The fold then keeps either the letter or
@@ -237,6 +241,7 @@ class BatchMapper:
         place, record = raw.place, raw.record
         refusal = Rejected("RATE_LIMITED", f"tenant {tenant} exceeded events_per_second")
         headers = _refusal_headers(refusal, record.headers)
+        keys = [key_of(event) for event, _ in events]
         last = {partition_of(key.encode(), self._partitions): ordinal for ordinal, key in enumerate(keys)}
         for target, ordinal in last.items():
             if target in session.waiting:

@@ -7,6 +7,7 @@ import random
 
 import pytest
 
+from finality.core.jobs.describing.in_entries import described_fields
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.state import State
 from finality.core.log.accept_blocks import LogTip
@@ -52,6 +53,13 @@ def test_no_certified_result_is_lost_or_given_twice(seed):
     }
     reported = {key: job.phase for key, job in real.jobs.items() if job.signature}
     assert {key: rebuilt.jobs[key].phase for key in reported} == reported
+    last = {row["job"]: row for row in (entry.decoded() for entry in entries) if "expected" in row}
+    for key, row in last.items():
+        job = rebuilt.jobs.get(key) or rebuilt.revive(key)
+        restored = described_fields(job) if job is not None else row
+        fields = ("name", "series", "parent", "url", "labels", "slot", *(["metrics"] if "outcome" in row else []))
+        assert all(restored[field] == row[field] for field in fields if field in row), (row, restored)
+        assert restored.get("message") == row.get("message")
     assert rebuilt.jobs.keys() <= real.jobs.keys()
     assert rebuilt.contracts.keys() == real.contracts.keys()
     for name in ("epoch", "active", "control_epoch", "control_number", "fold_version", "namespace"):

@@ -12,16 +12,20 @@ from finality.core.jobs.job_item import text
 
 __all__ = [
     "MAX_ENTRY",
+    "NAMING",
     "add_description",
     "describe_delta",
+    "described_fields",
     "fitted",
     "gains_of",
     "is_introduced",
     "message_of",
+    "names_of",
     "size_of",
 ]
 
 MAX_ENTRY = 65_536  # bytes
+NAMING = ("name", "series", "message", "url")  # the fields that commands show first
 _EXPENDABLE = ("labels", "metrics", "message", "url", "parent", "series", "name", "slot")
 
 
@@ -32,6 +36,14 @@ def message_of(job: Job) -> str:
     order, message, attempt, at = job.description.message
     is_earlier = attempt < max(job.numbered or (0,)) if attempt else NO_TIME != at < job.start
     return "" if order < job.order and (is_earlier or job.phase == "SUCCEEDED") else message
+
+
+def names_of(job: Job) -> dict[str, str]:
+    """The fields of `NAMING`, each "" if it is unknown."""
+    if job.description is None:
+        return dict.fromkeys(NAMING, "")
+    whole = job.description.whole
+    return {"name": whole.name, "series": whole.series, "message": message_of(job), "url": whole.url}
 
 
 def size_of(job: Job) -> int:
@@ -68,10 +80,22 @@ def add_description(entry: DeltaEntry | OutcomeEntry, job: Job) -> None:
         entry.labels, entry.slot, entry.message = whole.labels or None, job.description.slot, message_of(job)
 
 
+def described_fields(job: Job) -> dict[str, object]:
+    """The fields that `add_description` gives a value."""
+    entry = DeltaEntry({}, "", ("", ""), {}, {}, job.key)
+    add_description(entry, job)
+    return {field: value for field in _EXPENDABLE if (value := getattr(entry, field))}
+
+
 def describe_delta(entry: DeltaEntry, job: Job, previous: str) -> None:
     """Set the fields that every delta has, and the description if it is due. previous: the last delta's signature."""
     entry.attempts, entry.created, entry.start = job.attempts, text(job.created), text(job.start)
-    entry.message = message_of(job)
+    if job.description is not None:
+        entry.name, entry.series, entry.message = (
+            job.description.whole.name,
+            job.description.whole.series,
+            message_of(job),
+        )
     if not is_introduced(previous, gains_of(job)):
         add_description(entry, job)
 

@@ -14,8 +14,7 @@ from sys import intern
 import msgspec
 
 from finality.core.contracts.contract import Contract
-from finality.core.event import ENDED, MAX_EVENT_BYTES, fault_of, is_time, phase_rank
-from finality.core.hashing import encode
+from finality.core.event import ENDED, MAX_EVENT_BYTES, PHASES, fault_of, is_time, phase_rank
 from finality.core.job_key import is_job_key
 from finality.core.jobs.ageing.timeline import LEAP
 from finality.core.jobs.describing.description import describe
@@ -29,6 +28,7 @@ from finality.core.jobs.usual.shapes import (
     DescribedEvent,
     Pending,
     UsualEvent,
+    pending_of,
     plain_delta,
     plain_outcome,
     read_described,
@@ -39,6 +39,7 @@ from finality.core.jobs.usual.shapes import (
 __all__ = ["UsualEvents"]
 
 _MOST_GROUPS = 10_000
+_RANKS = {phase: phase_rank(phase) for phase in PHASES}
 
 
 class _Group(msgspec.Struct, gc=False):
@@ -75,34 +76,27 @@ class UsualEvents:
             number += 1
             job, moved = merged
             contract, phase = job.contract, job.phase
-            if job.flags:
-                is_done = False
-            elif phase in ENDED:
-                is_done = not (contract.settle or contract.compensations) and self._end(job, made)
-            else:
-                is_done = contract.owes_times_only and not 0 < job.deadline <= state.log_time and self._wait(job, made)
-            if not is_done:
-                self._rules.settle(job, contract, moved)
-                made += self._collect(len(made))
+            if phase in ENDED:
+                if not (contract.settle or contract.compensations or job.flags) and self._end(job, made):
+                    continue
+            elif contract.owes_times_only and not job.flags and not 0 < job.deadline <= state.log_time:
+                job.settle = 0
+                shared = self._pending.get((contract, phase)) or self._pending_in(contract, phase)
+                signature, is_whole = shared.signature, False
+                if job.description is not None:
+                    gains = gains_of(job)
+                    signature, is_whole = intern(signature + gains), not is_introduced(job.signature, gains)
+                if signature == job.signature:
+                    continue
+                entry = plain_delta(job, shared, state.log_time, state.fold_version, is_whole)
+                if len(entry) <= MAX_ENTRY:
+                    job.signature = signature
+                    state.index += 1
+                    made.append(Made(state.index, len(made), "delta", entry))
+                    continue
+            self._rules.settle(job, contract, moved)
+            made += self._collect(len(made))
         return number
-
-    def _wait(self, job: Job, made: list[Made]) -> bool:
-        """Publish the delta of a job that is not due, if it has changed. Return False to leave that to the rules."""
-        state, previous = self._state, job.signature
-        job.settle = 0
-        shared = self._pending.get((job.contract, job.phase)) or self._pending_in(job.contract, job.phase)
-        signature, is_whole = shared.signature, False
-        if job.description is not None:
-            gains = gains_of(job)
-            signature, is_whole = intern(signature + gains), not (previous and is_introduced(previous, gains))
-        if signature != previous:
-            entry = plain_delta(job, shared, state.log_time, state.fold_version, is_whole)
-            if len(entry) > MAX_ENTRY:
-                return False
-            job.signature = signature
-            state.index += 1
-            made.append(Made(state.index, len(made), "delta", entry))
-        return True
 
     def _end(self, job: Job, made: list[Made]) -> bool:
         """Make the job's outcome final at once. Return False to leave that to the rules."""
@@ -142,7 +136,7 @@ class UsualEvents:
         if revision:
             order = (1, int(epoch) if epoch else 0, place)
         else:
-            rank = phase_rank(event.phase)
+            rank = _RANKS[event.phase]
             order = (0, event.attempt, at * 16 + rank + (ENDED_PLACE if rank == 9 and state.fold_version > 1 else 0))
         return self._take(event, described, at, order)
 
@@ -228,10 +222,7 @@ class UsualEvents:
 
     def _pending_in(self, contract: Contract, phase: str) -> Pending:
         lack = self._rules.lack_of_phase(Job("", contract, phase=phase), contract)
-        parts = (lack.actual, (contract.name, contract.version), lack.delta, lack.expected)
-        shared = self._pending[contract, phase] = Pending(
-            lack.signature, *[msgspec.Raw(encode(part)) for part in parts]
-        )
+        shared = self._pending[contract, phase] = pending_of(contract, phase, lack)
         return shared
 
 

@@ -9,16 +9,19 @@ from typing import TYPE_CHECKING, Annotated, Literal
 
 import msgspec
 
+from finality.core.contracts.contract import Contract
 from finality.core.event import MAX_ATTEMPT, MAX_MESSAGE, MAX_REASON, MAX_SERIES, MAX_TIME, MAX_URL, MAX_WORD, PHASES
 from finality.core.jobs.describing.description import Description
 from finality.core.jobs.describing.in_entries import message_of
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.outcome import judge, outcome_of
+from finality.core.jobs.unmet_terms import Lack
 
 __all__ = [
     "DescribedEvent",
     "Pending",
     "UsualEvent",
+    "pending_of",
     "plain_delta",
     "plain_outcome",
     "read_described",
@@ -67,27 +70,22 @@ class DescribedEvent(UsualEvent, kw_only=True, forbid_unknown_fields=True, gc=Fa
 
 
 class Pending(msgspec.Struct, gc=False):
-    """The parts of a delta that all open plain jobs of one contract and phase share, already encoded."""
+    """What the deltas of all open plain jobs of one contract and phase share, already encoded.
+
+    Each job's `attempts` follows `actual`, its `created` follows `contract`, and its key follows `items`.
+    """
 
     signature: str
-    actual: msgspec.Raw
-    contract: msgspec.Raw
-    delta: msgspec.Raw
-    expected: msgspec.Raw
+    actual: bytes
+    contract: bytes
+    items: bytes
+    phase: bytes
 
 
-class _Delta(msgspec.Struct, omit_defaults=True, gc=False):
-    """The fields of `DeltaEntry` that a plain job has, in the order of their names."""
+class _Described(msgspec.Struct, omit_defaults=True, gc=False):
+    """The fields of a delta from `kind` on, in the order of their names."""
 
-    actual: msgspec.Raw
-    attempts: int = 0
-    cls: str | None = msgspec.field(name="class", default=None)
-    contract: msgspec.Raw | None = None
-    created: str | None = None
-    delta: msgspec.Raw | None = None
-    expected: msgspec.Raw | None = None
-    job: str | None = None
-    kind: str | None = None
+    kind: str
     labels: dict[str, str] | None = None
     message: str | None = None
     name: str | None = None
@@ -148,35 +146,64 @@ def plain_outcome(job: Job, log_time: int) -> bytes:
         contract.expected,
         job.key,
         "outcome",
+        None,
+        None,
+        None,
+        outcome_of(job, contract, delta, 0),
+        None,
+        job.phase,
+        job.reason or None,
+        None,
+        None,
+        None if start == NO_TIME else f"{start}",
+        f"{log_time}",
+        None,
+        job.word or None,
     )
-    entry.outcome, entry.phase = outcome_of(job, contract, delta, 0), job.phase
-    entry.reason, entry.word, entry.time = job.reason or None, job.word or None, f"{log_time}"
-    if start != NO_TIME:
-        entry.start = f"{start}"
     if job.description is not None:
         _describe(entry, job, job.description, is_whole=True)
     return _encode(entry)
 
 
+def pending_of(contract: Contract, phase: str, lack: Lack) -> Pending:
+    """The shared parts of a delta."""
+    return Pending(
+        lack.signature,
+        b'{"actual":' + _encode(lack.actual),
+        b',"class":"pending","contract":' + _encode((contract.name, contract.version)),
+        b',"delta":%b,"expected":%b,"job":' % (_encode(lack.delta), _encode(lack.expected)),
+        b',"kind":"delta","phase":' + _encode(phase),
+    )
+
+
 def plain_delta(job: Job, shared: Pending, log_time: int, version: int, is_whole: bool) -> bytes:
     """The delta entry of an open plain job that is not due. is_whole: it carries the job's description."""
-    entry = _Delta(shared.actual, 0, "pending", shared.contract, None, shared.delta, shared.expected, job.key, "delta")
-    entry.phase, entry.time = job.phase, f"{log_time}"
+    attempts = created = b""
+    start = NO_TIME
     if version >= 3:
         if job.created != NO_TIME:
-            entry.created = f"{job.created}"
-        if job.starts or job.numbered:
-            entry.attempts, start = job.attempts, job.start
-            entry.start = None if start == NO_TIME else f"{start}"
-        if job.description is not None:
-            _describe(entry, job, job.description, is_whole)
-    return _encode(entry)
+            created = b',"created":"' + _encode(job.created) + b'"'
+        if job.numbered:
+            attempts, start = b',"attempts":' + _encode(job.attempts), job.start
+        elif job.starts:
+            attempts, start = b',"attempts":' + _encode(len(job.starts)), job.starts[-1]
+    if job.description is not None:
+        rest = _Described("delta", phase=job.phase, start=None if start == NO_TIME else f"{start}", time=f"{log_time}")
+        _describe(rest, job, job.description, is_whole)
+        head, time, tail = b",", _encode(rest)[1:], b""
+    else:
+        head = shared.phase + (b',"time":"' if start == NO_TIME else b',"start":"' + _encode(start) + b'","time":"')
+        time, tail = _encode(log_time), b'"}'
+    return b"".join(
+        (shared.actual, attempts, shared.contract, created, shared.items, _encode(job.key), head, time, tail)
+    )
 
 
-def _describe(entry: _Delta | _Outcome, job: Job, description: Description, is_whole: bool) -> None:
+def _describe(entry: _Described | _Outcome, job: Job, description: Description, is_whole: bool) -> None:
     if description.message is not None:
         entry.message = message_of(job) or None
+    whole = description.whole
+    entry.name, entry.series = whole.name or None, whole.series or None
     if is_whole:
-        whole = description.whole
-        entry.name, entry.series, entry.labels = whole.name or None, whole.series or None, whole.labels or None
-        entry.parent, entry.url, entry.slot = whole.parent or None, whole.url or None, description.slot or None
+        entry.labels, entry.parent = whole.labels or None, whole.parent or None
+        entry.url, entry.slot = whole.url or None, description.slot or None

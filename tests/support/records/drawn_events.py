@@ -1,4 +1,4 @@
-"""The events of generated histories; see `drawn.py`."""
+"""The events of generated histories; see `histories/drawn.py`."""
 
 from __future__ import annotations
 

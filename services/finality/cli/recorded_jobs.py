@@ -1,0 +1,47 @@
+"""Internal. What `sources check` and `contracts dry-run` share: the configured event rules, and job names."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import typer
+
+from finality.cli.output import note, plain, show_table
+from finality.core.errors import DependencyError, UsageError
+from finality.settings import load_context, local_context
+from finality.sources.event_rules import RuleSettings
+
+__all__ = ["first_line", "rules_of", "show_filled"]
+
+_NO_SITE = '[sites.none.kafka]\n"bootstrap.servers" = ""'
+_LINE = 100  # characters of a message in a table
+
+
+def rules_of(ctx: typer.Context) -> RuleSettings:
+    """The settings for redaction and URLs. These commands also work without a configuration, or one without sites."""
+    config = (ctx.obj or {}).get("config")
+    try:
+        context = load_context(config)
+    except DependencyError:
+        return RuleSettings()
+    except UsageError as error:
+        try:
+            context = local_context(config, _NO_SITE)
+        except UsageError:
+            note(f"redaction and URL templates are not applied, because the configuration is invalid: {error}")
+            return RuleSettings()
+    return RuleSettings(context.redact, context.sources)
+
+
+def first_line(message: str) -> str:
+    """The start of a message, safe to print on one line."""
+    line = message.strip().partition("\n")[0].rstrip()
+    return plain(line if len(line) <= _LINE else line[: _LINE - 1] + "…")
+
+
+def show_filled(columns: Sequence[str], rows: Sequence[Mapping[str, Any]]) -> None:
+    """Print a table, without those of the columns name, series and message that no row has a value for."""
+    optional = ("name", "series", "message")
+    kept = [column for column in columns if column not in optional or any(row[column] for row in rows)]
+    show_table(kept, [[first_line(row[name]) if name == "message" else row[name] for name in kept] for row in rows])

@@ -1,0 +1,68 @@
+"""Switching to fold version 3 while events flow changes no outcome.
+
+The same source records go through a site that stays on version 2, and through one that switches at a random record and
+whose ingest notices some records later.
+"""
+
+from __future__ import annotations
+
+import json
+from random import Random
+from typing import Any
+
+from hypothesis import given
+
+from finality.core.errors import Rejected
+from finality.core.event import encode_event
+from finality.core.records import EVENT
+from finality.sources.event_rules import RuleSettings, with_rules
+from finality.sources.registry import source_by_name
+from support.histories.contracts import THEMES, Shape, contract_of
+from support.histories.drawn import seeds
+from support.histories.effort import effort
+from support.histories.small_partition import Partition
+from support.records.drawn_events import JOBS, event_of
+
+DESCRIBING = ("labels", "message", "metrics", "name", "parent", "series", "slot", "url")
+SOURCES = {fold: with_rules(source_by_name("canonical"), RuleSettings(), fold) for fold in (2, 3)}
+
+
+def results(seed: int, switch_at: int, lag: int) -> list[dict[str, Any]]:
+    """All outcomes, action requests and rejections, and the amendments that say more than a description."""
+    rng = Random(seed)
+    theme, part = rng.choice(THEMES), Partition(fold=2)
+    for name in ("one", "two"):
+        part.command(op="contract", document=contract_of(rng, name, Shape(described=0), theme))
+    has_schedules = all(contract.expect for contract in part.fold.state.contracts.values())
+    for number in range(60):
+        if number == switch_at:
+            part.command(op="fold", fold=3)
+        event = event_of(rng, Shape(described=2), JOBS[0], theme) | {"precision": "ns"}
+        event.pop("ends_children", None)  # These two rules are meant to change outcomes.
+        if not has_schedules or "trigger" in event.get("labels", ()):
+            event.pop("slot", None)
+        try:
+            mapped = SOURCES[3 if number >= switch_at + lag else 2].map(json.dumps(event).encode(), ())
+        except Rejected:
+            continue
+        part.record(EVENT, encode_event(mapped.events[0]))
+        if rng.random() < 0.3:
+            part.tick(2)
+    found: list[dict[str, Any]] = []
+    last: dict[str, dict[str, Any]] = {}
+    for entry in part.said:
+        if entry["kind"] not in ("delta", "control"):
+            ignored = (*DESCRIBING, "amends", "class", "kind", "time", "length", "position", "sha256")
+            said = {name: value for name, value in entry.items() if name not in ignored}
+            if entry["kind"] != "amendment" or said != last.get(entry["job"]):
+                found.append(said | {"kind": entry["kind"], "time": entry.get("time")})
+            if "outcome" in entry:
+                last[entry["job"]] = said
+    return found
+
+
+@effort(30)
+@given(seeds, seeds)
+def test_the_switch_changes_no_outcome(seed: int, moment: int) -> None:
+    rng = Random(moment)
+    assert results(seed, rng.randrange(50), rng.randrange(10)) == results(seed, 60, 0)
