@@ -1,6 +1,7 @@
 """Runs benches, each in a process of its own, and prints their tables. docs/EVIDENCE.md holds what counts of them.
 
     .venv/bin/python tests/bench/run.py [--json FILE] [line] [serve] [copy] [api] [parts] [sources] [neighbours] [year]
+                                        [names]
                                         [state] [recovery] [quorum] [backlog] [distance] [quiet] [growth]
 
 Without a name it runs those of the first row, which takes about a quarter of an hour on two cores: what a record costs
@@ -39,6 +40,7 @@ BENCHES = {
     "parts": "bench_parts:parts",
     "sources": "bench_sources:sources",
     "neighbours": "bench_neighbours:neighbours",
+    "names": "bench_names:names",
     "state": "run:state",
     "recovery": "bench_recovery:recovery",
     "quorum": "bench_quorum:quorum",
@@ -48,7 +50,7 @@ BENCHES = {
     "growth": "bench_growth:growth",
     "year": "bench_year:year",
 }
-USUAL = ("line", "serve", "copy", "api", "parts", "sources", "neighbours", "year")
+USUAL = ("line", "serve", "copy", "api", "parts", "sources", "neighbours", "year", "names")
 LIMIT_S = 1_800.0  # of one bench: it ends what hangs, and leaves time for slow machines
 
 
@@ -108,7 +110,7 @@ def main(words: list[str]) -> int:
         return 0
     parser = argparse.ArgumentParser(prog="bench", description=(__doc__ or "").partition("\n")[0])
     parser.add_argument(
-        "benches", nargs="*", metavar="BENCH", help=f"some of {', '.join(BENCHES)}; else the first eight"
+        "benches", nargs="*", metavar="BENCH", help=f"some of {', '.join(BENCHES)}; else the usual ones"
     )
     parser.add_argument("--json", type=Path, metavar="FILE", help="also write the ratios to this file")
     chosen = parser.parse_args(words)

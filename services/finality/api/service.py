@@ -41,6 +41,7 @@ from finality.site.jobs import history_of
 from finality.site.lag import lag_of
 from finality.site.open_site import open_site
 from finality.site.roles import statuses_of
+from finality.sources.event_rules import RuleSettings
 
 __all__ = ["ApiOptions", "ApiService"]
 
@@ -102,6 +103,7 @@ class ApiService:
             noted=options.noted,
             ticks=self._ticks,
             fleets=context.fleets,
+            rules=RuleSettings(context.redact, context.sources),
             takeovers=KeptAnswer("takeovers", self._read_takeovers, self._pool, _TAKEOVERS_S),
             letters=KeptAnswer("dead letters", self._read_letters, self._pool, 10),
         )

@@ -13,6 +13,7 @@ from finality.core.results.dead_letter import Letter
 from finality.index.read_index import IndexReader
 from finality.options import FleetOptions
 from finality.site.contracts import Applied
+from finality.sources.event_rules import RuleSettings
 
 __all__ = ["Given"]
 
@@ -25,7 +26,7 @@ class Given(NamedTuple):
     seconds. apply: the number of its command, and warnings. drills: as `past_drills` has them. takeovers: as
     `takeovers_of` has them. letters: the newest first, each with its source's topic. noted: what others say of jobs.
     ticks: the site's log time goes on by itself. fleets: of the configuration.
-    contracts_soon: like `contracts`, but gives up quickly; None if `contracts` never waits.
+    contracts_soon: like `contracts`, but gives up quickly; None if `contracts` never waits. rules: for dry runs.
     """
 
     site: str
@@ -43,3 +44,4 @@ class Given(NamedTuple):
     ticks: Callable[[], bool]
     fleets: Mapping[str, FleetOptions]
     contracts_soon: Callable[[], list[Applied]] | None = None
+    rules: RuleSettings = RuleSettings()

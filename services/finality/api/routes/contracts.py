@@ -34,6 +34,7 @@ from finality.core.errors import UsageError
 from finality.site.contracts import Applied
 from finality.site.promises.admission import faults_alone, faults_beside
 from finality.site.rehearsal import Rehearsal as Fold
+from finality.sources.event_rules import RuleSettings
 from finality.sources.files import FileRecords
 from finality.sources.reading.other_forms import shown_path
 
@@ -80,7 +81,7 @@ def contract_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         if not folding.acquire(blocking=False):
             raise TooManyRequestsException("another dry run is in progress; retry in a moment", headers=_WAIT)
         try:
-            return _rehearse(contracts, data)
+            return _rehearse(contracts, data, given.rules)
         finally:
             folding.release()
 
@@ -149,11 +150,11 @@ def _checked(contract: Contract | None, faults: Sequence[Fault]) -> CheckedContr
     )
 
 
-def _rehearse(contracts: Sequence[Contract], asked: RehearsalAsked) -> Rehearsal:
+def _rehearse(contracts: Sequence[Contract], asked: RehearsalAsked, rules: RuleSettings) -> Rehearsal:
     with TemporaryDirectory(prefix="finality-api-") as folder:
         file = Path(folder) / "events"
         file.write_text(asked.events, "utf-8")
-        fold, records = Fold(contracts), FileRecords([file], asked.source, asked.zone)
+        fold, records = Fold(contracts), FileRecords([file], asked.source, asked.zone, rules=rules)
         try:
             fold.read(records, lambda *_: None)
         except UsageError as error:
