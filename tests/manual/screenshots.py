@@ -28,7 +28,7 @@ def capture(url: str, name: str, text: str, height: int) -> None:
 def main() -> None:
     """The pictures of runs come from the quickstart. The overview needs a history, so it uses recurring jobs."""
     with tempfile.TemporaryDirectory() as folder, served_series(Path(folder)) as url:
-        capture(url, "dashboard", "billing-export", 800)
+        capture(url, "dashboard", "billing-export", 790)
     with tempfile.TemporaryDirectory() as folder, user_shell(Path(folder)) as shell:
         quickstart = Quickstart(shell)
         quickstart.follow(6)

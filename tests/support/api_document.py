@@ -16,6 +16,7 @@ from finality.api.intake.routes import intake_routes
 from finality.api.routes.alerts import alert_routes
 from finality.settings import Context
 from support.api.api_case import ApiCase
+from support.api.gate_case import GateCase
 
 __all__ = ["DOCUMENT", "api_document"]
 
@@ -30,7 +31,7 @@ def api_document() -> dict[str, Any]:
             session_routes(nobody),
             issuer_routes(nobody, None),
             intake_routes(Context(sites={}), nobody, nobody),
-            alert_routes(nobody, nobody, nobody),
+            alert_routes(nobody, nobody, GateCase().gate),
         ]
         case = ApiCase(Path(folder), (), more=more)
         with case.client() as client:

@@ -19,13 +19,14 @@ one look into each, however many jobs there are.
 from __future__ import annotations
 
 import sqlite3
+import time
 from pathlib import Path
 from urllib.parse import quote
 
 from finality.core.errors import DependencyError, Retry, UsageError
 from finality.index.said import decode_said
 
-__all__ = ["END", "PLACE_BITS", "changed_ms", "connect", "open_tables", "place_of", "words_of"]
+__all__ = ["END", "PLACE_BITS", "changed_ms", "connect", "open_tables", "order_time", "place_of", "words_of"]
 
 FORM = "3"
 PLACE_BITS = 21  # below the milliseconds of a place: tells jobs apart that changed in the same one
@@ -77,6 +78,7 @@ create table series (
 create index series_by_contract on series (tenant, contract);
 create virtual table tags using fts5 (tokens, content = '', detail = none, columnsize = 0);
 """
+_DAY_NS = 86_400 * 10**9
 _MIGRATED_AT_ONCE = 10_000
 END = "  "  # behind each key in `words`: so every character of a key begins a three
 
@@ -84,6 +86,12 @@ END = "  "  # behind each key in `words`: so every character of a key begins a t
 def place_of(changed: int, number: int) -> int:
     """Where a job stands in the order of changes. changed: ms UTC. number: index of its latest entry."""
     return max(0, min(changed, 2**42 - 1)) << PLACE_BITS | number % (1 << PLACE_BITS)
+
+
+def order_time(began: int, place: int) -> int:
+    """The time by which a run is ordered. A wrong clock must not make one run the latest for years, so a run that
+    claims to start more than a day from now counts from its latest change instead."""
+    return began if began <= time.time_ns() + _DAY_NS else changed_ms(place) * 10**6
 
 
 def words_of(key: str, text: str) -> str:
@@ -169,13 +177,13 @@ def _migrate(connection: sqlite3.Connection) -> bool:
     connection.execute("begin immediate")
     _run(connection, _COLUMNS_3)
     last = 0
-    sql = "select id, entry from entries where id > ? order by id limit ?"
+    sql = "select id, entry, place from entries join jobs using (id) where id > ? order by id limit ?"
     while rows := connection.execute(sql, (last, _MIGRATED_AT_ONCE)).fetchall():
-        found = [(number, decode_said(entry)) for number, entry in rows]
-        if any(said.search_text or said.tags for _, said in found):
+        found = [(number, decode_said(entry), place) for number, entry, place in rows]
+        if any(said.search_text or said.tags for _, said, _ in found):
             connection.execute("rollback")
             return False
-        values = [(said.began, said.state, said.took, number) for number, said in found]
+        values = [(order_time(said.began, place), said.state, said.took, number) for number, said, place in found]
         connection.executemany("update jobs set at = ?, state = ?, took = ? where id = ?", values)
         last = rows[-1][0]
     _run(connection, _TABLES_3)

@@ -15,7 +15,7 @@ from finality.core.results.achievement import Achieved, verdict_of
 from finality.core.results.read_model import LatestEntry
 from finality.index.said import Said, decode_said
 from finality.index.series_table import adopt_missed, refresh_series, series_id
-from finality.index.tables import END, place_of, words_of
+from finality.index.tables import END, order_time, place_of, words_of
 
 __all__ = [
     "END",
@@ -287,13 +287,13 @@ class IndexWriter:
 
     def _put_job(self, said: Said, kind: int, place: int, known: _Known | None) -> int:
         base, text, tags, state = self._base, said.search_text, said.tags, said.state
-        tenant = parse_job_key(said.job).tenant
+        tenant = parse_job_key(said.job).tenant if said.group or state == "missed" else ""
         if state == "missed" and not said.series:
             self._refresh_series()
             adopt_missed(base, tenant, said)
             text = said.search_text
         series = series_id(base, tenant, said.group) if said.group else None
-        values = (kind, place, said.ended, said.began, state, said.took, series, tags, text)
+        values = (kind, place, said.ended, order_time(said.began, place), state, said.took, series, tags, text)
         if known is None:
             number = base.execute(f"insert into jobs (key, {_JOB}) values (?, {_MARKS})", (said.job, *values)).lastrowid
             assert number is not None

@@ -232,3 +232,10 @@ def test_a_series_follows_runs_that_move_or_are_deleted(tmp_path: Path) -> None:
         assert states() == {"one": ["succeeded"]}
         writer.forget(0)
         assert states() == {}
+
+
+def test_a_run_with_a_wrong_clock_does_not_hide_later_failures(tmp_path: Path) -> None:
+    far = (time.time_ns() - T0) / HOUR + 24 * 365
+    index_runs(tmp_path / "i", [run_entry("a", far, series="one"), run_entry("b", 1, "VIOLATED", series="one")])
+    with closing(IndexReader(tmp_path / "i")) as reader:
+        assert reader.series(SeriesQuery(), 9)[1] == {"failed": 1}

@@ -25,7 +25,7 @@ const note = (...parts) => element('span', { class: 'place' }, parts)
 function figures({ series }) {
   const { last_run: last, next_expected: next, runs } = series
   return facts([
-    ['Status', seriesBadge(series), note('Last run ', relative(last.time))],
+    ['Status', seriesBadge(series), note(last.state === 'missed' ? 'Expected ' : 'Last run ', relative(last.time))],
     ['Success rate', series.success_rate === null ? 'No result yet' : percent(series.success_rate), element('span', { class: 'place' }, strip(runs))],
     ['Typical duration', series.typical_duration_s === null ? 'Unknown' : seconds(series.typical_duration_s), note(`Median, last ${plural(runs.length, 'run')}`)],
     ['Next run', next ? relative(next) : 'Unknown', note(next ? `${minute(next)}${series.next_basis === 'estimate' ? ', estimated' : ''}` : 'No schedule in its contract')],
