@@ -15,7 +15,7 @@ import msgspec
 
 from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED, MAX_EVENT_BYTES, PHASES, fault_of, is_time, phase_rank
-from finality.core.job_key import is_job_key
+from finality.core.job_key import MAX_KEY_BYTES, is_job_key
 from finality.core.jobs.ageing.timeline import LEAP
 from finality.core.jobs.describing.description import describe
 from finality.core.jobs.describing.in_entries import MAX_ENTRY, gains_of, is_introduced
@@ -119,7 +119,7 @@ class UsualEvents:
         state = self._state
         try:
             described = read_described(value) if state.fold_version >= 3 else None
-            event = described or read_usual(value)
+            event = read_usual(value) if described is None else described
             when, revision = event.at, event.revision
             if (when and not when.isdigit()) or (revision and not revision.isdigit()):
                 return None
@@ -127,7 +127,7 @@ class UsualEvents:
             place: int = read_digits(revision) if revision else 0
         except (msgspec.DecodeError, UnicodeDecodeError):
             return None
-        if len(value) > MAX_EVENT_BYTES or (described and described.slot and not is_time(described.slot)):
+        if len(value) > MAX_EVENT_BYTES:
             return None
         start, created, end, epoch = event.start, event.created, event.end, event.revision_epoch
         has_more_times = (start and start != when) or (created and created != when) or (end and end != when)
@@ -144,23 +144,25 @@ class UsualEvents:
         self, event: UsualEvent, described: DescribedEvent | None, at: int, order: OrderKey
     ) -> tuple[Job, bool] | None:
         """The rest of `_merge`, for a valid event. described: the same event, from fold version 3 on."""
-        state, key, slot = self._state, event.job, described.slot if described else ""
-        prefix = key.rpartition("/")[0]
+        state, key, leap = self._state, event.job, self._leap
+        prefix, _, ident = key.rpartition("/")
         group = self._groups.get(prefix) or self._group_of(prefix, key)
-        leap, log_time = self._leap, state.log_time
         if group is None or (leap is None and not self._is_quiet_until(at)):
             return None
-        job = state.jobs.get(key)
+        job, log_time = state.jobs.get(key), state.log_time
         if job is None:
-            if not self._is_new(key, group.source, at):
+            is_key = ident and len(key) <= MAX_KEY_BYTES and ident.isascii() and ident.isprintable()
+            if not is_key or not self._is_new(key, group.source, at):
                 return None
-            series = described.series if described else ""
-            contract = group.contract or self._rules.contract_of(key, event.name, event.labels or {}, series)
+            contract = group.contract or self._rules.contract_of(
+                key, event.name, event.labels or {}, described.series if described else ""
+            )
         elif job.extra is not None or job.flags or job.rivals or job.order == order:
             return None
         else:
             contract = job.contract
-        if not contract.is_simple or (slot and contract.expect is not None):
+        slot = "" if described is None else described.slot
+        if not contract.is_simple or (slot and (contract.expect is not None or not is_time(slot))):
             return None
         if leap is None and at > log_time:
             state.log_time = at
@@ -169,11 +171,14 @@ class UsualEvents:
             if time > state.source_times.get(group.source, NO_TIME):
                 state.set_source_time(group.source, time)
         if job is None:
-            job = self._open(key, contract)
+            job = Job(key, contract)
+            state.add(job)
+            if contract.deadline:
+                job.deadline = state.timers.start(state.log_time, key, DEADLINE, contract.deadline)
         else:
             state.touch(job)
             job.silent_since = 0
-        if described and (
+        if described is not None and (
             event.name or event.labels or event.parent or slot or described.series or described.message or described.url
         ):
             job.description = describe(job.description, described, order, at)
@@ -192,20 +197,13 @@ class UsualEvents:
             return False
         return not state.timers.is_due(at)
 
-    def _open(self, key: str, contract: Contract) -> Job:
-        state, job = self._state, Job(key, contract)
-        state.add(job)
-        if contract.deadline:
-            job.deadline = state.timers.start(state.log_time, key, DEADLINE, contract.deadline)
-        return job
-
     def _is_new(self, key: str, source: str, at: int) -> bool:
-        """A sound key that was never heard of, that cannot have been forgotten, and whose tenant has room."""
+        """A key that was never heard of, that cannot have been forgotten, and whose tenant has room."""
         state = self._state
         if state.tenants.limits and state.tenants.is_full(key):
             return False
         horizon = state.horizons.get(source, NO_TIME) if state.horizons else NO_TIME
-        return key not in state.tombstones and (horizon == NO_TIME or at > horizon) and is_job_key(key)
+        return key not in state.tombstones and (horizon == NO_TIME or at > horizon)
 
     def _group_of(self, prefix: str, key: str) -> _Group | None:
         """None for a key that is none."""

@@ -5,12 +5,23 @@ What is read here is less than `event.py` allows, never more; what is written ar
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import TYPE_CHECKING, Annotated, Literal
 
 import msgspec
 
 from finality.core.contracts.contract import Contract
-from finality.core.event import MAX_ATTEMPT, MAX_MESSAGE, MAX_REASON, MAX_SERIES, MAX_TIME, MAX_URL, MAX_WORD, PHASES
+from finality.core.event import (
+    ENDED,
+    MAX_ATTEMPT,
+    MAX_MESSAGE,
+    MAX_REASON,
+    MAX_SERIES,
+    MAX_TIME,
+    MAX_URL,
+    MAX_WORD,
+    PHASES,
+)
 from finality.core.jobs.describing.description import Description
 from finality.core.jobs.describing.in_entries import message_of
 from finality.core.jobs.job import NO_TIME, Job
@@ -33,6 +44,7 @@ if TYPE_CHECKING:
     _Phase = str
 else:  # the decoder gives these very texts, so all jobs share them
     _Phase = Literal[tuple(phase for phase in PHASES if phase != "UNKNOWN")]
+_Items = dict[str, str] | msgspec.Raw
 _Attempt = Annotated[int, msgspec.Meta(ge=0, le=MAX_ATTEMPT)]
 
 
@@ -101,13 +113,13 @@ class _Described(msgspec.Struct, omit_defaults=True, gc=False):
 class _Outcome(msgspec.Struct, omit_defaults=True, gc=False):
     """The fields of `OutcomeEntry` that a plain job has, in the order of their names: nobody has to sort them."""
 
-    actual: dict[str, str]
+    actual: _Items
     attempts: int
-    contract: tuple[str, str]
+    contract: msgspec.Raw
     created: str | None = None
-    delta: dict[str, str] | None = None
+    delta: _Items | None = None
     end: str | None = None
-    expected: dict[str, str] | None = None
+    expected: msgspec.Raw | None = None
     job: str | None = None
     kind: str | None = None
     labels: dict[str, str] | None = None
@@ -132,24 +144,45 @@ read_digits = msgspec.json.Decoder(Annotated[int, msgspec.Meta(le=MAX_TIME)]).de
 _encode = msgspec.json.Encoder(order="deterministic").encode
 
 
+@lru_cache(4_096)
+def _shared_of(contract: Contract) -> tuple[msgspec.Raw, msgspec.Raw, dict[str, tuple[_Items, _Items, str]]]:
+    """An outcome's `contract` and `expected`, encoded. If only the phase counts, also each phase's other results."""
+    by_phase: dict[str, tuple[_Items, _Items, str]] = {}
+    for phase in ENDED if contract.verdicts is not None else ():
+        job = Job("", contract, phase=phase)
+        actual, delta = judge(job, contract)
+        by_phase[phase] = (
+            msgspec.Raw(_encode(actual)),
+            msgspec.Raw(_encode(delta)),
+            outcome_of(job, contract, delta, 0),
+        )
+    return msgspec.Raw(_encode((contract.name, contract.version))), msgspec.Raw(_encode(contract.expected)), by_phase
+
+
 def plain_outcome(job: Job, log_time: int) -> bytes:
     """The outcome entry of an ended job without rare fields, flags or conflicting claims."""
-    contract, created, start, end = job.contract, job.created, job.start, job.end
-    actual, delta = judge(job, contract)
+    contract, created, end, starts = job.contract, job.created, job.end, job.starts
+    attempts, start = (job.attempts, job.start) if job.numbered else (len(starts), starts[-1] if starts else NO_TIME)
+    named, expected, by_phase = _shared_of(contract)
+    if by_phase:
+        actual, delta, outcome = by_phase[job.phase]
+    else:
+        actual, delta = judge(job, contract)
+        outcome = outcome_of(job, contract, delta, 0)
     entry = _Outcome(
         actual,
-        job.attempts,
-        (contract.name, contract.version),
+        attempts,
+        named,
         None if created == NO_TIME else f"{created}",
         delta,
         None if end == NO_TIME else f"{end}",
-        contract.expected,
+        expected,
         job.key,
         "outcome",
         None,
         None,
         None,
-        outcome_of(job, contract, delta, 0),
+        outcome,
         None,
         job.phase,
         job.reason or None,
