@@ -30,6 +30,7 @@ from typing import Any
 from finality.core.errors import Rejected
 from finality.core.event import Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
+from finality.sources.reading.descriptions import message_of, series_of, url_of
 from finality.sources.reading.members import members
 from finality.sources.reading.payload import clip, json_object, object_at, read_json, text_at
 from finality.sources.reading.times import iso, zone_of
@@ -110,12 +111,15 @@ class CDEvents:
             created=at if predicate == "queued" else "",
             job=self._key(name, source, text_at(subject, "id")),
             labels={"source": clip(source, 128)},
+            message=message_of(phase, text_at(content, "errors"), text_at(content, "reason")),
             name=clip(_name(content)),
             parent=self._parent(name, source, content),
             phase=phase,
             precision=precision,
             reason=reason,
+            series=series_of(_name(content)),
             start=at if predicate == "started" else "",
+            url=url_of(text_at(content, "url"), text_at(content, "uri")),
             word=word,
         )
         return Mapped((event,), unknown)

@@ -1,7 +1,9 @@
 """GitLab pipelines and jobs: webhooks, and what the API lists.
 
 Ids are those of the whole GitLab server, so they are the identity. A retried job is a new job with an id of its own;
-its pipeline goes on under the old one and may end again. A child pipeline names the pipeline that started it.
+its pipeline goes on under the old one and may end again. From fold version 3 on, that is its second attempt,
+and it ran for the duration that GitLab states, which leaves out the idle time before the retry.
+A child pipeline names the pipeline that started it.
 
 A pipeline's webhook carries its jobs; each of them is mapped, so that one kind of webhook is enough. It does not say
 when the pipeline last changed: the latest time of its jobs does. `manual` waits for a person and may do so for ever.
@@ -19,6 +21,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from copy import copy
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +30,7 @@ from msgspec.structs import replace
 from finality.core.errors import Rejected
 from finality.core.event import ENDED, Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
+from finality.sources.reading.descriptions import message_of, series_of, url_of, with_trigger
 from finality.sources.reading.documents import read_json
 from finality.sources.reading.items import first_members, map_items, rows_of
 from finality.sources.reading.other_forms import OtherForm
@@ -69,6 +73,9 @@ _API = "glab api projects/ID/pipelines"
 _HEADER = "x-gitlab-event"
 _RAILS = re.compile(r"(.+\d) (?:(UTC)|([+-]\d\d):?(\d\d))", re.ASCII)  # 2026-05-04 10:00:00 UTC
 _TIMES = ("created_at", "started_at", "finished_at")
+_TRIGGERS = {"schedule": "scheduled", "web": "manual"}
+_PAGE = re.compile(r"https?://[^/]+/(.+?)/(?:-/)?(?:pipelines|jobs)/\d+", re.ASCII)
+_CREATION = 30 * 10**9  # GitLab creates the jobs of a new pipeline within this time.
 
 
 class GitLab:
@@ -85,6 +92,9 @@ class GitLab:
 
     def __init__(self, settings: SourceSettings) -> None:
         self._keys = Keys(settings, self.name, ("pipeline", "job"))
+        self._is_version_3 = True
+        self._before_3 = copy(self)
+        self._before_3._is_version_3 = False
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
         """The X-Gitlab-Event header, an object_kind, or a pipeline or job as the API writes it."""
@@ -103,6 +113,10 @@ class GitLab:
         if type(record) is not dict:
             raise Rejected("NOT_AN_OBJECT", "the document must be a JSON object, or a page of them")
         return self._entry(record)
+
+    def map_before_3(self, value: bytes, headers: Headers) -> Mapped:
+        """Like `map`, but a pipeline has one attempt from its first start to its last end, and no trigger."""
+        return self._before_3.map(value, headers)
 
     def read(self, path: Path) -> Iterator[Reading]:
         """JSON lines, an array, or one document."""
@@ -135,7 +149,10 @@ class GitLab:
         above = self._keys.of("pipeline", parent) if parent else ""
         latest = [text_at(job, name) for job in jobs for name in _TIMES]
         labels = _labels(box, hook, ref="ref", source="source")
-        return _state(box, Event(job=key, parent=above, root=above, labels=labels, snapshot=not hook), latest)
+        found = _state(box, Event(job=key, parent=above, root=above, labels=labels, snapshot=not hook), latest)
+        if not self._is_version_3:
+            return found
+        return found._replace(events=(_described(_timed(found.events[0], box, jobs), "pipelines", box, hook),))
 
     def _job(self, box: Box, hook: Box) -> Mapped:
         key = self._key("job", box)
@@ -147,7 +164,8 @@ class GitLab:
         retries = number_text(box.get("retries_count"))
         metrics = {"retries": retries} if retries else {}
         event = Event(job=key, parent=parent, root=parent, labels=labels, metrics=metrics, snapshot=not hook)
-        return _state(box, event, [])
+        found = _state(box, event, [])
+        return found._replace(events=(_described(found.events[0], "jobs", box, hook),)) if self._is_version_3 else found
 
     def _key(self, kind: str, box: Box) -> str:
         ident = number_text(box.get("id"))
@@ -193,6 +211,45 @@ def _state(box: Box, event: Event, more: list[str]) -> Mapped:
             ),
         ),
         () if known else (f"status:{clip(word, 64)}",),
+    )
+
+
+def _timed(event: Event, box: Box, jobs: list[Box]) -> Event:
+    """A pipeline's event with its attempt and start.
+
+    A job that was created after the pipeline began is a retry. A webhook lists only the latest try of each job, so it
+    cannot tell how many retries there were. A record without jobs shows no retry at all, so its duration always counts.
+    """
+    began = max(int(event.start or 0), int(event.created or 0) + _CREATION)
+    created = (int(_time(text_at(job, "created_at"))[0] or 0) for job in jobs if event.created)
+    retries = [time for time in created if time > began]
+    if retries:
+        starts = (int(_time(text_at(job, "started_at"))[0] or 0) for job in jobs)
+        again = min((time for time in starts if time >= max(retries)), default=0)
+        is_begun = event.phase not in ("PENDING", "PAUSED") and 0 < again <= int(event.at or 0)
+        event = replace(event, attempt=2, start=str(again) if is_begun else "")
+    took = count_of(box.get("duration")) * 10**9
+    if event.end and 0 < took < int(event.end) - int(event.created or 0) and (retries or not jobs or not event.start):
+        return replace(event, start=str(int(event.end) - took))
+    return event
+
+
+def _described(event: Event, pages: str, box: Box, hook: Box) -> Event:
+    """The event with series, message, URL and trigger. pages: `pipelines` or `jobs`, as in GitLab's addresses."""
+    pipeline = box if pages == "pipelines" else object_at(box, "pipeline")
+    home = text_at(hook, "project", "web_url") or text_at(hook, "repository", "homepage")
+    built = f"{home}/-/{pages}/{number_text(box.get('id'))}"
+    url = url_of(text_at(box, "web_url"), text_at(box, "url"), built)
+    named = _PAGE.fullmatch(url)
+    project = event.labels.get("project") or (named[1] if named else "")
+    ref, source = text_at(box, "ref") or text_at(pipeline, "ref"), text_at(pipeline, "source")
+    part = event.name if pages == "jobs" else "child" if source == "parent_pipeline" else ""
+    return replace(
+        event,
+        labels=with_trigger(event.labels, _TRIGGERS.get(source, "")),
+        message=message_of(event.phase, text_at(box, "failure_reason")) if event.phase == "FAILED" else "",
+        series=series_of("@".join(filter(None, (project, ref))), part),
+        url=url,
     )
 
 

@@ -38,6 +38,7 @@ from finality.core.errors import Rejected, UsageError
 from finality.core.event import MAX_TIME, Event, phase_rank
 from finality.core.job_key import MAX_KEY_BYTES
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
+from finality.sources.reading.descriptions import series_of
 from finality.sources.reading.documents import read_lines
 from finality.sources.reading.lenient_json import text_of
 from finality.sources.reading.payload import clip
@@ -117,15 +118,15 @@ class GoogleBorg:
         return read_lines(path)
 
     def _event(self, row: list[bytes]) -> Mapped:
-        parent = name = ""
+        parent = name = series = ""
         match len(row):
             case 5:
                 time, missing, ident, code, priority = row
                 job = self._job + _digits(ident)
             case 8:
-                time, missing, ident, code, _, priority, label, _ = row
+                time, missing, ident, code, _, priority, label, logical = row
                 job = self._job + _digits(ident)
-                name = _text(label)
+                name, series = _text(label), series_of(_text(logical))
             case 13:
                 time, missing, ident, index, _, code, _, priority, *_ = row
                 parent = self._job + _digits(ident)
@@ -158,6 +159,7 @@ class GoogleBorg:
             reason=reason,
             revision=f"{(micros if micros < _AFTER else _AFTER) * 16 + rank}" if phase else "",
             root=parent,
+            series=series,
             start=at if code == b"1" else "",
             word=word,
         )

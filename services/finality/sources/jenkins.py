@@ -29,6 +29,7 @@ from msgspec.structs import replace
 from finality.core.errors import Rejected
 from finality.core.event import MAX_TIME, Event
 from finality.sources.base import Headers, Keys, Mapped, Reading, SourceSettings
+from finality.sources.reading.descriptions import message_of, series_of, url_of, with_trigger
 from finality.sources.reading.documents import read_json
 from finality.sources.reading.items import first_members, map_items, rows_of
 from finality.sources.reading.other_forms import OtherForm
@@ -49,6 +50,7 @@ _RESULTS = {
 }
 _STAGE_VIEW = {"IN_PROGRESS": "RUNNING", "PAUSED_PENDING_INPUT": "PAUSED", "QUEUED": "PENDING"}
 _PHASES = {"QUEUED": "PENDING", "STARTED": "RUNNING"}
+_CAUSES = {"TimerTriggerCause": "scheduled", "UserIdCause": "manual", "UserCause": "manual"}
 _OVER = ("COMPLETED", "FINALIZED")
 _BUILDS = ("builds", "allBuilds")
 _ADDRESS = re.compile(r"(?:\A|/)(job/.+)")
@@ -133,6 +135,7 @@ class Jenkins:
         event = Event(
             job=self._key(build, _path_of(box, "")),
             created=at if phase == "QUEUED" else "",
+            url=url_of(text_at(build, "full_url")),
             metrics={name: text for name, text in counts.items() if text},
             labels={"branch": clip(text_at(build, "scm", "branch"), 256)} if text_at(build, "scm", "branch") else {},
         )
@@ -143,7 +146,7 @@ class Jenkins:
         key = self._key(box, path)
         start = _timestamp(box.get("timestamp"))
         result, building = text_at(box, "result"), box.get("building", box.get("inProgress"))
-        event = Event(job=key, snapshot=True)
+        event = Event(job=key, labels=with_trigger({}, _trigger(box)), snapshot=True, url=url_of(text_at(box, "url")))
         if building is True or (building is None and not result and "result" in box):
             return _mapped(event, ("RUNNING", "", "STARTED"), start, start, "")
         if building is None and not result:
@@ -158,6 +161,8 @@ class Jenkins:
         event = Event(job=self._key({"number": box.get("id"), "url": href}, ""), snapshot=True)
         word = text_at(box, "status")
         start, end = _timestamp(box.get("startTimeMillis")), _timestamp(box.get("endTimeMillis"))
+        errors = (text_at(stage, "error", "message") for stage in rows_of(box, "stages"))
+        event = replace(event, message=message_of(_ending(word)[0], *errors) if word not in _STAGE_VIEW else "")
         if word in _STAGE_VIEW:
             return _mapped(event, (_STAGE_VIEW[word], "", word), start, start, "")
         return _mapped(event, _ending(word), end or start, start, end)
@@ -174,6 +179,8 @@ class Jenkins:
 def _mapped(event: Event, state: tuple[str, str, str], at: str, start: str, end: str) -> Mapped:
     phase, reason, word = state
     known = phase != "UNKNOWN" and (phase != "INCONCLUSIVE" or not word)
+    path = unquote(event.job.rpartition("/")[2])
+    job, _, number = path.rpartition("/")
     done = replace(
         event,
         attempt=1,  # a build is never run again: notifications and polls stand in one order
@@ -184,9 +191,16 @@ def _mapped(event: Event, state: tuple[str, str, str], at: str, start: str, end:
         phase=phase,
         reason=reason,
         word=word,
-        name=event.name or clip(unquote(event.job.rpartition("/")[2])),
+        name=event.name or clip(path),
+        series=series_of(job if job and number.isdigit() else path),
     )
     return Mapped((done,), () if known else (f"word:{word}",))
+
+
+def _trigger(build: Box) -> str:
+    """Whether a timer or a person started the build, if the record lists its causes."""
+    causes = (cause for action in rows_of(build, "actions") for cause in rows_of(action, "causes"))
+    return next(filter(None, (_CAUSES.get(text_at(cause, "_class").rpartition("$")[2]) for cause in causes)), "")
 
 
 def _ending(result: str) -> tuple[str, str, str]:

@@ -11,6 +11,8 @@ and the attempt is 1. Some truths are in no run event, and the facets of Airflow
   each task whose word is not success has an event with that word. It carries a revision (the event's time), so that it
   wins over the task's own events, whatever its worker's clock said. A word that is no ending is left to the task's own
   events; so is success, which Airflow says of a mapped task when its last instance succeeded.
+- *Airflow's mapped tasks.* The end of a DAG run has one state for each task id and none for its mapped instances.
+  A last event (`ends_children`) therefore ends every task of that DAG run that is still open.
 - *Airflow's interfered tasks.* Where a person sets the state of a task, Airflow's API server sends an event without the
   `airflow` facet: the task is known by its name, `DAG.task`, and the try by nothing. Its COMPLETE carries a revision
   too, for success is no last word; its FAIL counts when the DAG run ends, since the task may be cleared before.
@@ -46,7 +48,9 @@ from typing import Any, NamedTuple
 from finality.core.errors import Rejected
 from finality.core.event import MAX_ATTEMPT, Event
 from finality.sources.base import Headers, Keys, Mapped, Reading, SourceSettings
+from finality.sources.reading.descriptions import message_of, series_of, with_trigger
 from finality.sources.reading.documents import read_json
+from finality.sources.reading.lineage_facets import run_url, schedule_of
 from finality.sources.reading.members import members
 from finality.sources.reading.other_forms import OtherForm
 from finality.sources.reading.payload import clip, count_of, json_object, object_at, text_at
@@ -107,6 +111,8 @@ class _Seen(NamedTuple):
     facets: dict[str, Any]
     parent_id: str
     root_id: str
+    slot: str
+    trigger: str
 
 
 class OpenLineage:
@@ -141,7 +147,13 @@ class OpenLineage:
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """The run's event, and those of Airflow tasks. Raises `Rejected`."""
-        event = json_object(value)
+        return self._map(json_object(value), is_version_3=True)
+
+    def map_before_3(self, value: bytes, headers: Headers) -> Mapped:
+        """Like `map`, without the schedule. A user's tag `trigger` stays as it is."""
+        return self._map(json_object(value), is_version_3=False)
+
+    def _map(self, event: dict[str, Any], is_version_3: bool) -> Mapped:
         run_id = text_at(event, "run", "runId")
         if not run_id:
             raise Rejected("NO_RUN", "run.runId is missing: the event tells of no run")
@@ -155,6 +167,7 @@ class OpenLineage:
             unknown.append(f"eventType {clip(kind, 40)}")
         facets = object_at(event, "run", "facets")
         parent = object_at(facets, "parent") or object_at(facets, "parentRun")
+        slot, trigger = schedule_of(facets, at if kind == "START" else "", self._zone) if is_version_3 else ("", "")
         seen = _Seen(
             kind=kind,
             at=at,
@@ -164,11 +177,20 @@ class OpenLineage:
             facets=facets,
             parent_id=text_at(parent, "run", "runId"),
             root_id=text_at(parent, "root", "run", "runId"),
+            slot=slot,
+            trigger=trigger,
         )
         events = [self._run(seen, event)]
         words = object_at(facets, "airflowState", "tasksState")
-        if words and _TYPES.get(kind, ("",))[0] in ("SUCCEEDED", "FAILED", "CANCELLED"):
+        if kind in ("COMPLETE", "FAIL", "ABORT"):
             events += self._last_words(seen, words, unknown)
+            if (
+                is_version_3
+                and at
+                and (words or "airflowDagRun" in facets)
+                and events[0].job == self._key("run", run_id)
+            ):
+                events.append(Event(at=at, ends_children=True, job=events[0].job, precision=precision))
         return Mapped(tuple(events), tuple(unknown))
 
     def read(self, path: Path) -> Iterator[Reading]:
@@ -207,8 +229,9 @@ class OpenLineage:
             attempt=attempt,
             created=iso(text_at(instance, "queued_dttm"), self._zone)[0],
             job=job,
-            labels=labels,
+            labels=with_trigger(labels, seen.trigger),
             max_attempts=most,
+            message=message_of(phase, text_at(seen.facets, "errorMessage", "message")),
             metrics=_metrics(event),
             name=seen.name,
             parent=self._key("run", seen.parent_id),
@@ -217,7 +240,10 @@ class OpenLineage:
             reason=reason,
             revision=revision,
             root=self._key("run", seen.root_id),
+            series=series_of(seen.name),
+            slot=seen.slot,
             start=seen.at if seen.kind == "START" else "",
+            url=run_url(seen.facets),
             word=clip(seen.kind, 64),
         )
 
@@ -236,6 +262,7 @@ class OpenLineage:
                 yield Event(
                     at=seen.at,
                     job=self._key("task", f"{seen.run_id}/{task_id}"),
+                    labels=with_trigger({}, seen.trigger),
                     name=clip(f"{seen.name}.{task_id}"),
                     parent=dag_run,
                     phase=phase,
@@ -243,6 +270,8 @@ class OpenLineage:
                     reason=reason,
                     revision=seen.at or "1",
                     root=self._key("run", seen.root_id) or dag_run,
+                    series=series_of(f"{seen.name}.{task_id}"),
+                    slot=seen.slot,
                     word=word,
                 )
 

@@ -16,7 +16,7 @@ reset is the revision's epoch.
 Spellings that count alike: `WorkflowExecutionStarted`, `EVENT_TYPE_WORKFLOW_EXECUTION_STARTED`, the same without its
 prefix, and the number of the type; fields as `eventId` or `event_id`; attributes under the name of their type or as
 `attributes`. The events may stand in a bare list, the newest first, or in a file one behind the other.
-Left out: activities and children as jobs of their own (a child run has its own history); payloads are never read.
+Left out: activities and children as jobs of their own (a child run has its own history), inputs and results.
 
 Codes: those of `payload` and of job keys; NO_EVENTS (no list of events, or an empty one); NO_ID (the first event names
 no run); NO_START (the events do not begin with event 1: a page in the middle of a history says no run id); BAD_FIELD.
@@ -27,6 +27,7 @@ Source: Temporal API of July 2026, `temporal/api/history/v1/message.proto`, `enu
 
 from __future__ import annotations
 
+import base64
 import re
 from collections import Counter
 from collections.abc import Iterator
@@ -39,6 +40,7 @@ from msgspec.structs import replace
 from finality.core.errors import Rejected
 from finality.core.event import ENDED, MAX_TIME, Event
 from finality.sources.base import Headers, Keys, Mapped, Reading, SourceSettings
+from finality.sources.reading.descriptions import message_of, series_of
 from finality.sources.reading.documents import read_json
 from finality.sources.reading.members import members
 from finality.sources.reading.other_forms import OtherForm
@@ -191,6 +193,8 @@ class Temporal:
             "created": time,
             "start": time,
             "name": clip(text_at(started, "workflowType", "name")),
+            "series": series_of(text_at(started, "workflowType", "name")),
+            "slot": _slot(started),
             "labels": {name: clip(text, 256) for name, text in labels.items() if text},
             "parent": self._optional_key(text_at(started, "parentWorkflowExecution", "runId")),
             "root": self._optional_key(text_at(started, "rootWorkflowExecution", "runId")),
@@ -278,6 +282,17 @@ def _camel(box: dict[str, Any]) -> dict[str, Any]:
     }
 
 
+def _slot(started: dict[str, Any]) -> str:
+    """The time for which a Temporal schedule started the run: a JSON string, usually in base64."""
+    fields = object_at(started, "searchAttributes", "indexedFields")
+    said = text_at(fields, "TemporalScheduledStartTime")
+    try:
+        said = said or base64.b64decode(text_at(fields, "TemporalScheduledStartTime", "data")).decode("ascii")
+    except ValueError:
+        return ""
+    return iso(said.strip('"'))[0]
+
+
 def _reset(steps: list[_Step]) -> dict[str, str]:
     """The epoch of a history that a reset made; nothing for any other.
 
@@ -299,6 +314,8 @@ def _state_event(base: dict[str, Any], step: _Step) -> Event:
     if phase in ENDED and at and start and int(start) > int(at):
         start = ""  # clocks disagreed; no duration is negative
     fields = base | {"start": start, "end": at if phase in ENDED else ""}
+    texts = (text_at(step.about, "failure", "message"), text_at(step.about, "reason"))
+    fields["message"] = message_of("RETRYING" if reason == "RETRY" else phase, *texts)
     return Event(
         **fields, at=at, precision=precision, phase=phase, reason=reason, word=step.type, revision=str(step.number)
     )

@@ -29,6 +29,7 @@ class Result(NamedTuple):
     failures: Any
     adapter: dict[str, Any]
     seconds: Any
+    message: str = ""
 
 
 def is_artifact(document: dict[str, Any]) -> bool:
@@ -55,6 +56,7 @@ def results_of(document: dict[str, Any]) -> list[Result]:
                 failures=entry.get("failures"),
                 adapter=object_at(entry, "adapter_response"),
                 seconds=entry.get("execution_time"),
+                message=text_at(entry, "message") or text_at(entry, "error"),
             )
         )
     return found

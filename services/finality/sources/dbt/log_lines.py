@@ -19,6 +19,7 @@ So the setting `zone` does not matter here.
 | MainKeyboardInterrupt, an interrupted EndOfRunSummary | invocation CANCELLED |
 | NodeStart, NodeCompiling, NodeExecuting, LogStartLine, LogHookStartLine | node RUNNING |
 | NodeFinished, Log…Result, LogHookEndLine, SkippingDetails | node as its status says, see `STATUSES` |
+| RunResultError | the node's message, and no phase |
 | an end with a status that nobody knows | INCONCLUSIVE |
 
 `run_results.json` and `sources.json` are read too, see `artifacts.py`.
@@ -41,6 +42,7 @@ from finality.core.errors import Rejected
 from finality.core.event import Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.dbt.artifacts import is_artifact, results_of
+from finality.sources.reading.descriptions import message_of, series_of
 from finality.sources.reading.documents import read_json
 from finality.sources.reading.members import members
 from finality.sources.reading.other_forms import OtherForm
@@ -91,6 +93,8 @@ class Dbt:
 
     def __init__(self, settings: SourceSettings) -> None:
         self._keys = Keys(settings, self.name, ("invocation", "node"))
+        # The log does not name the project, so only the instance tells the commands of two projects apart.
+        self._commands = series_of("dbt", "" if settings.instance == "default" else settings.instance)
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
         """An object with info, an invocation id and a ts; or an artifact."""
@@ -102,6 +106,24 @@ class Dbt:
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """The event of a line that tells of a state, those of an artifact; nothing for others. Raises `Rejected`."""
         line = json_object(value)
+        return self._error(line) if text_at(line, "info", "name") == "RunResultError" else self._state(line)
+
+    def map_before_3(self, value: bytes, headers: Headers) -> Mapped:
+        """Like `map`, without the events that only carry an error text."""
+        return self._state(json_object(value))
+
+    def _error(self, line: dict[str, Any]) -> Mapped:
+        """A node's error text. A log of level info has it only in this line, which follows the results of all nodes."""
+        invocation, node = text_at(line, "info", "invocation_id"), text_at(line, "data", "node_info", "unique_id")
+        message = message_of("FAILED", text_at(line, "data", "msg"))
+        if not (invocation and node and message):
+            return NOTHING
+        at, precision = iso(text_at(line, "info", "ts"), UTC)
+        job = self._keys.of("node", f"{invocation}/{node}")
+        named = Event(at=at, job=job, message=message, name=clip(node), precision=precision, series=series_of(node))
+        return Mapped((named,))
+
+    def _state(self, line: dict[str, Any]) -> Mapped:
         if is_artifact(line):
             return self._artifact(line)
         info, data = object_at(line, "info"), object_at(line, "data")
@@ -130,11 +152,13 @@ class Dbt:
             created=at if phase == "RUNNING" else "",
             end=iso(text_at(data, "completed_at"), UTC)[0] if phase != "RUNNING" else "",
             job=self._keys.of("invocation", invocation),
+            message=message_of(phase, text_at(data, "exc")),
             metrics=_metrics((("elapsed_s", data.get("elapsed")),)),
             phase=phase,
             precision=precision,
             reason={"FAILED": "ERROR", "CANCELLED": "USER"}.get(phase, ""),
             revision="1" if phase == "CANCELLED" else "",
+            series=self._commands,
             start=at if phase == "RUNNING" else "",
             word=word,
         )
@@ -176,12 +200,14 @@ class Dbt:
                     ("rows_affected", object_at(result, "adapter_response").get("rows_affected")),
                 )
             ),
+            message=message_of(phase, text_at(result, "message")),
             name=clip(unique_id),
             parent=parent,
             phase=phase,
             precision=precision,
             reason=reason,
             root=parent,
+            series=series_of(unique_id),
             start=start,
             word=clip(word, 64),
         )
@@ -212,12 +238,14 @@ class Dbt:
                         ("rows_affected", result.adapter.get("rows_affected")),
                     )
                 ),
+                message=message_of(phase, result.message),
                 name=clip(result.unique_id),
                 parent=command,
                 phase=phase,
                 precision=precision,
                 reason=reason,
                 root=command,
+                series=series_of(result.unique_id),
                 start="" if is_backward else result.started,
                 word=clip(result.status, 64),
             )
@@ -232,6 +260,7 @@ class Dbt:
                     phase="FAILED",
                     precision=precision,
                     reason="ERROR",
+                    series=self._commands,
                     word="a node failed",
                 )
             )

@@ -50,6 +50,7 @@ def as_answer(record: dict[str, Any]) -> dict[str, Any]:
         answer["workflow_runs"] = [_renamed(record, "run_started_at")]
     if type(jobs) is list:
         run = record.get("databaseId")
+        answer["workflow_name"] = record.get("workflowName")
         answer["jobs"] = [_job(job, run) if type(job) is dict else job for job in jobs]
     return answer
 

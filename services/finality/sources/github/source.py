@@ -32,6 +32,7 @@ from finality.core.errors import Rejected
 from finality.core.event import ENDED, Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.github.command_line import MARKS, as_answer, is_from_cli
+from finality.sources.github.descriptions import described
 from finality.sources.github.words import COMMIT_STATES, DEPLOYMENT_STATES, NO_STATES, by_state, by_status
 from finality.sources.reading.documents import read_json
 from finality.sources.reading.items import first_members, map_items
@@ -125,11 +126,13 @@ class GitHub:
             if pages:
                 return self._page(body, pages)
             kind = _kind_by_shape(body)
-        mapper = self._mappers.get(kind)
-        if mapper is None:
+        if kind not in self._mappers:
             return NOTHING if NO_STATES.fullmatch(kind) else Mapped((), (f"event:{clip(kind, 64)}",))
-        event, unknown = mapper(_subject(kind, body), body)
-        return Mapped((event,), unknown)
+        return self._one(kind, _subject(kind, body), body)
+
+    def _one(self, kind: str, box: dict[str, Any], body: dict[str, Any]) -> Mapped:
+        event, unknown = self._mappers[kind](box, body)
+        return Mapped((described(event, kind, box, body),), unknown)
 
     def _page(self, body: dict[str, Any], pages: list[tuple[str, list[Any]]]) -> Mapped:
         """The lists of an answer; where it holds several, a bad entry of one loses none of the others."""
@@ -138,8 +141,7 @@ class GitHub:
         def one(entry: dict[str, Any]) -> Mapped:
             if type(entry["item"]) is not dict:
                 raise Rejected("BAD_FIELD", f"an entry of the {entry['kind']} page is no object")
-            event, unknown = self._mappers[entry["kind"]](entry["item"], body)
-            return Mapped((event,), unknown)
+            return self._one(entry["kind"], entry["item"], body)
 
         return map_items(items, one)
 

@@ -24,16 +24,21 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from copy import copy
 from pathlib import Path
 from typing import Any
+
+from msgspec.structs import replace
 
 from finality.core.errors import Rejected
 from finality.core.event import ENDED, MAX_TIME, Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.kubernetes.argo import Node, nodes_of, workflow
 from finality.sources.kubernetes.custom import foreign, is_plan
+from finality.sources.kubernetes.descriptions import error_texts, node_series, object_series, schedule_of
 from finality.sources.kubernetes.states import KINDS
 from finality.sources.kubernetes.words import MOST_ATTEMPTS, Box, State, guess
+from finality.sources.reading.descriptions import message_of, with_trigger
 from finality.sources.reading.documents import read_json
 from finality.sources.reading.items import map_items
 from finality.sources.reading.members import Members, members
@@ -65,6 +70,9 @@ class Kubernetes:
     def __init__(self, settings: SourceSettings) -> None:
         kinds = ("workflow", "workflow-node", "workflow-node-attempt", *map(str.lower, KINDS))
         self._keys = Keys(settings, self.name, kinds)
+        self._reads_schedule = True
+        self._before_3 = copy(self)
+        self._before_3._reads_schedule = False
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
         """A frame, a list, or an object: by its apiVersion, or by metadata beside a spec or status."""
@@ -90,6 +98,10 @@ class Kubernetes:
         if type(items) is list and (not kind or kind.endswith("List")):
             return self._list(record, kind[: -len("List")], items)
         return self._object(record, "")
+
+    def map_before_3(self, value: bytes, headers: Headers) -> Mapped:
+        """Like `map`, without the schedule. A user's label `trigger` stays as it is."""
+        return self._before_3.map(value, headers)
 
     def read(self, path: Path) -> Iterator[Reading]:
         """Any JSON or YAML: a watch, objects, lists. A list is given object by object."""
@@ -120,14 +132,14 @@ class Kubernetes:
             return Mapped((), (f"kind:{clip(kind, 64)}",))
         key = self._keys.of(kind_word, _ident(box, kind))
         event, unknown = self._event(box, key, state, frame)
-        return Mapped((event,), unknown)
+        return Mapped((_described(event, box, kind),), unknown)
 
     def _workflow(self, box: Box, frame: str) -> Mapped:
         ident = _ident(box, "Workflow")
         root = self._keys.of("workflow", ident)
         event, unknown = self._event(box, root, workflow(box), frame)
         nodes, missed = nodes_of(box)
-        events = [event]
+        events = [_described(event, box, "Workflow")]
         notes = [*unknown, *missed]
         for node in nodes:
             node_event, words = self._node(box, ident, root, node, frame)
@@ -139,7 +151,9 @@ class Kubernetes:
         kind = "workflow-node-attempt" if node.attempt_of else "workflow-node"
         parent = self._keys.of("workflow-node", f"{ident}/{node.attempt_of}") if node.attempt_of else root
         extra = {"parent": parent, "root": root, "name": clip(node.name), "type": node.type}
-        return self._event(box, self._keys.of(kind, f"{ident}/{node.id}"), node.state, frame, extra)
+        event, unknown = self._event(box, self._keys.of(kind, f"{ident}/{node.id}"), node.state, frame, extra)
+        series = node_series(box, node.name, is_attempt=bool(node.attempt_of))
+        return replace(event, series=series, message=message_of(event.phase, node.message)), unknown
 
     def _event(
         self, box: Box, key: str, state: State, frame: str, node: dict[str, str] | None = None
@@ -165,7 +179,8 @@ class Kubernetes:
         at, precision = _when(occurred)
         revision = number_text(metadata.get("resourceVersion"))
         ordered = revision != "" and int(revision) <= MAX_TIME
-        labels = _labels(metadata)
+        slot, trigger = schedule_of(metadata) if self._reads_schedule else ("", "")
+        labels = with_trigger(_labels(metadata), trigger)
         event = Event(
             job=key,
             at=at,
@@ -186,6 +201,7 @@ class Kubernetes:
             labels=labels | {"node_type": node["type"]} if node else labels,
             parent=node["parent"] if node else self._owner(metadata),
             root=node["root"] if node else "",
+            slot=slot,
             snapshot=not frame,
         )
         return event, tuple(unknown)
@@ -199,6 +215,11 @@ class Kubernetes:
                 if uid and _is_known(kind, text_at(owner, "apiVersion").rpartition("/")[0]):
                     return self._keys.of(kind.lower(), uid)
         return ""
+
+
+def _described(event: Event, box: Box, kind: str) -> Event:
+    message = "" if event.phase in ("PENDING", "RUNNING", "SUCCEEDED") else message_of(event.phase, *error_texts(box))
+    return replace(event, series=object_series(box, kind), message=message)
 
 
 def _is_object(found: Members) -> bool:

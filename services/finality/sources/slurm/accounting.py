@@ -38,6 +38,7 @@ from finality.core.errors import Rejected
 from finality.core.event import ENDED, Event, phase_rank
 from finality.core.job_key import MAX_KEY_BYTES, job_key
 from finality.sources.base import NOTHING, Headers, Mapped, Reading, SourceSettings
+from finality.sources.reading.descriptions import message_of, series_of
 from finality.sources.reading.documents import read_lines
 from finality.sources.reading.lenient_json import text_of
 from finality.sources.reading.members import members
@@ -230,6 +231,8 @@ class Slurm:
             reason=reason,
             word=clip(state, 64),
             name=clip(row.get("JobName", "")),
+            series="" if step else series_of(row.get("JobName", "")),
+            message=_message(state, row.get("ExitCode", "")) if phase == "FAILED" else "",
             labels=_labels(row),
             metrics=metrics,
             parent=self._key(cluster, "job", job) if step else "",
@@ -324,6 +327,11 @@ def _order(told: dict[str, _Time], phase: str, passed: int, is_certain: bool) ->
     if phase in ENDED and ended <= max(submitted, started):
         moment += _OVER
     return str((submitted or at) * (1000 if is_certain else 1)), str(16 * moment + phase_rank(phase))
+
+
+def _message(state: str, code: str) -> str:
+    """Slurm records no error text. The message of a failed job is its state and its exit code."""
+    return message_of("FAILED", f"{state}, ExitCode {code}" if code not in ("", "0:0") else state)
 
 
 def _labels(row: dict[str, str]) -> dict[str, str]:

@@ -1,0 +1,45 @@
+"""Internal. The series, message, URL and trigger of GitHub's runs, jobs, checks, deployments and commit statuses."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from msgspec.structs import replace
+
+from finality.core.event import Event
+from finality.sources.reading.descriptions import message_of, series_of, url_of, with_trigger
+from finality.sources.reading.items import rows_of
+from finality.sources.reading.payload import text_at
+
+__all__ = ["described"]
+
+_TRIGGERS = {"schedule": "scheduled", "workflow_dispatch": "manual"}
+_GROUPS = {"check_run": "checks", "check_suite": "check-suites", "status": "statuses"}
+_REPOSITORY = re.compile(r"https?://[^/]+/(?:(?:api/v3/)?repos/)?([^/]+/[^/]+)/", re.ASCII)
+_API = re.compile(r"https?://[^/]+/(?:api/v3/)?repos/", re.ASCII)
+
+
+def described(event: Event, kind: str, box: dict[str, Any], body: dict[str, Any]) -> Event:
+    """The event with its description. kind: the webhook's name; box: the object; body: the record around it."""
+    own = text_at(box, "url")  # This is the page in the output of gh, and the API endpoint everywhere else.
+    named = _REPOSITORY.match(text_at(box, "html_url") or own)
+    repository = event.labels.get("repository") or (named[1] if named else "")
+    if kind == "workflow_run":
+        parts = ["", event.name or text_at(box, "workflow_name")]
+    elif kind == "workflow_job":
+        parts = [text_at(box, "workflow_name") or text_at(body, "workflow_name"), event.name]
+    elif kind in _GROUPS:
+        parts = [_GROUPS[kind], event.name]
+    else:
+        parts = ["deployments", event.labels.get("environment") or text_at(body, "deployment", "environment")]
+    steps = [text_at(step, "name") for step in rows_of(box, "steps") if text_at(step, "conclusion") == "failure"]
+    texts = (text_at(box, "output", "title"), text_at(box, "output", "summary"), text_at(box, "description"))
+    pages = (text_at(box, name) for name in ("html_url", "log_url", "target_url", "details_url"))
+    return replace(
+        event,
+        labels=with_trigger(event.labels, _TRIGGERS.get(event.labels.get("event", ""), "")),
+        message=message_of(event.phase, *(f"Step failed: {step}" for step in steps[:1]), *texts),
+        series=series_of(repository, *parts) if parts[1] else "",
+        url=url_of(*pages, "" if _API.match(own) else own),
+    )

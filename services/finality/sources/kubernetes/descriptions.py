@@ -1,0 +1,94 @@
+"""Internal. The series, schedule and error text of a Kubernetes object.
+
+Source: Kubernetes "Well-Known Labels, Annotations and Taints"; the labels and annotations of Argo Workflows, Tekton and
+Velero.
+"""
+
+from __future__ import annotations
+
+import re
+
+from finality.sources.kubernetes.custom import is_plan
+from finality.sources.kubernetes.words import Box, conditions
+from finality.sources.reading.descriptions import series_of
+from finality.sources.reading.items import rows_of
+from finality.sources.reading.payload import number_text, object_at, text_at
+from finality.sources.reading.times import iso
+
+__all__ = ["error_texts", "node_series", "object_series", "schedule_of"]
+
+_DEFINITIONS = (  # Labels that name what an object is a run of, the most specific first.
+    "workflows.argoproj.io/cron-workflow",
+    "workflows.argoproj.io/workflow-template",
+    "workflows.argoproj.io/cluster-workflow-template",
+    "tekton.dev/pipeline",
+    "tekton.dev/task",
+    "velero.io/schedule-name",
+)
+_SLOTS = ("batch.kubernetes.io/cronjob-scheduled-timestamp", "workflows.argoproj.io/scheduled-time")
+_MINUTES = re.compile(r"-\d{8,10}\Z", re.ASCII)  # A CronJob appends the scheduled time to the name of each Job.
+_ERRORS = (
+    ("message",),
+    ("errorMessage",),
+    ("error",),
+    ("failureReason",),
+    ("applicationState", "errorMessage"),
+    ("reconciliationStatus", "error"),
+    ("currentState", "message"),
+    ("state", "message"),
+)
+
+
+def object_series(box: Box, kind: str) -> str:
+    """The namespace and what the object is a run of. Pods have a series of their own, so that no run counts twice."""
+    metadata = object_at(box, "metadata")
+    name, namespace = text_at(metadata, "name"), text_at(metadata, "namespace")
+    stem = text_at(metadata, "generateName").rstrip("-.")
+    owners = rows_of(metadata, "ownerReferences")
+    if kind == "Pod":
+        job = next((text_at(owner, "name") for owner in owners if text_at(owner, "kind") == "Job"), "")
+        stem = _MINUTES.sub("", job) or stem or ("" if owners else name)
+        return series_of(namespace, stem, "pod") if stem else ""
+    labels = object_at(metadata, "labels")
+    names = (
+        *(text_at(owner, "name") for owner in owners if is_plan(text_at(owner, "kind"))),
+        *(text for label in _DEFINITIONS if labels and (text := text_at(labels, label)) != name),
+        text_at(box, "spec", "workflowTemplateRef", "name"),
+        stem,
+        name,
+    )
+    found = next(filter(None, names), "")
+    return series_of(namespace, found, text_at(labels, "tekton.dev/pipelineTask")) if found else ""
+
+
+def node_series(workflow: Box, name: str, is_attempt: bool) -> str:
+    """The workflow's series and the step, without the loop item or try number that Argo appends in parentheses."""
+    own, step = text_at(workflow, "metadata", "name"), name.partition("(")[0]
+    if own and (step == own or step.startswith(own + ".")):
+        step = step[len(own) + 1 :] or "entrypoint"
+    series = object_series(workflow, "Workflow")
+    return series_of(series, step, "attempt" if is_attempt else "") if series else ""
+
+
+def schedule_of(metadata: Box) -> tuple[str, str]:
+    """The slot and the trigger, or "" for each."""
+    notes = object_at(metadata, "annotations")
+    if text_at(notes, "cronjob.kubernetes.io/instantiate") == "manual":
+        return "", "manual"
+    slot = next((time for name in _SLOTS if name in notes and (time := iso(text_at(notes, name))[0])), "")
+    return slot, "scheduled" if slot else ""
+
+
+def error_texts(box: Box) -> list[str]:
+    """The texts in which an object may say what went wrong, the most specific first."""
+    status = object_at(box, "status")
+    true, false = conditions(status, "True"), conditions(status, "False")
+    rows = [row for name, row in true.items() if name.endswith(("Failed", "DisruptionTarget"))]
+    rows += [false[name] for name in ("Succeeded", "Complete", "Completed") if name in false]
+    texts = [*(text_at(status, *path) for path in _ERRORS), *(text_at(row, "message") for row in rows)]
+    containers = (*rows_of(status, "initContainerStatuses"), *rows_of(status, "containerStatuses"))
+    ends = [object_at(container, "state", "terminated") for container in containers]
+    for end in sorted(ends, key=lambda end: text_at(end, "reason") != "OOMKilled"):  # The kill explains other exits.
+        if number_text(end.get("exitCode")) not in ("", "0"):
+            texts += (text_at(end, "message"), text_at(end, "reason"))
+    return texts + [text_at(row, "reason") for row in rows]

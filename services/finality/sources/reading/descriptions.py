@@ -1,0 +1,37 @@
+"""Internal. Helpers for the fields that tell people which job an event is about: series, message, URL and trigger."""
+
+from __future__ import annotations
+
+from finality.core.event import MAX_SERIES, MAX_URL, TRIGGER
+from finality.sources.reading.payload import clip
+
+__all__ = ["MAX_ERROR_TEXT", "message_of", "series_of", "url_of", "with_trigger"]
+
+# Longer than an event's message, because masks must see a secret whole before `event_rules.py` cuts the text.
+MAX_ERROR_TEXT = 8_192
+_TROUBLE = frozenset(("FAILED", "RETRYING", "CANCELLED", "INCONCLUSIVE"))
+
+
+def series_of(*parts: str) -> str:
+    """The parts that are known, joined by slashes."""
+    return clip("/".join(filter(None, parts)), MAX_SERIES)
+
+
+def message_of(phase: str, *texts: str) -> str:
+    """The first text that is not blank, if the phase means that something went wrong."""
+    if phase not in _TROUBLE:
+        return ""
+    return clip(next(filter(None, map(str.strip, texts)), ""), MAX_ERROR_TEXT)
+
+
+def url_of(*addresses: str) -> str:
+    """The first HTTP or HTTPS address that fits into an event."""
+    for address in addresses:
+        if address.startswith(("https://", "http://")) and len(address) <= MAX_URL and address.isprintable():
+            return address
+    return ""
+
+
+def with_trigger(labels: dict[str, str], trigger: str) -> dict[str, str]:
+    """The labels with `trigger`, if it is known. The scheduler's record overrides a user's label of that name."""
+    return labels | {TRIGGER: trigger} if trigger else labels
