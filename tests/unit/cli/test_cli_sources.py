@@ -162,7 +162,7 @@ def test_the_table_for_people_is_whole(tmp_path: Path) -> None:
     assert done.code == 0
     lines = done.out.splitlines()
     assert "…" not in done.out
-    assert lines[0].split() == ["job", "name", "attempt", "phase", "reason", "word"]
+    assert lines[0].split() == ["job", "name", "series", "attempt", "phase", "reason", "word"]
     assert len(lines) == 1 + 20
     assert all("SUCCEEDED" in line or "FAILED" in line for line in lines[1:])
     assert "51 jobs (FAILED 6, SUCCEEDED 45); 20 shown" in done.err

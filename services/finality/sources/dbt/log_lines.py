@@ -119,9 +119,19 @@ class Dbt:
         if not (invocation and node and message):
             return NOTHING
         at, precision = iso(text_at(line, "info", "ts"), UTC)
-        job = self._keys.of("node", f"{invocation}/{node}")
-        named = Event(at=at, job=job, message=message, name=clip(node), precision=precision, series=series_of(node))
-        return Mapped((named,))
+        parent, resource = self._keys.of("invocation", invocation), text_at(line, "data", "node_info", "resource_type")
+        event = Event(
+            at=at,
+            job=self._keys.of("node", f"{invocation}/{node}"),
+            labels={"resource": clip(resource, 128)} if resource else {},
+            message=message,
+            name=clip(node),
+            parent=parent,
+            precision=precision,
+            root=parent,
+            series=series_of(node),
+        )
+        return Mapped((event,))
 
     def _state(self, line: dict[str, Any]) -> Mapped:
         if is_artifact(line):

@@ -331,7 +331,9 @@ def _order(told: dict[str, _Time], phase: str, passed: int, is_certain: bool) ->
 
 def _message(state: str, code: str) -> str:
     """Slurm records no error text. The message of a failed job is its state and its exit code."""
-    return message_of("FAILED", f"{state}, ExitCode {code}" if code not in ("", "0:0") else state)
+    if code not in ("", "0:0"):
+        return message_of("FAILED", f"{state}, ExitCode {code}")
+    return "" if state == "FAILED" else state
 
 
 def _labels(row: dict[str, str]) -> dict[str, str]:

@@ -35,7 +35,7 @@ def test_every_made_run_ends_as_its_table_says_in_any_order(source: OpenLineage)
             job: row["expected"] for job, row in rows.items()
         }, order
         assert not any(state.phase == "CONFLICT" for state in states.values()), order
-    assert {(event.job, event.name) for event in mapped.events} == {
+    assert {(event.job, event.name) for event in mapped.events if not event.ends_children} == {
         (job, f"{row['namespaces']}.{row['jobs']}") for job, row in rows.items()
     }
 
@@ -136,7 +136,9 @@ def test_the_last_word_wins_over_a_complete_from_a_worker_whose_clock_is_ahead(s
 
 def test_open_words_and_words_nobody_knows_end_no_task(source: OpenLineage) -> None:
     mapped = source.map(dag_end("FAIL", 9, a="running", b="up_for_retry", c=None, d="levitating", e=5), ())
-    assert [event.job for event in mapped.events] == [RUN + "dag-run"]
+    assert [(event.job, event.ends_children) for event in mapped.events] == [
+        (RUN + "dag-run", ends) for ends in (False, True)
+    ]
     assert mapped.unknown == ("task state levitating",)
 
 

@@ -24,7 +24,9 @@ AIRFLOW, DBT = (DATA / "producers" / f"{name}.ndjson.gz" for name in ("airflow",
 def told(events: list[Event]) -> dict[str, State]:
     """States by the last part of a job's name, and its map index."""
     names = {
-        event.job: event.name.split(".", 1)[1] + event.job.partition("%5B")[2].partition("%5D")[0] for event in events
+        event.job: event.name.split(".", 1)[1] + event.job.partition("%5B")[2].partition("%5D")[0]
+        for event in events
+        if not event.ends_children
     }
     return {names[job]: state for job, state in reduce_events(events).items()}
 

@@ -70,13 +70,18 @@ def test_times_and_figures_of_each_node_are_those_of_the_table(states: dict[str,
         assert state.attempts == 1
 
 
-def test_the_7_lines_after_a_nodes_end_with_status_none_say_nothing(source: Dbt, mapped: MappedFile) -> None:
+def test_the_7_lines_after_a_nodes_end_with_status_none_give_at_most_a_message(source: Dbt, mapped: MappedFile) -> None:
     late: Counter[str] = Counter()
     for number, reading in enumerate(source.read(LOGS), 1):
         line = json.loads(reading.value)
         if line["data"].get("node_info", {}).get("node_status") == "None":
             late[line["info"]["name"]] += 1
-            assert mapped.lines[number] == NOTHING
+            if line["info"]["name"] == "RunResultError":
+                assert [(one.phase, one.message) for one in mapped.of_line(number)] == [
+                    ("", line["data"]["msg"].strip())
+                ]
+            else:
+                assert mapped.lines[number] == NOTHING
     assert late == {"RunResultError": 3, "RunResultFailure": 2, "SQLCompiledPath": 2}
 
 

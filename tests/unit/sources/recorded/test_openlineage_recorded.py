@@ -74,7 +74,8 @@ def test_no_run_is_in_conflict(states: dict[str, State]) -> None:
 def test_names_and_parents_are_those_of_the_table(mapped: MappedFile, table: dict[str, dict[str, str]]) -> None:
     rows = {openlineage_job(row): row for row in table.values()}
     for event in mapped.events:
-        assert event.name == f"{rows[event.job]['namespaces']}.{rows[event.job]['jobs']}"
+        named = f"{rows[event.job]['namespaces']}.{rows[event.job]['jobs']}"
+        assert event.name == event.series == ("" if event.ends_children else named)
     told = {(event.job, event.parent) for event in mapped.events if event.parent}
     assert told == {(job, RUN + row["parent_runId"]) for job, row in rows.items() if row["parent_runId"]}
 
