@@ -125,7 +125,7 @@ def test_a_log_without_its_beginning_is_named_at_the_start(case: Callable[..., C
     work = Workload(borg_rows(200))
     here = case(log_time="events")  # so that no hour ends meanwhile, and no state is flushed
     load = here.feed_load(work, each=2)
-    _running(here, load).stop()
+    _running(here, load).kill()  # A clean stop would save the state.
     log = _Log(here)
     log.cut_front(1, 3)
     before = end_offsets(here.kafka, log.name)
@@ -200,7 +200,7 @@ def test_a_log_that_lost_what_nobody_had_seen_is_written_again_the_same(case: Ca
     load = here.feed_load(work, each=4)
     first = _running(here, load)
     here.await_outcomes(work, load)
-    first.stop()
+    first.kill()
     log = _Log(here)
     saved = log.records()
     tips = log.tips()

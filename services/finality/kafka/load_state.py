@@ -27,7 +27,7 @@ from finality.core.log.genesis import decode_genesis
 from finality.core.names import PLAIN_TOPICS, Names
 from finality.core.quorum.check_state import check_input, commit_of, covers_deleted, find_block, restore_state
 from finality.core.quorum.replica import AcceptedBlock, Replica, Start
-from finality.core.quorum.state_topic import CommitRecord, Contents
+from finality.core.quorum.state_topic import MARKER, CommitRecord, Contents
 from finality.core.records import KIND, SEED, Record
 from finality.core.results.plain_record import index_of
 from finality.kafka.client.connection import KafkaSettings
@@ -43,6 +43,7 @@ __all__ = [
     "accepted_of",
     "begins_with_seed",
     "certified_state",
+    "is_being_seeded",
     "plain_tails",
     "recover",
     "stranded_partitions",
@@ -202,6 +203,14 @@ def begins_with_seed(settings: KafkaSettings, names: Names, partition: int) -> b
     """The site was, or is being, begun with a verified state (`kafka/setup/seed_site.py`)."""
     first = first_record(settings, names.topic("input"), partition)
     return first is not None and (KIND, SEED) in first.headers
+
+
+def is_being_seeded(settings: KafkaSettings, names: Names, partition: int) -> bool:
+    """A seed has begun, and no flush was ever committed. The last record of every flush is its commit record."""
+    if not begins_with_seed(settings, names, partition):
+        return False
+    state = last_records(settings, names.topic("state"), partition, 1, "read_committed")
+    return not state or state[0].key != MARKER
 
 
 def plain_tails(settings: KafkaSettings, names: Names, partitions: Iterable[int]) -> dict[int, dict[str, int]]:

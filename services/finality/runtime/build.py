@@ -24,7 +24,7 @@ from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.kafka.client.reader import KafkaReader
 from finality.kafka.client.transaction import KafkaTransactionSink
 from finality.kafka.copy_start import Resume, resume_copy
-from finality.kafka.load_state import LoadedReplica, accepted_of, recover
+from finality.kafka.load_state import LoadedReplica, accepted_of, is_being_seeded, recover
 from finality.kafka.setup import create_topics as admin
 from finality.kafka.setup.rights import missing_rights, refuse_missing, required_rights
 from finality.kafka.setup.seed_site import Seeder, Side
@@ -145,6 +145,10 @@ def require_copy(site: OpenSite, partitions: list[int]) -> None:
         if end == 0:
             raise DependencyError(
                 f"partition {partition} of site {site.name} is still empty; waiting for its copier to fill it"
+            )
+        if is_being_seeded(site.kafka, site.names, partition):
+            raise DependencyError(
+                f"partition {partition} of site {site.name} is being initialised; waiting for its copier"
             )
 
 

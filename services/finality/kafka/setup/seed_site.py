@@ -35,10 +35,10 @@ from finality.core.quorum.state_topic import MARKER, CommitRecord, Held, encode_
 from finality.core.records import COPY, KIND, SEED, CopyMark, Out, Record, encode_copy
 from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings, open_admin
-from finality.kafka.client.read_to_end import end_offsets, first_record, last_records, read_to_end, start_offsets
+from finality.kafka.client.read_to_end import end_offsets, first_record, read_to_end, start_offsets
 from finality.kafka.client.transaction import KafkaTransactionSink
 from finality.kafka.client.watch import ask
-from finality.kafka.load_state import begins_with_seed, verified_state
+from finality.kafka.load_state import is_being_seeded, verified_state
 from finality.kafka.log_head import log_head
 from finality.kafka.setup.rights import require_rights
 from finality.kafka.setup.seed_log import LogCopy, Side
@@ -99,15 +99,11 @@ class Seeder:
         if not cut:
             return []
         ends = [end_offsets(target.settings, target.names.topic(kind), cut) for kind in _KINDS]
-        return [one for one in cut if not any(end[one] for end in ends) or self._is_cut_off(one)]
-
-    def _is_cut_off(self, partition: int) -> bool:
-        """A seed began here, and no flush was ever committed. The last record of every flush is its commit record."""
-        target = self._target
-        if not begins_with_seed(target.settings, target.names, partition):
-            return False
-        state = last_records(target.settings, target.names.topic("state"), partition, 1, "read_committed")
-        return not state or state[0].key != MARKER
+        return [
+            one
+            for one in cut
+            if not any(end[one] for end in ends) or is_being_seeded(target.settings, target.names, one)
+        ]
 
     def _seed(self, partition: int) -> int:
         """The position that the target begins with, 0 when somebody else was faster."""
