@@ -43,6 +43,8 @@ _SHOWN = 5  # open jobs of a contract whose probe fails
 _NEAR = 1_000  # log records; a follower that is not further behind has caught up
 _MOST_VERSIONS = 20_000
 _FRESH_S = 20.0
+_SOON_S = 2.0
+_CONTROL = b'"kind":"control"'
 _PATIENCE_S = 5.0  # for the first answer
 
 
@@ -92,6 +94,7 @@ class Validator:
         self.tells = False
         self._unjudged = 0  # by earlier minders
         self._look_at = 0.0
+        self._is_outdated = False  # the kept contracts
         self._drifting: set[str] = set()  # those that people were told of
 
     @property
@@ -138,7 +141,11 @@ class Validator:
 
     def _take_inbox(self) -> None:
         while self._inbox.entries:
-            self._drift.heard(self._inbox.entries.popleft(), self._clock.wall_ns())
+            entry = self._inbox.entries.popleft()
+            self._drift.heard(entry, self._clock.wall_ns())
+            if _CONTROL in entry:  # A contract may have changed, and its schedule counts from when it is first seen.
+                self._is_outdated = True
+                self._look_at = min(self._look_at, time.monotonic() + _SOON_S)
         if self._starts != self._inbox.starts:  # The index started over, so alerts resume from the saved position.
             self._starts = self._inbox.starts
             self._stand_by()
@@ -195,6 +202,9 @@ class Validator:
             self._alerting.broken(self._problems.problem("DRIFT", owing[job]))
         self._drifting = set(drifting)
         self._alerting.only("DRIFT", self._drifting)
+        if self._is_outdated:
+            self._is_outdated = False
+            self._contracts.forget()
         try:
             contracts = self._contracts(_PATIENCE_S)
         except FinalityError:
