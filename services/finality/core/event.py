@@ -17,6 +17,7 @@ from finality.core.errors import Rejected
 from finality.core.job_key import is_job_key
 
 __all__ = [
+    "DELAYED",
     "ENDED",
     "MAX_EVENT_BYTES",
     "MAX_MESSAGE",
@@ -50,6 +51,7 @@ MAX_METRIC = 40  # characters of a metric's value
 MAX_SERIES = 256
 MAX_MESSAGE = 1_024
 MAX_URL = 1_024
+DELAYED = "finality.delayed"  # the label of an ending that waited in Kafka for ingest
 TRIGGER = "trigger"  # the label that says why a run started: scheduled, manual or backfill
 UNSCHEDULED = ("manual", "backfill")
 _REASON = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_")

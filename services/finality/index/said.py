@@ -112,7 +112,8 @@ class Said(msgspec.Struct, gc=False):
 
     def inherit(self, earlier: Said) -> bool:
         """Take the descriptive fields that this entry omits from an earlier one. Returns whether there were any."""
-        names = [name for name in _KEPT if not getattr(self, name) and getattr(earlier, name)]
+        kept = (*_KEPT, "time") if self.kind == "amendment" else _KEPT  # The time is that of the amended outcome.
+        names = [name for name in kept if not getattr(self, name) and getattr(earlier, name)]
         for name in names:
             setattr(self, name, getattr(earlier, name))
         self.inherited += tuple(names)

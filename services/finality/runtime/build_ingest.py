@@ -89,7 +89,7 @@ def ingest_of(
         clock,
         probe if probe is not None else NoStepHook(),
         keys,
-        IngestOptions(rates=rates),
+        IngestOptions(rates=rates, marks_delays=FoldSwitch(site).is_done),
         roles=Roles(site.home, control, roles, others, is_open_at(site), origin is not None, reads_packs_at(site)),
         watch=reader,
         log=SERVICE_LOG,

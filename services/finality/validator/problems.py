@@ -13,6 +13,7 @@ from itertools import takewhile
 from finality.alerting.problem import ENDINGS, Problem
 from finality.alerting.service import Alerting
 from finality.core.contracts.contract import AlertRules, Compensation, Contract
+from finality.core.event import DELAYED
 from finality.core.job_key import parse_job_key
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader, Row
@@ -131,7 +132,7 @@ class Problems:
 
     def _is_old(self, said: Said) -> bool:
         """Its outcome may have waited for the settle window and for actions. A missed run is never imported."""
-        if not said.end or not said.time or said.reason == "NEVER_BEGAN":
+        if not said.end or not said.time or said.reason == "NEVER_BEGAN" or DELAYED in said.labels:
             return False
         contract = self._contract(said)
         waited = 0 if contract is None else (contract.settle or 0) + sum(map(_longest_wait, contract.compensations))

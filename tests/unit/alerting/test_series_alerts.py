@@ -46,6 +46,14 @@ class Site:
         index_runs(self._path, [{**entry, "time": str(self.case.now * 10**6)}], self._number)
         self._problems.step()
 
+    def amends(self, series, ago):
+        """The run that ended last, `ago` ms before now, turns out to have failed."""
+        hour = (self.case.now - ago - MINUTE - T0 // 10**6) / HOUR
+        entry = run_entry(f"run-{self._number}", hour, "VIOLATED", series=series, contract=NONE, kind="amendment")
+        self._number += 1
+        index_runs(self._path, [entry], self._number)
+        self._problems.step()
+
     def sent(self, after=5_000):
         """The webhook's notifications since the last call."""
         self.case.run(after, max(1_000, after // 10))
@@ -170,6 +178,24 @@ def test_imported_history_pages_nobody_but_events_delayed_by_an_outage_do(site):
     here.ends("delayed", "VIOLATED", ago=4 * HOUR)
     here.ends("history", "VIOLATED", ago=7 * HOUR)
     assert here.sent() == [("opened", "1 run of delayed (acme) ended VIOLATED")]
+
+
+def test_an_amendment_is_history_only_if_its_run_was_imported(site):
+    here = site()
+    here.case.now += 400 * HOUR
+    here.ends("imported", "SATISFIED", ago=6 * HOUR)
+    here.amends("imported", ago=6 * HOUR)
+    here.ends("live", "SATISFIED")
+    here.case.now += 6 * HOUR
+    here.amends("live", ago=6 * HOUR)
+    assert here.sent() == [("opened", "1 run of live (acme) ended VIOLATED")]
+
+
+def test_a_failure_that_waited_for_ingest_pages(site):
+    here = site()
+    here.case.now += 400 * HOUR
+    here.ends("etl", "VIOLATED", ago=6 * HOUR, labels={"finality.delayed": "true"})
+    assert here.sent() == [("opened", "1 run of etl (acme) ended VIOLATED")]
 
 
 @pytest.mark.parametrize("kind", ["pagerduty", "alertmanager", "slack", "webhook", "teams"])

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from hashlib import sha256
 
 from finality.core.contracts.contract import Compensation, Contract
-from finality.core.event import ENDED, Answer
+from finality.core.event import DELAYED, ENDED, Answer
 from finality.core.jobs.entries import CommandEntry, Entry
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.state import State
@@ -110,6 +110,8 @@ def _is_imported(state: State, job: Job, contract: Contract) -> bool:
     if state.fold_version < 3 or state.parameters.log_time != "ticks" or (job.extra is not None and job.extra.budgets):
         return False
     if job.phase not in ENDED or job.end == NO_TIME or job.reason == "NEVER_BEGAN":
+        return False
+    if job.description is not None and DELAYED in job.description.whole.labels:
         return False
     earlier = [time for _, time in state.timeline.milestones[-2:-1]]
     return job.end + contract.settle < min([state.log_time - _HOUR, *earlier])

@@ -22,7 +22,8 @@ class Orders:
         """Give a command, or begin the wait before it. False when nothing is left to try."""
         seen = job.evidence
         is_dated = seen.ended and seen.reason != "NEVER_BEGAN" and not job.budgets
-        if is_dated and seen.end is not None and self.world.is_long_ago(seen.end + job.contract.settle):
+        is_old = is_dated and seen.end is not None and self.world.is_long_ago(seen.end + job.contract.settle)
+        if is_old and "finality.delayed" not in job.description.labels:
             return False
         job.rare = True
         waited, job.command = job.command == "+", ""

@@ -39,6 +39,7 @@ from finality.core.log.control_topic import ControlLog
 from finality.core.records import Headers
 from finality.sources.base import Source
 from finality.workers.ingest.commits import Commits
+from finality.workers.ingest.delays import Delays
 from finality.workers.ingest.map_batch import BatchMapper, Out, PartitionKey, Session, by_job, by_root
 from finality.workers.ingest.rate_windows import RateWindows
 
@@ -49,13 +50,15 @@ _ASK_NS = 2_000_000_000  # between two questions whether there may be packs
 
 class IngestOptions(NamedTuple):
     """batch: records of one poll. silence_s: without acknowledgement before that is said. part: bytes of a rejected
-    record's value that fit into one input record. rates: the events per second of each tenant that has a limit."""
+    record's value that fit into one input record. rates: the events per second of each tenant that has a limit.
+    marks_delays: whether the site knows the label that `Delays` adds."""
 
     batch: int = 2_000
     poll_s: float = 0.1
     silence_s: float = 10.0
     part: int = 1_048_576
     rates: Mapping[str, float] = {}
+    marks_delays: Callable[[], bool] = lambda: False
 
 
 class Roles(NamedTuple):
@@ -118,7 +121,10 @@ class Ingest:
         self._asked_at = -_ASK_NS
         self.counts: Counter[str] = Counter()
         self._rates = RateWindows(self._options.rates)
-        self._mapper = BatchMapper(partitions, choose, dict(keys or {}), self._options.part, self.counts, self._rates)
+        delays = Delays(clock.wall_ns, self._options.marks_delays)
+        self._mapper = BatchMapper(
+            partitions, choose, dict(keys or {}), self._options.part, self.counts, self._rates, delays
+        )
 
     def step(self) -> int:
         """Read a batch, or go on with the one at hand: map, append, wait a little for acknowledgements, commit.

@@ -43,6 +43,7 @@ from finality.core.records import (
     encode_source,
 )
 from finality.sources.base import Source
+from finality.workers.ingest.delays import Delays
 from finality.workers.ingest.rate_windows import RateWindows
 
 __all__ = ["BatchMapper", "Out", "PartitionKey", "Session", "by_job", "by_root"]
@@ -115,8 +116,10 @@ class BatchMapper:
         part: int,
         counts: Counter[str],
         rates: RateWindows | None = None,
+        delays: Delays | None = None,
     ) -> None:
         self._rates = rates if rates is not None and rates.rates else None
+        self._delays = delays
         self._partitions = partitions
         self._choose = choose
         self._keys = keys
@@ -191,6 +194,8 @@ class BatchMapper:
             raise Rejected("SOURCE_FAILED", f"{source.name}: {type(error).__name__}") from error
         if mapped.unknown:
             self._counts["unknown"] += len(mapped.unknown)
+        if self._delays is not None and self._delays.has_waited(record.timestamp):
+            return [self._delays.marked(event, encoded, record.timestamp) for event, encoded in events]
         return events
 
     def _take(

@@ -196,6 +196,12 @@ def test_a_run_that_an_outage_delayed_still_requests_its_action() -> None:
     assert kinds(part.event("FAILED", key(2), at=START - HOUR))[-1] == "outcome"
 
 
+def test_a_run_that_waited_for_ingest_still_requests_its_action() -> None:
+    part = LongPartition(RERUN)
+    assert kinds(part.event("FAILED", at=START - 5 * HOUR, labels={"finality.delayed": "true"}))[-1] == "command"
+    assert kinds(part.event("FAILED", key(2), at=START - 5 * HOUR))[-1] == "outcome"
+
+
 def test_a_contract_without_the_new_fields_keeps_its_version() -> None:
     old, new = (LongPartition(fold=fold).contract({"selector": {"job": "n*"}})[0] for fold in (2, 3))
     assert old["version"] == new["version"] == "fa8ecaa8f4ac"  # as release 7594eb5 computes it
