@@ -117,11 +117,29 @@ def test_the_dashboard_that_it_names_opens(shown: Shown, tmp_path: Path) -> None
         api.stop()
 
 
+def test_it_ends_on_a_dashboard_with_a_failure_and_a_missed_run(shown: Shown) -> None:
+    """The history was imported, so this also shows that only the latest run decides whether a series is failing."""
+    url = re.search(r"Open the dashboard:\s+(http://[0-9.:]+)", shown.terminal.said)[1]
+
+    def items(path: str) -> list[dict[str, Any]]:
+        with urlopen(f"{url}/api/v1/{path}", timeout=60) as answer:
+            return json.load(answer)[path.split("?", maxsplit=1)[0]]
+
+    series = {row["name"]: row for row in items("series")}
+    assert len(series) == 20
+    unwell = {name: row["status"] for name, row in series.items() if row["status"] not in ("ok", "running")}
+    assert unwell == {"billing-export": "failing", "crm-sync": "failing", "warehouse-load": "late"}
+    runs = items("jobs?text=billing&series=billing-export&order=time")
+    assert (len(runs), runs[0]["outcome"]) == (14, "VIOLATED")
+    assert "billing-db.internal" in runs[0]["message"]
+    assert runs[0]["url"].startswith("https://openlineage.example.com/runs/")
+
+
 def test_enter_ends_it_and_nothing_stays(shown: Shown) -> None:
     """Last in this file."""
     home = shown.context.parent
     started = [process.pid for process in recorded(home)]
-    assert len([pid for pid in started if pid]) == 4
+    assert len([pid for pid in started if pid]) == 5
     shown.terminal.type("\n")
     assert shown.terminal.end() == 0
     assert not home.exists()

@@ -83,7 +83,7 @@ def ends_what_was_kept(folder: Path, out: str) -> None:
     """With the very command that the demo has printed."""
     (home,) = (folder / ".finality" / "stack").glob("demo-*/")
     running = [process.pid for process in recorded(home) if process.pid is not None]
-    assert len(running) == 4  # a broker, Redis, two services
+    assert len(running) == 5  # a broker, Redis, two services and the example site
     words = out.splitlines()[-1]
     assert words.endswith(f"stack down --name {home.name} --delete")
     subprocess.run(["sh", "-c", words], cwd=folder, check=True, capture_output=True)

@@ -42,6 +42,7 @@ _VOLATILE = (
     (re.compile(r"\b(after|index|position|in|port|process) \d+(?:,\d{3})*(?=[ ,:\n])"), r"\1 ‹n›"),
     (re.compile(r"(needs|to|--port) \d{4,5}\b"), r"\1 ‹n›"),
     (re.compile(r"demo-[0-9a-f]{6}"), "demo-‹name›"),
+    (re.compile(r"(  http://127.0.0.1:)\d+"), r"\1‹port›"),
 )
 
 

@@ -15,6 +15,7 @@ from typing import Annotated, Any
 
 import typer
 
+from finality.cli.demo_dashboard import ExampleSite, start_example_site
 from finality.cli.drills import OUT as DRILLS
 from finality.cli.drills import verify_command
 from finality.cli.output import show_table
@@ -31,6 +32,7 @@ from finality.drills.conduct import conduct
 from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.client.reader import KafkaReader
 from finality.lab.demo import SERVICES, SHOWN_JOB, Demo, DemoPorts, Marks, Report, packaged
+from finality.lab.example_jobs import FAILED, JOBS, MISSED
 from finality.lab.stack import Stack, stop_stack
 from finality.lab.stack.server_process import ServerProcess
 from finality.runtime.notes import note
@@ -183,8 +185,8 @@ def demo(
 ) -> None:
     """Run the whole pipeline on real data, then run a failover drill.
 
-    Exits with 0 only if every outcome matches the known result. On a terminal, the services keep running until you
-    press Enter.
+    Exits with 0 only if every outcome matches the known result. On a terminal, the demo ends on a dashboard of
+    example jobs, and the services keep running until you press Enter.
 
     Example: finality demo --json figures.json
     """
@@ -198,6 +200,8 @@ def demo(
                 ports = wires.ports(before_verify=bar.stop)
                 report = Demo(ports, bar.say if bar.live else note, _Screen(bar).show, began, data).run()
             _print(report)
+            stays = keep or (sys.stdin.isatty() and sys.stdout.isatty())
+            dashboard = start_example_site(stack) if stays and report.ok else None
             drill = {} if no_drill else _lose_a_site()
             if json is not None:
                 figures = {**report.figures, **drill}
@@ -207,10 +211,10 @@ def demo(
                 raise Failed(_what_is_wrong(report))
             if drill and not drill["drill"]["equal"]:
                 raise Failed(f"the failover drill missed its goals; see {drill['drill']['report']}")
-            if keep or (sys.stdin.isatty() and sys.stdout.isatty()):
+            if stays:
                 for name in SERVICES:
                     wires.start(name)
-                _linger(stack, keep)
+                _linger(stack, keep, dashboard)
         finally:
             wires.close()
 
@@ -236,7 +240,9 @@ def _own_stack(keep: bool) -> Iterator[Stack]:
                 stack.home.with_suffix(".lock").unlink(missing_ok=True)  # the name never comes back
 
 
-def _linger(stack: Stack, keep: bool) -> None:
+def _linger(stack: Stack, keep: bool, dashboard: ExampleSite | None) -> None:
+    if dashboard is not None:
+        dashboard.await_missed_run()
     program = sys.argv[0] if Path(sys.argv[0]).name == "finality" else f"{shlex.quote(sys.executable)} -m finality"
     typer.echo("\nThe services are still running. Try these commands in another terminal, in this folder:\n")
     if not keep:
@@ -246,9 +252,15 @@ def _linger(stack: Stack, keep: bool) -> None:
         f"jobs show {SHOWN_JOB}",
         f"replay --source canonical {shlex.quote(os.path.relpath(packaged('models.ndjson')))}   # or a file of yours",
         "verify",
-        "run api   # prints the URL of the dashboard",
+        "run api   # prints the URL of a dashboard for these jobs",
     ):
         typer.echo(f"  {program} {words}")
+    if dashboard is not None:
+        typer.echo(
+            f"\nA second installation holds two weeks of {len(JOBS)} invented recurring jobs. The latest run of\n"
+            f"{FAILED} failed with an error, and {MISSED} missed its run a moment ago.\n"
+            f"Open the dashboard:\n\n  {dashboard.url}"
+        )
     if keep:
         typer.echo(f"\nTo stop the demo, run:\n  {program} stack down --name {stack.name} --delete")
         return

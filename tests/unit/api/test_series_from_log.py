@@ -12,9 +12,10 @@ from finality.cli import series
 from finality.core.log.genesis import decode_genesis
 from finality.core.names import Names
 from finality.index import follow_log, job_index
+from finality.lab.example_jobs import recurring_events
 from finality.settings import Context
 from finality.site import log_reader
-from support.api.recurring_jobs import CONTRACT, current_fold, recurring_events
+from support.api.recurring_jobs import CONTRACT, current_fold
 from support.api.written_runs import T0
 from support.histories.borg_history import HOME, written
 from support.histories.log_history import MemoryLog, attested_log
