@@ -52,6 +52,8 @@ def finish(here, name, count=40):
             "job": job,
             "phase": "FAILED",
             "labels": {"zone": "a"},
+            "series": name,
+            "message": "exit code 1",
             **({"at": 4_000_000_000} if number % 2 else {}),
         }
         producer.produce(here.site.names.raw("canonical"), json.dumps(event))
@@ -71,7 +73,7 @@ def refusal(here, *words):
     return command.said
 
 
-def test_a_site_stays_on_version_2_until_its_last_old_voter_is_upgraded(case, released_voter):
+def test_a_site_stays_on_version_2_until_its_last_old_voter_is_upgraded(case, released_voter, tmp_path):
     here = case(voters=("r1", "r2"), sources=("canonical",), fold_version=2, digest_every=10, partitions=1)
     here.finality("run", "ingest")
     new, old = here.finality("run", "reconciler", "--replica", "r1"), released_voter(here.config)
@@ -79,6 +81,10 @@ def test_a_site_stays_on_version_2_until_its_last_old_voter_is_upgraded(case, re
     assert "r2" in refusal(here, "site", "fold", "3")
     assert "finality site fold 3" in refusal(here, "jobs", "close", JOB + "mixed-0")
     assert "finality site fold 3" in refusal(here, "jobs", "limit", "acme", "10")
+    contract = tmp_path / "by-series.json"
+    head = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob", "metadata": {"name": "by-series"}}
+    contract.write_text(json.dumps({**head, "spec": {"selector": {"series": "etl"}}}))
+    assert "finality site fold 3" in refusal(here, "contracts", "apply", str(contract))
 
     until(lambda: here.marker(0), "a saved state")
     for voter in (new, old):
@@ -91,6 +97,7 @@ def test_a_site_stays_on_version_2_until_its_last_old_voter_is_upgraded(case, re
     upgraded = here.finality("run", "reconciler", "--replica", "r2")
     until(lambda: "recovered" in upgraded.said, lambda: f"the start of {upgraded}")
     here.finality("site", "fold", "3").ends(0)
+    here.finality("contracts", "apply", str(contract)).ends(0)
     finish(here, "switched")
     assert not [told for told in read_alerts(here.kafka, here.site.names).values() if told.alert.name == "QUARANTINED"]
     here.finality("verify").ends(0)
