@@ -27,8 +27,8 @@ RULES = """
 [checks]  # 503 is what the document promises when brokers are slow, as on a busy machine
 not_a_server_error.expected-statuses = ["2xx", "3xx", "4xx", "503"]
 
-[[operations]]  # contracts and events have a grammar of their own, so not all that fits the schema is one
-include-path-regex = "^/api/v1/(contracts|events/.source)"
+[[operations]]  # contracts, events and silences have rules of their own, so not all that fits the schema is one
+include-path-regex = "^/api/v1/(contracts|events/.source|silences)"
 checks.positive_data_acceptance.enabled = false
 """
 
