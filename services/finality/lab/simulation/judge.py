@@ -30,6 +30,7 @@ from finality.lab.simulation.models.kafka import ModelCluster, Partition
 from finality.lab.simulation.simulated_site import PARTITIONS, PROCESSES, Place, Projection, SimulatedSite
 from finality.lab.simulation.takeover import accepted_input, check_passed_on
 from finality.lab.simulation.workload import Work
+from finality.sources.own_events.older_form import older_record
 from finality.verify import Finding, LogReport, check_log, check_outcomes, check_sent, compare_sequences, said_of_jobs
 from finality.verify.check_input import taken
 from finality.workers.reconciler import Reconciler
@@ -107,7 +108,13 @@ def judge(site: SimulatedSite, work: Work) -> list[Finding]:
     sources = site.cluster.topics
     partitions = site.group.former | {place: sources[place.topic][place.partition] for place in site.group.places}
     sent = {(place.topic_id, place.partition): list(_events(site, held)) for place, held in partitions.items()}
-    missing, dropped = check_sent(sent, {number: accepted_input(leading, number) for number in range(PARTITIONS)})
+    accepted = {number: list(accepted_input(leading, number)) for number in range(PARTITIONS)}
+    if site.fold < 3:  # Until the switch, ingest leaves out the fields of version 3.
+        landed = {row for records in accepted.values() for row in taken(records, Counter())}
+        for source, events in sent.items():
+            older = [(at, older_record("canonical", value) or value) for at, value in events]
+            sent[source] = [old if (source, *old) in landed else new for old, new in zip(older, events, strict=True)]
+    missing, dropped = check_sent(sent, accepted)
     findings += missing
     for reason, number in dropped.items():
         site.world.steps[f"source.{reason}"] = number

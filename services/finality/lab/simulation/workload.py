@@ -9,6 +9,8 @@ from __future__ import annotations
 from random import Random
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from finality.core.event import Event, encode_event
 
 __all__ = ["CONTRACTS", "LATE_CONTRACT", "RAW", "Send", "Work"]
@@ -79,7 +81,7 @@ class Work:
             phases = ["PENDING", "RUNNING", ending if attempt == attempts else "FAILED"]
             for phase in filter(None, phases):
                 at += dice.randrange(1, 10**7)
-                value = encode_event(Event(job=job, at=str(at), attempt=attempt, phase=phase))
+                value = encode_event(_described(Event(job=job, at=str(at), attempt=attempt, phase=phase), number))
                 for _ in range(2 if dice.random() < 0.15 else 1):
                     self._tell(dice, min(begin + dice.random() * 0.1, 1), value)
         self.wanted[job] = (ending, _ENDINGS[ending]) if ending else ("", "")
@@ -87,3 +89,14 @@ class Work:
     def _tell(self, dice: Random, at: float, value: bytes) -> None:
         topic = dice.choice(tuple(RAW))
         self.sends.append(Send(at, topic, dice.randrange(RAW[topic]), value))
+
+
+def _described(event: Event, number: int) -> Event:
+    """Three jobs in four say who they are, each event a little differently. No dice are used, so seeds stay valid."""
+    if number % 4 == 0:
+        return event
+    if event.phase == "PENDING":
+        return replace(event, labels={"team": "data", "trigger": "scheduled"}, series=f"series-{number % 5}")
+    message = f"attempt {event.attempt} failed" if event.phase == "FAILED" else ""
+    url = f"https://ci.example.com/{number}/{event.attempt}"
+    return replace(event, labels={"host": f"host-{event.attempt}"}, message=message, name=f"job-{number}", url=url)
