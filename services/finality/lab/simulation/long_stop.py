@@ -13,12 +13,14 @@ from finality.lab.simulation.workload import RAW, Work
 from finality.lab.simulation.world import SECOND
 from finality.verify import Finding
 from finality.workers.reconciler import Reconciler
+from finality.workers.reconciler.leader import Role
 
 __all__ = ["check_forgotten", "stop_and_start"]
 
 _DAY = 86_400 * SECOND
 _MILESTONE = MEMORY // 720  # The fold dates a finished job at the next milestone.
 _SHUTDOWN = 6 * SECOND
+_ELECTION_S = 30
 
 
 def stop_and_start(site: SimulatedSite, work: Work) -> set[str]:
@@ -26,6 +28,7 @@ def stop_and_start(site: SimulatedSite, work: Work) -> set[str]:
     world = site.world
     days = world.dice("stop").choice((1, 8, 8, 30))
     world.sleep(_MILESTONE + 2 * SECOND)
+    _await_leaders(site)
     finished = {
         key for loop in _reconcilers(site) for seat in loop.seats.values() for key in seat.replica.fold.state.tombstones
     }
@@ -56,6 +59,16 @@ def check_forgotten(site: SimulatedSite, finished: set[str]) -> list[Finding]:
     states = [seat.replica.fold.state for loop in _reconcilers(site) for seat in loop.seats.values()]
     kept = sorted({key for state in states for key in state.tombstones} & finished)
     return [Finding("NOT_FORGOTTEN", key, f"with {len(kept) - 1} others") for key in kept[:1]]
+
+
+def _await_leaders(site: SimulatedSite) -> None:
+    """Only a leader can save the state at shutdown, and a fault may have left a partition without one for a while."""
+    for _ in range(_ELECTION_S):
+        seats = [seat for loop in _reconcilers(site) for seat in loop.seats.items()]
+        is_led = {number for number, seat in seats if seat.role is Role.LEADER} == {number for number, _ in seats}
+        if is_led and all(process.wakes_at < site.world.now for process in site.processes.values()):
+            return
+        site.world.sleep(SECOND)
 
 
 def _reconcilers(site: SimulatedSite) -> list[Reconciler]:

@@ -51,6 +51,7 @@ class LastSave:
         self._appender = appender
         self._began = now
         self._asked: dict[int, list[int]] = {}  # by partition: the input position at each checkpoint record
+        self._followed: set[int] = set()  # partitions that another voter has led during this shutdown
 
     def is_done(self, places: list[Place], now: int) -> bool:
         """Take the next step in every partition. Returns True when nothing more can be saved. now: monotonic ns."""
@@ -62,6 +63,7 @@ class LastSave:
         if flusher is None or place.view is None or replica.quarantine is not None:
             return True
         if not place.claim.holds(place.view):
+            self._followed.add(replica.partition)
             return replica.tip.active != replica.home or now - self._began > _FOLLOWER_NS
         flusher.hurry()
         voters = replica.tip.voters_of(replica.home.site)
@@ -73,7 +75,10 @@ class LastSave:
         asked = self._asked.setdefault(replica.partition, [])
         if asked and digest_at <= asked[-1]:
             return False
-        if _can_append(place) and len(asked) < _TRIES and (not asked or digest_at < replica.input.position):
+        # Its own ticks may still be in flight. A voter that has just taken over has none, and may be the last one
+        # running, so a needless checkpoint record would never be certified and would leave the saved state behind.
+        has_ticks = not asked and replica.partition not in self._followed
+        if _can_append(place) and len(asked) < _TRIES and (has_ticks or digest_at < replica.input.position):
             asked += [replica.input.position] if _append(place, self._appender) else []
             return False
         return flusher.flushed >= digest_at
