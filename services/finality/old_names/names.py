@@ -177,6 +177,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
     "finality.workers.reconciler.liveness": {
         "Feed": "Liveness",
     },
+    "finality.lab.simulation.judge": {"RAW": "finality.lab.simulation.workload:RAW"},
     "finality.workers.ingest": {
         "CAUSE": "finality.core.records:CAUSE",
         "EVENT": "finality.core.records:EVENT",
