@@ -11,6 +11,7 @@ import pytest
 from finality.api.documents import RehearsalAsked
 from finality.api.routes.contracts import _rehearse
 from finality.core.errors import UsageError
+from finality.sources.event_rules import RuleSettings
 
 EVENTS = {
     "empty": ("", ""),
@@ -30,7 +31,7 @@ def test_the_error_calls_the_file_events(
     monkeypatch.setattr(tempfile, "tempdir", str(folder))
     asked = msgspec.convert({"contract": "", "events": events, "source": source}, RehearsalAsked)
     with pytest.raises(UsageError) as raised:
-        _rehearse([], asked)
+        _rehearse([], asked, RuleSettings())
     message = str(raised.value)
     assert message.startswith("events")
     assert "private folder" not in message
