@@ -39,6 +39,8 @@ def test_a_quiet_topic_keeps_a_tail_and_an_emptied_one_stops_by_name(case: Calla
     (mark,) = last_records(here.kafka, here.site.names.topic("commands"), 0, 1, "read_committed")
     take(here, "commands", mark.offset)
     take(here, "outcomes", -1)
+    admin = open_admin(here.kafka, "test")  # A site of an earlier release has no reports of the projector's progress.
+    next(iter(admin.delete_topics([here.site.names.topic("progress")]).values())).result(60)
 
     stopped = here.launch("projector")
     stopped.ends(4)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -37,9 +38,9 @@ spec:
 def site(stack1: Stack, tmp_path: Path) -> Iterator[ServedSite]:
     program = tmp_path / "rerun.py"  # runs the job again: at its second try it succeeds
     made = ServedSite(stack1, tmp_path, f'[actions]\ncommands = ["{program}"]\n', "ticks")
-    event = '{"job": sys.argv[1], "phase": "SUCCEEDED", "attempt": 1 + int(sys.argv[2]), "at": "2026-03-12T02:00:00Z"}'
+    event = '{"job": sys.argv[1], "phase": "SUCCEEDED", "attempt": 1 + int(sys.argv[2]), "at": int(time.time())}'
     program.write_text(
-        f"#!{sys.executable}\nimport json, subprocess, sys\n"
+        f"#!{sys.executable}\nimport json, subprocess, sys, time\n"
         f"open('again.ndjson', 'w').write(json.dumps({event}))\n"
         f"subprocess.run([{sys.executable!r}, '-m', 'finality', '--config', {str(made.config)!r}, 'replay',"
         " '--source', 'canonical', 'again.ndjson'], check=True)\n"
@@ -55,7 +56,7 @@ def site(stack1: Stack, tmp_path: Path) -> Iterator[ServedSite]:
 def test_a_failed_job_is_run_again_and_its_history_says_why_and_how(site: ServedSite) -> None:
     (site.folder / "nightly.yaml").write_text(CONTRACT)
     site.command("contracts", "apply", str(site.folder / "nightly.yaml"))
-    event = {"job": JOB, "phase": "FAILED", "attempt": 1, "at": "2026-03-12T01:00:00Z"}
+    event = {"job": JOB, "phase": "FAILED", "attempt": 1, "at": int(time.time())}  # An old run gets no action.
     (site.folder / "first.ndjson").write_text(json.dumps(event) + "\n")
     executor = site.services[-1]
     site.command("actions", "pause", "--owner", "ada", "--reason", "the cluster moves")
