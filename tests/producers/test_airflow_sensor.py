@@ -12,6 +12,7 @@ import pytest
 
 from finality.sources.base import SourceSettings
 from finality.sources.openlineage import OpenLineage
+from finality.sources.unrevised import as_folded
 from support.api.served_api import TOKEN, ServedApi
 from support.histories.borg_history import Written, written
 from support.servers.airflow_home import PATIENCE_S, AirflowHome
@@ -77,6 +78,7 @@ class Airflow(AirflowHome):
 
     def _ended(self) -> list[Written]:
         path, source = self.folder / "events.ndjson", OpenLineage(SourceSettings())
+        source = as_folded(source, 2)  # The log behind `ServedApi` has an earlier fold version.
         lines = path.read_bytes().splitlines() if path.exists() else []
         events = [event for line in lines for event in source.map(line, ()).events]
         tasks = [event for event in events if event.name.endswith((".load", ".broken"))]
