@@ -37,6 +37,8 @@ def stop_and_start(site: SimulatedSite, work: Work) -> set[str]:
         if days == 1:
             site.kill(name)
     world.sleep(_SHUTDOWN)
+    for name in site.processes:  # As a service manager does. Otherwise, one that restarted would run for all the days.
+        site.kill(name)
     for partition in [one for topic in ("input", *RAW) for one in site.cluster.topics[topic]] if days > 7 else ():
         partition.retire(len(partition.records))
     world.note("stopped.days", days)
