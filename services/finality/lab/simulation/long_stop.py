@@ -32,17 +32,19 @@ def stop_and_start(site: SimulatedSite, work: Work) -> set[str]:
     finished = {
         key for loop in _reconcilers(site) for seat in loop.seats.values() for key in seat.replica.fold.state.tombstones
     }
+    site.is_stopped = True
     for name, process in site.processes.items():
         process.is_stopping = True
         if days == 1:
             site.kill(name)
     world.sleep(_SHUTDOWN)
-    for name in site.processes:  # As a service manager does. Otherwise, one that restarted would run for all the days.
+    for name in site.processes:  # A service manager kills what has not ended by now.
         site.kill(name)
     for partition in [one for topic in ("input", *RAW) for one in site.cluster.topics[topic]] if days > 7 else ():
         partition.retire(len(partition.records))
     world.note("stopped.days", days)
     world.skip(days * _DAY)
+    site.is_stopped = False
     for name in site.names:
         site.start(name)
     for job in [job for job, wanted in work.wanted.items() if not wanted[1]]:

@@ -142,6 +142,7 @@ class SimulatedSite:
             self.second.cluster.append("control", 0, None, self.genesis, ((KIND, GENESIS),))
         self.processes: dict[str, Process] = {}
         self.stops: list[str] = []
+        self.is_stopped = False  # While this is set, the end of an earlier fault restarts no process.
         self.gaps: list[Gap] = []  # source records that were lost unread, and named
         self.takeover = ""  # its kind, once it was ordered
         self.met_at = 0  # when sites that were parted saw each other again
@@ -150,6 +151,8 @@ class SimulatedSite:
 
     def start(self, name: str) -> None:
         """Begin a life of a process, if it does not live."""
+        if self.is_stopped:
+            return
         process = self.processes.setdefault(name, Process(self.world, name))
         if process.task is None or process.task.is_done or process.task.is_killed:
             process.is_stopping = False
