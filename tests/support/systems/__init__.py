@@ -1,0 +1,1 @@
+"""Real outside systems that tests install and start for themselves."""
