@@ -28,14 +28,14 @@ Measured with cel-expr-python 0.1.3 (Google's C++ runtime); its pin and that of 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from difflib import get_close_matches
 from functools import lru_cache
 from typing import Any, NamedTuple
 
 from cel_expr_python import cel
 
-__all__ = ["MAX_SOURCE", "Facts", "Predicate", "compile_predicate", "compiled_pattern", "searches_of"]
+__all__ = ["MAX_SOURCE", "Facts", "Predicate", "compile_predicate", "compile_value", "compiled_pattern", "searches_of"]
 
 MAX_SOURCE = 1024  # characters
 MAX_TOKENS = 256
@@ -258,11 +258,16 @@ def _environment(names: frozenset[str], has_patterns: bool = False) -> Any:
     variables["fenced"] = kinds.BOOL
     variables["labels"] = kinds.Map(kinds.STRING, kinds.STRING)
     variables["metrics"] = kinds.Map(kinds.STRING, kinds.DOUBLE)
-    if not has_patterns:
-        return cel.NewEnv(variables=variables)
+    return _with_patterns(variables) if has_patterns else cel.NewEnv(variables=variables)
+
+
+def _with_patterns(variables: Mapping[str, Any], *extensions: Any) -> Any:
+    kinds = cel.Type
     overload = cel.Overload(_CACHED, return_type=kinds.BOOL, parameters=[kinds.STRING, kinds.STRING], is_member=True)
     functions = [cel.FunctionDecl(_CACHED, [overload])]
-    return cel.NewEnv(variables=variables, functions=functions, function_impls={_CACHED: _matches})
+    return cel.NewEnv(
+        variables=variables, extensions=extensions, functions=functions, function_impls={_CACHED: _matches}
+    )
 
 
 def compile_predicate(source: str) -> Predicate:
@@ -293,6 +298,27 @@ def compile_predicate(source: str) -> Predicate:
     if scan.patterns and all(compiled_pattern(_text_of(literal)) is not None for literal in scan.patterns):
         expression = environment.compile(_with_cached_patterns(text))
     return Predicate(source, expression, scan)
+
+
+def compile_value(source: str, names_in: Callable[[list[str]], list[str]]) -> Callable[[Any], tuple[Any, str]]:
+    """An expression of a Source document, as a function from variables to its value and its error. names_in: checks the
+    tokens and returns the variables. Raises ValueError."""
+    from cel_expr_python.ext import ext_strings
+
+    variables = dict.fromkeys(names_in([token.text for token in _tokens(source)]), cel.Type.DYN)
+    try:
+        expression = _with_patterns(variables, ext_strings.ExtStrings()).compile(_with_cached_patterns(source))
+    except Exception as error:
+        raise ValueError(_one_line(error).replace("condition", "expression")) from None
+
+    def evaluate(data: Any) -> tuple[Any, str]:
+        try:
+            value = expression.eval(data=data)
+            return (None, str(value.value())) if value.type() == cel.Type.ERROR else (value.plain_value(), "")
+        except Exception as error:
+            return None, str(error) or "unknown error"
+
+    return evaluate
 
 
 def searches_of(source: str) -> list[tuple[str, int]]:

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from finality.core.event import TRIGGER, Event
 from finality.sources.base import Headers, Mapped, Source
 
-__all__ = ["as_folded"]
+__all__ = ["as_folded", "before_version_3"]
 
 _OWN_FORMAT = ("canonical", "cloudevents")  # Their slots and labels are the sender's.
 
@@ -36,13 +36,22 @@ class _Unrevised:
         return Mapped(tuple([self._older(event) for event in found.events if not event.ends_children]), found.unknown)
 
     def _older(self, event: Event) -> Event:
-        if event.series or event.message or event.url:
-            event = replace(event, series="", message="", url="")
-        if not self._has_schedule and (event.slot or TRIGGER in event.labels):
-            event = replace(
-                event, slot="", labels={name: text for name, text in event.labels.items() if name != TRIGGER}
-            )
+        event = _without_version_3(event, self._has_schedule)
         return event if self._has_revisions else replace(event, revision="", revision_epoch="")
+
+
+def _without_version_3(event: Event, has_schedule: bool) -> Event:
+    if event.series or event.message or event.url:
+        event = replace(event, series="", message="", url="")
+    if not has_schedule and (event.slot or TRIGGER in event.labels):
+        event = replace(event, slot="", labels={name: text for name, text in event.labels.items() if name != TRIGGER})
+    return event
+
+
+def before_version_3(found: Mapped) -> Mapped:
+    """The events of a declared source for a site below fold version 3."""
+    events = [_without_version_3(event, False) for event in found.events if not event.ends_children]
+    return Mapped(tuple(events), found.unknown)
 
 
 def as_folded(source: Source | None, fold: int) -> Source | None:

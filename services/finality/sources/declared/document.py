@@ -1,0 +1,175 @@
+"""Internal. Reads, validates and encodes Source documents.
+
+A document is valid when it has the structure of `shape.py` and compiles. Files and stored bytes get the same checks.
+"""
+
+from __future__ import annotations
+
+import codecs
+import json
+from math import isfinite
+from pathlib import Path
+from typing import Any
+
+import msgspec
+from msgspec import inspect
+from msgspec.structs import replace
+
+from finality.core.contracts.check import Check, Fault, Place
+from finality.core.contracts.read_yaml import MAX_FILE, _placed, _Reader, _Refused, fastest_parser
+from finality.core.errors import DependencyError, Rejected
+from finality.sources.declared.mapping import compile_source
+from finality.sources.declared.problems import SourceError
+from finality.sources.declared.shape import Metadata, SourceDocument, Spec
+from finality.sources.reading.payload import json_value
+
+__all__ = [
+    "MAX_DOCUMENT_BYTES",
+    "Metadata",
+    "SourceDocument",
+    "SourceError",
+    "Spec",
+    "decode_document",
+    "encode_document",
+    "load_source_documents",
+    "read_source_documents",
+    "source_schema",
+]
+
+MAX_DOCUMENT_BYTES = 32_768
+_encoder = msgspec.json.Encoder(order="sorted")
+_OPTIONS: dict[type, type] = {
+    inspect.StrType: str,
+    inspect.LiteralType: str,
+    inspect.BoolType: bool,
+    inspect.IntType: int,
+    inspect.FloatType: float,
+    inspect.VarTupleType: list,
+    inspect.DictType: dict,
+    inspect.StructType: dict,
+}
+_NAMES = {str: "a string", bool: "true or false", int: "a number", float: "a number", list: "a list", dict: "a mapping"}
+
+
+class _Shape(Check):
+    """The structural check of contracts, extended to fields that accept several types."""
+
+    def _value(self, kind: inspect.Type, value: Any, place: Place) -> Any:
+        if not isinstance(kind, inspect.UnionType) or value is None:
+            return super()._value(kind, value, place)
+        options = {_OPTIONS.get(type(getattr(option, "type", option))): option for option in kind.types}
+        if type(value) not in options:
+            names = " or ".join(dict.fromkeys(_NAMES[option] for option in options if option))
+            return self._fault(place, f"is {_NAMES[type(value)]}", f"write {names}")
+        if type(value) in (int, float):
+            return value if isfinite(value) else self._fault(place, "is too large", "use a smaller number")
+        return super()._value(options[type(value)], value, place)
+
+
+def read_source_documents(path: Path | str) -> list[SourceDocument]:
+    """The Source documents in a YAML or JSON file. Contracts in the same file are skipped.
+
+    Raises `SourceError` (a `UsageError`) with every problem and its line, or `DependencyError` for an unreadable file.
+    """
+    try:
+        with Path(path).open("rb") as file:
+            content = file.read(MAX_FILE + 1)
+    except OSError as error:
+        raise DependencyError(f"{path}: {error.strerror}; specify a file with a Source document") from None
+    if len(content) > MAX_FILE:
+        raise SourceError([Fault((), f"is longer than {MAX_FILE} bytes", "split the file", 1, str(path))])
+    return load_source_documents(_text_of(content, str(path)), str(path))
+
+
+def _text_of(content: bytes, where: str) -> str:
+    encoding = "utf-8"
+    if content.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
+        encoding = "utf-32"
+    elif content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        encoding = "utf-16"
+    try:
+        return content.decode(encoding)
+    except UnicodeDecodeError as error:
+        line = content.count(b"\n", 0, error.start) + 1
+        raise SourceError([Fault((), f"is not valid {encoding.upper()}", "save it as UTF-8", line, where)]) from None
+
+
+def load_source_documents(text: str, where: str) -> list[SourceDocument]:
+    """The Source documents in a YAML text. where: its name in messages. Raises `SourceError`."""
+    found: dict[Metadata, SourceDocument] = {}
+    faults: list[Fault] = []
+    reader = _Reader()
+    try:
+        events = reader.open(text, fastest_parser(), MAX_FILE)
+        while reader.begin():
+            tree = reader.document()
+            if tree is not None and not (type(tree) is dict and tree.get("kind") == "StatefulJob"):
+                document, own = _checked(tree)
+                if document is not None and found.setdefault(document.metadata, document) is not document:
+                    own.append(Fault(("metadata", "name"), "is used by an earlier document", "rename one of them"))
+                own = reader.faults + [replace(fault, line=reader.line_of(fault.place)) for fault in own]
+                faults += _placed(own, where, reader.odd_space)
+            reader = _Reader(events, text)
+    except _Refused:
+        faults += _placed(reader.faults, where)
+    if not found and not faults:
+        faults.append(Fault((), "contains no Source document", "create one with 'finality sources suggest'", 1, where))
+    if faults:
+        raise SourceError(faults)
+    return list(found.values())
+
+
+def _checked(tree: Any) -> tuple[SourceDocument | None, list[Fault]]:
+    check = _Shape()
+    document = check.shaped(tree, SourceDocument)
+    if document is None:
+        return None, check.faults
+    try:
+        encode_document(document)
+        compile_source(document)
+    except SourceError as error:
+        return None, error.faults
+    return document, []
+
+
+def encode_document(document: SourceDocument) -> bytes:
+    """Canonical JSON: equal documents have equal bytes. Raises `SourceError` above `MAX_DOCUMENT_BYTES`."""
+    encoded = _encoder.encode(document)
+    if len(encoded) > MAX_DOCUMENT_BYTES:
+        reason = f"is {len(encoded)} bytes as JSON, but the limit is {MAX_DOCUMENT_BYTES}"
+        raise SourceError([Fault((), reason, "split it into several sources")])
+    return encoded
+
+
+def decode_document(encoded: bytes) -> SourceDocument:
+    """The document in JSON bytes, fully validated. Raises `SourceError`."""
+    if len(encoded) > MAX_FILE:
+        raise SourceError([Fault((), f"is longer than {MAX_FILE} bytes", "shorten it")])
+    try:
+        document, faults = _checked(json_value(encoded))
+    except (Rejected, UnicodeError) as error:
+        raise SourceError([Fault((), f"is not valid JSON ({error})", "send a Source document")]) from None
+    if document is None:
+        raise SourceError(faults)
+    return document
+
+
+def source_schema() -> bytes:
+    """The content of `schemas/source.schema.json`."""
+    made = msgspec.json.schema(SourceDocument)
+    schema = {
+        "$schema": "https://json-schema.org/draft/2020-12/schema",
+        "$id": "https://finality.dev/schemas/source.schema.json",
+        "title": "Source finality.dev/v1alpha1",
+        **_without_null(made),
+    }
+    return (json.dumps(schema, indent=2, ensure_ascii=False) + "\n").encode()
+
+
+def _without_null(value: Any) -> Any:
+    """A key without a value is left out of a document, so the schema does not allow null."""
+    if isinstance(value, list):
+        return [_without_null(item) for item in value if item != {"type": "null"}]
+    if isinstance(value, dict):
+        return {key: _without_null(item) for key, item in value.items() if item is not None}
+    return value

@@ -1,0 +1,161 @@
+"""Internal. Compiles a Source document into a source.
+
+Mapping is pure: the same document and record give the same events in every process.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from copy import copy
+from pathlib import Path
+from typing import Any
+
+import orjson
+
+from finality.core.errors import Rejected
+from finality.sources.base import NOTHING, Headers, Mapped, Reading, Source, SourceSettings
+from finality.sources.declared.decoded import as_json
+from finality.sources.declared.problems import Problems, SourceError
+from finality.sources.declared.records import RecordMapper
+from finality.sources.declared.shape import Csv, Fields, SourceDocument, Spec
+from finality.sources.event_rules import EventRules, RuleSettings, with_rules
+from finality.sources.reading.payload import json_value, read_json
+from finality.sources.reading.times import iso, zone_of
+from finality.sources.registry import SOURCES, source_by_name
+from finality.sources.unrevised import before_version_3
+
+__all__ = ["Declared", "compile_source"]
+
+_MAPPING_FIELDS = (*Fields.__struct_fields__, "csv", "unwrap", "each", "where", "types", "tombstones")
+
+
+class Declared:
+    """The source that a document declares. It implements `Source`; create it with `compile_source`.
+
+    With `builtin`, job keys carry the built-in source's name, so that contracts for that source apply to them.
+    """
+
+    takes = "the records that its Source document describes"
+    order = "revision if it is mapped, otherwise attempt, time and phase"
+    identity = "the mapped kind and id"
+
+    def __init__(self, document: SourceDocument, mapper: RecordMapper | None, builtin: Source | None) -> None:
+        self.document = document
+        self.name = document.metadata.name
+        self._mapper = mapper
+        self._builtin = self._ruled_builtin = builtin
+        self._rules: EventRules | None = None
+        self._fold = 3
+
+    def for_fold_version(self, fold: int, rules: RuleSettings | None = None) -> Declared:
+        """This source as ingest uses it: with redaction, the URL template and size limits, and without the fields that
+        this fold version does not know. It replaces `with_rules`. Raises `UsageError` for invalid rules."""
+        ruled, settings = copy(self), rules or RuleSettings()
+        ruled._fold, ruled._rules = fold, EventRules(self.name, settings, has_urls=fold >= 3)
+        if self._builtin is not None:
+            ruled._ruled_builtin = with_rules(self._builtin, settings, fold)
+            ruled._rules = ruled._rules if self.name in settings.sources else None
+        return ruled
+
+    def looks_like(self, value: bytes, headers: Headers) -> bool:
+        """False: a declared source is chosen by its name or topic, and never by detection."""
+        return False
+
+    def map(self, value: bytes, headers: Headers) -> Mapped:
+        """The events of a record that has no key and no timestamp. Raises `Rejected`."""
+        return self.map_record(value, headers, None, -1)
+
+    def map_record(self, value: bytes | None, headers: Headers, key: bytes | None, timestamp_ms: int) -> Mapped:
+        """The events of a record. value: None for a tombstone. timestamp_ms: -1 if unknown. Raises `Rejected`."""
+        if value and value[0] == 0:
+            value = _unframed(value)
+        if self._mapper is None:
+            return self._map_builtin(value, headers)
+        record = json_value(value) if value else None
+        found = self._mapper.map(record, headers, key, timestamp_ms)
+        return found if self._rules is None else self._finished(found)
+
+    def map_decoded(self, record: object, headers: Headers, key: object, timestamp_ms: int) -> Mapped:
+        """Like `map_record`, for a value and perhaps a key decoded from Avro or Protobuf. Raises `Rejected`."""
+        plain = as_json(record)
+        if self._mapper is None:
+            return self._map_builtin(None if plain is None else _encoded(plain), headers)
+        return self._finished(
+            self._mapper.map(plain, headers, key if type(key) is bytes else as_json(key), timestamp_ms)
+        )
+
+    def read(self, path: Path) -> Iterator[Reading]:
+        """The records of a file."""
+        return read_json(path) if self._builtin is None else self._builtin.read(path)
+
+    def _map_builtin(self, value: bytes | None, headers: Headers) -> Mapped:
+        """Finality's own events name their tenant, and a Source must not write the jobs of another one."""
+        assert self._ruled_builtin is not None
+        found = self._ruled_builtin.map(value, headers) if value else NOTHING
+        own = f"{self.document.metadata.tenant}/"
+        for event in found.events:
+            for key in (event.job, event.parent, event.root):
+                if key and not key.startswith(own):
+                    wanted = f"source {self.name} accepts only jobs of the tenant {own[:-1]}"
+                    raise Rejected("BAD_EVENT", field="job", found=key[:80], wanted=wanted)
+        return self._finished(found)
+
+    def _finished(self, found: Mapped) -> Mapped:
+        rules = self._rules
+        if rules is None:
+            return found
+        if self._fold < 3 and self._builtin is None:
+            found = before_version_3(found)
+        for event in found.events:
+            if rules.is_configured or event.message or event.url:
+                return Mapped(tuple(map(rules.apply, found.events)), found.unknown)
+        return found
+
+
+def _unframed(value: bytes) -> bytes:
+    """JSON without the five bytes that Confluent's serializers put before it."""
+    if value[5:].lstrip()[:1] not in (b"{", b"["):
+        raise Rejected(
+            "BAD_JSON", "the record has a schema registry header but is not JSON; use format avro or protobuf"
+        )
+    return value[5:]
+
+
+def _encoded(record: Any) -> bytes:
+    try:
+        return orjson.dumps(record)
+    except orjson.JSONEncodeError as error:
+        raise Rejected("BAD_JSON", str(error)[:120]) from None
+
+
+def compile_source(document: SourceDocument) -> Declared:
+    """The source that a document declares. Raises `SourceError` with every problem of the document."""
+    problems, spec = Problems(), document.spec
+    if any(kind.name == document.metadata.name for kind in SOURCES):
+        problems.add(("metadata", "name"), "is the name of a built-in source", "choose another name")
+    if spec.start not in ("earliest", "latest") and not iso(spec.start)[0]:
+        hint = "use earliest, latest or a time such as '2026-05-04T00:00:00Z'; a run's start time is startedAt"
+        problems.add(("spec", "start"), f"{spec.start!r} is not a position to start reading from", hint)
+    if len(set(spec.topics)) < len(spec.topics):
+        problems.add(("spec", "topics"), "lists a topic twice", "list each topic once")
+    has_zone = False
+    with problems.at(("spec", "zone")):
+        has_zone = zone_of(spec.zone or "") is not None
+    mapper = builtin = None
+    if spec.builtin:
+        _check_builtin(spec, problems)
+        settings = SourceSettings(document.metadata.tenant, spec.instance, spec.zone or "" if has_zone else "")
+        with problems.at(("spec", "builtin")):
+            builtin = source_by_name(spec.builtin, settings)
+    elif has_zone or not spec.zone:
+        with problems.at(("spec",)):
+            mapper = RecordMapper(document, problems)
+    if problems.faults:
+        raise SourceError(problems.faults)
+    return Declared(document, mapper, builtin)
+
+
+def _check_builtin(spec: Spec, problems: Problems) -> None:
+    for attribute, name in zip(Spec.__struct_fields__, Spec.__struct_encode_fields__, strict=True):
+        if attribute in _MAPPING_FIELDS and getattr(spec, attribute) not in (None, {}, (), Csv()):
+            problems.add(("spec", name), "cannot be combined with builtin", "remove one of them")
