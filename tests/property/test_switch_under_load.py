@@ -9,11 +9,12 @@ from __future__ import annotations
 import json
 from random import Random
 from typing import Any
+from unittest.mock import patch
 
 from hypothesis import given
 
 from finality.core.errors import Rejected
-from finality.core.event import encode_event
+from finality.core.event import ORDER_LABEL, encode_event
 from finality.core.records import EVENT
 from finality.sources.event_rules import RuleSettings, with_rules
 from finality.sources.registry import source_by_name
@@ -38,7 +39,9 @@ def results(seed: int, switch_at: int, lag: int) -> list[dict[str, Any]]:
         if number == switch_at:
             part.command(op="fold", fold=3)
         event = event_of(rng, Shape(described=2), JOBS[0], theme) | {"precision": "ns"}
-        event.pop("ends_children", None)  # These two rules are meant to change outcomes.
+        event.pop("ends_children", None)  # These three rules are meant to change outcomes.
+        if ORDER_LABEL in event.get("labels", ()):
+            del event["labels"]
         if not has_schedules or "trigger" in event.get("labels", ()):
             event.pop("slot", None)
         try:
@@ -65,4 +68,6 @@ def results(seed: int, switch_at: int, lag: int) -> list[dict[str, Any]]:
 @given(seeds, seeds)
 def test_the_switch_changes_no_outcome(seed: int, moment: int) -> None:
     rng = Random(moment)
-    assert results(seed, rng.randrange(50), rng.randrange(10)) == results(seed, 60, 0)
+    # It is also intended that a repeated ending no longer ends the wait for an action request.
+    with patch("finality.core.jobs.compensation.awaited_ending", return_value=None):
+        assert results(seed, rng.randrange(50), rng.randrange(10)) == results(seed, 60, 0)

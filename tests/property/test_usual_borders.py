@@ -21,10 +21,18 @@ BORDERS = {
     "reason": ("", "E_1", "e", "É", "E\n", "\nE", "E" * 64, "E" * 65),
     "word": ("", "\x7f", '"\\', "ü" * 256, "ü" * 257),
     "phase": ("", "UNKNOWN", "succeeded", "RUNNING", "CONTINUED"),
-    "labels": ({}, {"a": "b"}, {"a": 1}, None, {"é": "b", "\x7f": "", "a" * 128: "ü" * 257, "b" * 129: ""}),
+    "labels": (
+        {},
+        {"a": "b"},
+        {"a": 1},
+        {"finality.dev/order": ""},
+        None,
+        {"é": "b", "\x7f": "", "a" * 128: "ü" * 257, "b" * 129: ""},
+    ),
     "name": ("", "ü" * 256, "ü" * 257, None),
     "series": ("", "ü" * 256, "ü" * 257, None),
     **dict.fromkeys(("message", "url"), ("", "\x00" * 1_024, "ü" * 1_025, None)),
+    "repairs": ("", "0" * 32, None),
     "ends_children": (False, True, None),
 }
 

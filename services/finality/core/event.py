@@ -25,6 +25,7 @@ __all__ = [
     "MAX_TIME",
     "MAX_URL",
     "OPEN",
+    "ORDER_LABEL",
     "PHASES",
     "TRIGGER",
     "UNSCHEDULED",
@@ -52,6 +53,7 @@ MAX_SERIES = 256
 MAX_MESSAGE = 1_024
 MAX_URL = 1_024
 DELAYED = "finality.delayed"  # the label of an ending that waited in Kafka for ingest
+ORDER_LABEL = "finality.dev/order"  # the label of a rerun: the ID of the action request that started it
 TRIGGER = "trigger"  # the label that says why a run started: scheduled, manual or backfill
 UNSCHEDULED = ("manual", "backfill")
 _REASON = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_")
@@ -137,6 +139,8 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fiel
     From fold version 3 on: series is what recurs, such as the DAG or the CronJob; message is the source's own error
     text; url leads to the run in its own system. An event with ends_children says nothing about `job` itself, only
     that its children that were still open at `at` will not report again. Ingest sends it to every partition.
+    It does the same with an event that has `repairs`, a request ID. Such an event says nothing about `job` either, and
+    counts for the job that made the request.
     """
 
     answers: Answer | None = None
@@ -160,6 +164,7 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fiel
     phase: str = ""
     precision: str = ""
     reason: str = ""
+    repairs: str = ""
     revision: str = ""
     revision_epoch: str = ""
     root: str = ""
@@ -174,6 +179,7 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fiel
 class _Version3(msgspec.Struct, gc=False):
     ends_children: bool | None = None
     message: str | None = None
+    repairs: str | None = None
     series: str | None = None
     url: str | None = None
 

@@ -9,9 +9,10 @@ from urllib.parse import quote
 from finality.core.errors import UsageError
 from finality.core.jobs.outcome import OUTCOMES
 
-__all__ = ["CURSOR", "OPEN", "Cursor", "JobQuery", "decode_cursor", "encode_cursor", "text_of"]
+__all__ = ["CURSOR", "OPEN", "RERUNS", "Cursor", "JobQuery", "decode_cursor", "encode_cursor", "text_of"]
 
 OPEN = "OPEN"  # stands for jobs without an outcome
+RERUNS = "(rerun)"  # takes the place of the contract in the kind of a rerun; no contract can have this name
 _UNMET = ("VIOLATED", "EXPIRED", "UNPROVEN")
 _ENCODED = re.compile(r"%[0-9A-Fa-f]{2}")
 _IN_KEYS = "-._~:@!$'()*+,;=/"
@@ -54,11 +55,15 @@ class JobQuery(NamedTuple):
     order: Literal["change", "time"] = "change"
 
     def takes(self, kind: tuple[str, str, str, str, int]) -> bool:
-        """Jobs of this kind meet all conditions but time and text. kind: tenant, source, contract, outcome, owing."""
+        """Jobs of this kind meet all conditions but time and text. kind: tenant, source, contract, outcome, owing.
+
+        Reruns appear only in searches by text, label or parent, so that other lists and counts have each chain once.
+        """
         tenant, source, contract, outcome, owing = kind
         return (
             (self.tenants is None or tenant in self.tenants)
             and self.tenant in ("", tenant)
+            and (contract != RERUNS or bool(self.text or self.phrase or self.labels or self.parent))
             and self.source in ("", source)
             and self.contract in ("", contract)
             and self.outcome in ("", outcome or OPEN)

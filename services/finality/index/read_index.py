@@ -27,7 +27,7 @@ from finality.index.find_series import (
     periods_of,
     recent_runs,
 )
-from finality.index.job_query import Cursor, JobQuery
+from finality.index.job_query import RERUNS, Cursor, JobQuery
 from finality.index.said import RunState, Said, decode_said
 from finality.index.tables import connect
 
@@ -230,7 +230,7 @@ class IndexReader:
             rows = base.execute(
                 "select tenant, source, contract, phase, jobs from kinds where outcome = '' and jobs > 0"
             ).fetchall()
-        return ((JobKind(*kind), phase, jobs) for *kind, phase, jobs in rows)
+        return ((JobKind(*kind), phase, jobs) for *kind, phase, jobs in rows if kind[2] != RERUNS)
 
     def achieved(self, since: int, until: int) -> dict[JobKind, Achieved]:
         """What jobs came to that ended in these seconds of log time, the last one excluded."""

@@ -54,6 +54,7 @@ class Said(msgspec.Struct, gc=False):
     start: str | None = ""
     attempts: int | None = None
     reason: str = ""
+    reruns: tuple[str, ...] = ()
     inherited: tuple[str, ...] = ()
 
     @property
@@ -73,8 +74,14 @@ class Said(msgspec.Struct, gc=False):
 
     @property
     def group(self) -> str:
-        """The series under which the index lists it: its own, else its name. Empty for a job that has neither."""
-        return self.series or self.name
+        """The series under which the index lists it: its own, else its name. Empty for a job that has neither, and
+        for a rerun."""
+        return "" if self.is_rerun else self.series or self.name
+
+    @property
+    def is_rerun(self) -> bool:
+        """Whether an action request started it. It then counts only as an attempt of the original job."""
+        return "RERUN" in self.marks
 
     @property
     def began(self) -> int:

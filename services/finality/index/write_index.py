@@ -13,6 +13,7 @@ from finality.core.job_key import parse_job_key
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.achievement import Achieved, verdict_of
 from finality.core.results.read_model import LatestEntry
+from finality.index.job_query import RERUNS
 from finality.index.said import Said, decode_said
 from finality.index.series_table import adopt_missed, refresh_series, series_id
 from finality.index.tables import END, order_time, place_of, words_of
@@ -327,7 +328,7 @@ class IndexWriter:
     def _kind_of(self, said: Said) -> int:
         key = parse_job_key(said.job)
         is_owing, phase = said.due and not said.outcome, "" if said.outcome else said.phase
-        kind = (key.tenant, key.source, said.contract[0], said.outcome, is_owing, phase)
+        kind = (key.tenant, key.source, RERUNS if said.is_rerun else said.contract[0], said.outcome, is_owing, phase)
         found = self._kinds.get(kind)
         if found is None:
             found = self._base.execute("insert into kinds values (null, ?, ?, ?, ?, ?, ?, 0)", kind).lastrowid

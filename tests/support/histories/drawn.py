@@ -134,7 +134,10 @@ class _Writer:
         dice = rng.random()
         if dice < 0.3:
             return self._numbered({"fold": 3, "op": "fold"})
-        if dice < 0.6:
+        if dice < 0.45:
+            name, seconds = rng.choice((*["act0\nann"] * 4, "act0", "a b\nann")), rng.choice((9, 9, 9, 0))
+            return self._numbered({"job": self.favourite, "name": name, "op": "rerun", "upto": seconds})
+        if dice < 0.7:
             jobs = [self.favourite, *rng.choices((*JOBS, "", "é"), k=3)]
             return self._numbered({"job": "\n".join(jobs[rng.randrange(2) :]), "op": "close"})
         if dice < 0.9:
@@ -154,6 +157,9 @@ class _Writer:
             event["at"] = str(int(event["at"]) + self._shift(rng))
         if "answers" in event and self.orders and rng.random() < 0.8:
             event["answers"]["command"] = self._command_id(rng, event["job"])
+        if self.orders and not self.shape.timeless and rng.random() < 0.3 * self.shape.described:
+            event["repairs"] = self._command_id(rng, self.favourite)
+            event["job"] = rng.choice((*[f"{self.favourite}-rerun"] * 4, *JOBS[5:7], self.favourite))
         value = json.dumps(event).encode()
         headers: list[tuple[str, bytes | None]] = [(KIND, EVENT)]
         if self.coordinates:
@@ -185,7 +191,7 @@ class _Writer:
 
     def _command_id(self, rng: Random, job: str) -> str:
         """A command that one of the contracts may have given."""
-        parts = ["finality/command/1", job, *rng.choice(self.orders), rng.choice("1112")]
+        parts = ["finality/command/1", job, *rng.choice(self.orders), rng.choice((*"11122", "+1"))]
         return sha256("\0".join(parts).encode()).hexdigest()[:32]
 
     def _source(self, rng: Random) -> bytes:

@@ -20,6 +20,7 @@ _LABELS = (
     *[{"team": "red"}] * 4,
     *[{"team": "blue"}] * 3,
     *({"team": "red", "trigger": trigger} for trigger in ("scheduled", "manual", "backfill")),
+    {"team": "red", "finality.dev/order": "0" * 32},
     {"é": "x", "": "y", "n" * 129: "z", "long": "ü" * 257, "empty": ""},
     {f"l{number:02}": "v" for number in range(33)},
 )

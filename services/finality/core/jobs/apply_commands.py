@@ -30,7 +30,7 @@ _MARKS = 100  # source marks of one entry; the longest take 60 kB
 
 class Control:
     """Folds commands into the state. dispute: quarantines a job, or releases it; an error code or "". close:
-    closes jobs, and returns how many."""
+    closes jobs, and returns how many. rerun: requests an action for a finished job; an error code or ""."""
 
     def __init__(
         self,
@@ -38,11 +38,13 @@ class Control:
         emit: Callable[[Entry, Job | None], None],
         dispute: Callable[[str, bool], str],
         close: Callable[[list[str]], int] | None = None,
+        rerun: Callable[[CommandRecord], str] | None = None,
     ) -> None:
         self._state = state
         self._emit = emit
         self._dispute = dispute
         self._close = close
+        self._rerun = rerun
 
     def fold(self, value: bytes) -> None:
         """Take a command record if it is the next one."""
@@ -125,6 +127,8 @@ class Control:
         state = self._state
         if command.op == "close" and self._close is not None:
             entry.closed = self._close(command.job.split("\n"))
+        elif command.op == "rerun" and self._rerun is not None:
+            entry.job, entry.error = command.job, self._rerun(command)
         elif command.op == "limit":
             if is_limit(command):
                 state.touch_item("l/" + command.tenant)

@@ -24,7 +24,7 @@ from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import COMMAND
 
-__all__ = ["answered", "order", "superseded", "timed_out"]
+__all__ = ["answered", "awaited_ending", "command_id", "order", "request", "superseded", "timed_out"]
 
 _WAITING = "-"  # the backoff before the next command runs
 _READY = "+"  # the backoff is over
@@ -52,24 +52,31 @@ def order(state: State, job: Job, contract: Contract, outcome: str, emit: Callab
             return True
         extra.breaker = ""
         extra.budgets[compensation.action] = given + 1
-        extra.command = _command_id(job, contract, compensation, given + 1)
+        extra.command = command_id(job, compensation.action, str(given + 1))
         extra.command_timer = state.timers.start(state.log_time, job.key, COMMAND, compensation.expires)
-        emit(
-            CommandEntry(
-                compensation.action,
-                given + 1,
-                compensation.budget,
-                (contract.name, contract.version),
-                state.epoch,
-                str(compensation.expires),
-                extra.command,
-                job.key,
-                str(state.real_time),
-            ),
-            job,
-        )
+        terms = (given + 1, compensation.budget, compensation.expires)
+        emit(request(state, job, extra.command, compensation.action, *terms), job)
         return True
     return False
+
+
+def request(state: State, job: Job, ident: str, action: str, attempt: int, budget: int, expires: int) -> CommandEntry:
+    """The entry of an action request. Fold version 3 describes the job in it, and remembers the request."""
+    contract, time = (job.contract.name, job.contract.version), state.real_time
+    entry = CommandEntry(action, attempt, budget, contract, state.epoch, str(expires), ident, job.key, str(time))
+    if state.fold_version >= 3:
+        state.requests.add(job.key, ident, time)
+        if job.description is not None:
+            whole, entry.slot = job.description.whole, job.description.slot
+            entry.name, entry.series, entry.labels = whole.name, whole.series, whole.labels or None
+    return entry
+
+
+def awaited_ending(state: State, job: Job) -> tuple[str, int] | None:
+    """The phase and attempts of an ended job with a pending request. An event that changes neither only repeats the
+    ending, so from fold version 3 on it does not end the wait."""
+    is_pending = job.extra is not None and len(job.extra.command) > 1
+    return (job.phase, job.attempts) if is_pending and job.phase in ENDED and state.fold_version >= 3 else None
 
 
 def answered(state: State, job: Job, contract: Contract, answer: Answer) -> None:
@@ -117,9 +124,9 @@ def _is_imported(state: State, job: Job, contract: Contract) -> bool:
     return job.end + contract.settle < min([state.log_time - _HOUR, *earlier])
 
 
-def _command_id(job: Job, contract: Contract, compensation: Compensation, attempt: int) -> str:
+def command_id(job: Job, action: str, attempt: str) -> str:
     """Idempotency key: the same command at both sites and after every refold."""
-    text = "\0".join([job.key, contract.name, contract.version, compensation.action, str(attempt)])
+    text = "\0".join([job.key, job.contract.name, job.contract.version, action, attempt])
     return sha256(b"finality/command/1\0" + text.encode()).hexdigest()[:32]
 
 
@@ -128,7 +135,7 @@ def _of_command(job: Job, contract: Contract) -> Compensation | None:
     extra = job.more()
     for compensation in contract.compensations:
         given = extra.budgets.get(compensation.action, 0)
-        if given and _command_id(job, contract, compensation, given) == extra.command:
+        if given and command_id(job, compensation.action, str(given)) == extra.command:
             return compensation
     return None
 

@@ -93,13 +93,17 @@ class DeltaEntry(msgspec.Struct, omit_defaults=True, tag="delta", tag_field="kin
     metrics: dict[str, str] | None = None
     name: str = ""
     parent: str = ""
+    reruns: tuple[str, ...] = ()
     series: str = ""
     slot: str = ""
     url: str = ""
 
 
 class CommandEntry(msgspec.Struct, omit_defaults=True, tag="command", tag_field="kind"):
-    """An order to an executor. id: idempotency key. attempt: which of the budget. expires: log time, ns."""
+    """An order to an executor. id: idempotency key. attempt: which of the budget. expires: log time, ns.
+
+    The fields from `labels` on exist from fold version 3. requested_by: the operator, if no compensation asked for it.
+    """
 
     action: str
     attempt: int
@@ -110,6 +114,11 @@ class CommandEntry(msgspec.Struct, omit_defaults=True, tag="command", tag_field=
     id: str
     job: str
     time: str
+    labels: dict[str, str] | None = None
+    name: str = ""
+    requested_by: str = ""
+    series: str = ""
+    slot: str = ""
 
 
 class OutcomeEntry(msgspec.Struct, omit_defaults=True, gc=False):
@@ -143,6 +152,7 @@ class OutcomeEntry(msgspec.Struct, omit_defaults=True, gc=False):
     metrics: dict[str, str] | None = None
     name: str = ""
     parent: str = ""
+    reruns: tuple[str, ...] = ()
     series: str = ""
     slot: str = ""
     url: str = ""

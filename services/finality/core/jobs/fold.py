@@ -44,6 +44,7 @@ from finality.core.jobs.entries import (
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.job_rules import JobRules
 from finality.core.jobs.quarantine import dispute
+from finality.core.jobs.reruns.attempts import request_rerun, take_rerun
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import COMMAND as COMMAND_WAIT
 from finality.core.jobs.timers import HOLD, SETTLE
@@ -88,8 +89,9 @@ class Fold:
         self.digest: DigestEntry | None = None  # the last one
         self._out: list[tuple[int, Entry, Job | None]] = []
         self.reconciler = JobRules(self.state, self._emit, self.counts)
+        rules = self.reconciler
         self.control = Control(
-            self.state, self._emit, partial(dispute, self.reconciler), partial(close_jobs, self.reconciler)
+            self.state, self._emit, partial(dispute, rules), partial(close_jobs, rules), partial(request_rerun, rules)
         )
         self._events_mode = genesis.parameters.log_time == "events"
         self._digest_every = genesis.parameters.digest_every
@@ -217,6 +219,9 @@ class Fold:
         if event.ends_children:
             for child, ending in self.reconciler.children.endings(event):
                 self.reconciler.observe(child, ending, NO_TIME)
+            return
+        if event.repairs:
+            take_rerun(self.reconciler, event)
             return
         at = int(event.at) if event.at else NO_TIME
         if at != NO_TIME and self._follow(event.job, at):

@@ -66,6 +66,7 @@ MANY = 32  # a bound was met
 QUARANTINED = 64  # its evidence is in dispute: nothing is concluded from it until it is released
 CLOSED = 128  # an operator closed it
 STALE = 256  # it was closed because it had been silent for too long
+RERUN = 512  # an action request started it, so it counts as an attempt of another job
 
 
 class Extra:
@@ -138,11 +139,14 @@ class Job(msgspec.Struct, eq=False, gc=False):
     silent_since: int = 0  # the log time of the first milestone after its last event; 0 until then
     description: Description | None = None
 
-    def merge(self, event: Event, at: int, phase_counts: bool = True, version: int = 1) -> bool:
+    def merge(
+        self, event: Event, at: int, phase_counts: bool = True, version: int = 1, order: OrderKey | None = None
+    ) -> bool:
         """Join an event into the evidence; `at`: its occurred time as a number. True when the greatest order key moved.
 
         phase_counts: False keeps what was done and ignores what is claimed of the phase (a fenced holder). version: of
         the fold; it decides the order of events without a revision, and whether the event describes the job.
+        order: replaces the order key of the event, for the events of a rerun.
         """
         created = int(event.created) if event.created else at
         if created != NO_TIME and (self.created == NO_TIME or created < self.created):
@@ -150,7 +154,7 @@ class Job(msgspec.Struct, eq=False, gc=False):
         self.latest = max(self.latest, at)
         if event.start or event.attempt:
             self.merge_attempt(event.attempt, int(event.start) if event.start else NO_TIME)
-        key = order_key(event, at, version)
+        key = order or order_key(event, at, version)
         if event.metrics or event.conditions or event.parts:
             self._merge_rare(event, key)
         if version >= 3:

@@ -32,7 +32,7 @@ from sys import intern
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.selectors import TenantContracts
-from finality.core.event import ENDED, Event
+from finality.core.event import ENDED, ORDER_LABEL, Event
 from finality.core.job_key import source_and_kind
 from finality.core.jobs import compensation as compensate
 from finality.core.jobs import revision_gap as barrier
@@ -40,7 +40,7 @@ from finality.core.jobs.describing.in_entries import add_description, describe_d
 from finality.core.jobs.entries import DeltaEntry, Entry, OutcomeEntry
 from finality.core.jobs.families.cascades import leave_family, remember_family
 from finality.core.jobs.families.open_children import OpenChildren
-from finality.core.jobs.job import CASCADED, EXPIRED, QUARANTINED, Job
+from finality.core.jobs.job import CASCADED, EXPIRED, QUARANTINED, RERUN, Job, OrderKey
 from finality.core.jobs.job_item import text
 from finality.core.jobs.job_lease import fold_lease, lose
 from finality.core.jobs.outcome import judge, marks_of, outcome_of, reached_stages
@@ -66,7 +66,7 @@ class JobRules:
     def __init__(self, state: State, emit: Callable[[Entry, Job | None], None], counts: Counter[str]) -> None:
         self.state = state
         self.children = OpenChildren(state.jobs)
-        self._emit = emit
+        self.emit = emit
         self._counts = counts
         self._ended_roots: list[str] = []
         self._waiting: dict[Contract, dict[str, Lack]] = {}
@@ -76,8 +76,11 @@ class JobRules:
     def open(self, event: Event, at: int) -> str:
         """The first event of a job. Returns a rejection code or ""."""
         state = self.state
-        contract = self.contract_of(event.job, event.name, event.labels, event.series)
-        job = Job(event.job, contract)
+        if state.fold_version >= 3 and ORDER_LABEL in event.labels:
+            job = Job(event.job, state.default(event.job.partition("/")[0]), flags=RERUN)
+        else:
+            job = Job(event.job, self.contract_of(event.job, event.name, event.labels, event.series))
+        contract = job.contract
         if contract.cascade or contract.needs_labels:
             remember_family(state, job, event)
         state.add(job)
@@ -88,16 +91,16 @@ class JobRules:
             self._finish(job, contract, CASCADED)
         return code
 
-    def observe(self, job: Job, event: Event, at: int) -> str:
+    def observe(self, job: Job, event: Event, at: int, order: OrderKey | None = None) -> str:
         """A further event of an open job. Returns a rejection code or ""."""
         self.state.touch(job)
         job.silent_since = 0
         contract = job.contract
         if contract.follow_latest:
             contract = self._follow(job, contract)
-        return self._take(job, contract, event, at)
+        return self._take(job, contract, event, at, order)
 
-    def observe_late(self, event: Event, at: int) -> str:
+    def observe_late(self, event: Event, at: int, order: OrderKey | None = None) -> str:
         """An event of a finished job: merge it, and amend what was said if that changed."""
         state = self.state
         job = state.finishing(event.job)
@@ -107,17 +110,17 @@ class JobRules:
         assert job is not None
         contract = job.contract
         before, size = self.outcome(job, contract, "outcome"), size_of(job)
-        job.merge(event, at, version=state.fold_version)
+        job.merge(event, at, version=state.fold_version, order=order)
         after = self.outcome(job, contract, "amendment")
         if not pending:
             state.rebury(job)
         is_fuller = size_of(job) > size and state.fold_version >= 3 and not state.timeline.is_before_switch(job.final)
         if is_fuller or after.statement != before.statement:
             after.cls = "outcome" if after.verdict != before.verdict else "evidence"
-            self._emit(after, job)
+            self.emit(after, job)
         return ""
 
-    def _take(self, job: Job, contract: Contract, event: Event, at: int) -> str:
+    def _take(self, job: Job, contract: Contract, event: Event, at: int, order: OrderKey | None = None) -> str:
         if contract.contiguous and event.revision:
             held = barrier.hold(self.state, job, contract, event)
             if held is not None:
@@ -127,11 +130,14 @@ class JobRules:
         counts = True
         if contract.job_lease is not None:
             code, counts = fold_lease(self.state, job, contract.job_lease, event)
-        moved = job.merge(event, at, counts, self.state.fold_version)
+        ending = compensate.awaited_ending(self.state, job)
+        moved = job.merge(event, at, counts, self.state.fold_version, order)
         if event.slot and contract.deadline and job.counts_from_slot(event, self.state.fold_version):
             job.deadline = self.state.timers.until(job.key, DEADLINE, job.begun + contract.deadline)
         if contract.contiguous and event.revision:
             moved = barrier.applied(job, event, self.state.fold_version) or moved
+        if ending is not None and ending == (job.phase, job.attempts):
+            moved = False
         if event.answers is not None:
             compensate.answered(self.state, job, contract, event.answers)
         self.settle(job, contract, moved)
@@ -200,7 +206,7 @@ class JobRules:
             flag = EXPIRED
         if contract.compensations:
             said = self.outcome(job, contract, "outcome", flag)
-            if compensate.order(self.state, job, contract, said.outcome, self._emit):
+            if compensate.order(self.state, job, contract, said.outcome, self.emit):
                 self._publish_delta(job, contract)
                 return
         self._finish(job, contract, flag)
@@ -226,7 +232,7 @@ class JobRules:
         job.signature = ""
         entry = self.outcome(job, contract, "outcome")
         entry.time = str(state.real_time)
-        self._emit(entry, job)
+        self.emit(entry, job)
         state.finish(job)
         self.children.drop(job.key)
         if job.key not in state.children or not state.has_ended(job.key):
@@ -267,6 +273,7 @@ class JobRules:
         )
         if self.state.fold_version >= 3:
             add_description(entry, job)
+            entry.reruns = self.state.requests.reruns(job.key)
         return entry
 
     def _publish_delta(self, job: Job, contract: Contract) -> None:
@@ -292,7 +299,8 @@ class JobRules:
         )
         if self.state.fold_version >= 3:
             describe_delta(entry, job, previous)
-        self._emit(entry, job)
+            entry.reruns = self.state.requests.reruns(job.key)
+        self.emit(entry, job)
 
     def _overdue(self, job: Job) -> int:
         """For how long of log time an open job is overdue, at least 1; else 0. Fold version 1 does not tell."""

@@ -18,6 +18,7 @@ from finality.core.jobs.job import (
     NO_TIME,
     PASSED_GAP,
     QUARANTINED,
+    RERUN,
     STALE,
     Job,
 )
@@ -95,6 +96,8 @@ def marks_of(job: Job) -> tuple[str, ...]:
         marks.append("CLOSED")
     if flags & STALE:
         marks.append("STALE")
+    if flags & RERUN:
+        marks.append("RERUN")
     return tuple(marks)
 
 

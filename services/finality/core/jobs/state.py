@@ -27,6 +27,7 @@ from finality.core.jobs.finished_jobs import FinishedJobs
 from finality.core.jobs.header_item import export_header, import_header
 from finality.core.jobs.job import CLOSED, NO_TIME, QUARANTINED, STALE, Job
 from finality.core.jobs.job_item import export_job, import_job, text
+from finality.core.jobs.reruns.requests import Requests
 from finality.core.jobs.sorted_runs import MANY, SortedRuns
 from finality.core.jobs.timers import CASCADE, COMMAND, DEADLINE, HOLD, LEASE, SETTLE, Timers
 from finality.core.log.accept_input import Home
@@ -83,6 +84,7 @@ class State:
         self.memory = int(parameters.memory)
         self.timeline = Timeline(self.memory)
         self.tenants = TenantLimits(genesis.partitions)
+        self.requests = Requests(self.touch_item)
         self._defaults: dict[str, Contract] = {}
         self._finals: dict[str, Job] = {}
         self._old: dict[str, bytes | None] = {}  # item key -> its bytes at the last digest
@@ -165,6 +167,7 @@ class State:
         for key in gone:
             self._old.setdefault("j/" + key, self._stone_bytes(key))
             del self.tombstones[key]
+            self.requests.drop(key)
 
     # -- everything else ----------------------------------------------------------------------
 
@@ -243,6 +246,8 @@ class State:
             return export_header(self)
         if kind == "t":
             value = self.timeline.row()
+        elif kind == "r":
+            value = self.requests.row(rest)
         elif kind == "l":
             value = [self.tenants.limits[rest]] if rest in self.tenants.limits else None
         elif kind == "m":
@@ -310,6 +315,7 @@ class State:
             *self.breakers,
             *(["t"] if self.timeline.row() else []),
             *["l/" + name for name in self.tenants.limits],
+            *["r/" + key for key in self.requests.by_job],
         ]
         for key in self.tombstones:
             yield "j/" + key
@@ -345,7 +351,14 @@ class State:
         for job_key, body in jobs:
             row = _rows.decode(body)
             job = state.jobs[job_key] = import_job(job_key, row, state._pinned(job_key, row))
-            state._restore_timers(job)
+            if not 0 < job.deadline <= state.log_time:  # A deadline that has passed has already fired.
+                state.timers.restore(job_key, DEADLINE, job.deadline)
+            state.timers.restore(job_key, SETTLE, job.settle)
+            if (extra := job.extra) is not None:
+                for kind, timer in ((HOLD, extra.hold), (LEASE, extra.lease), (COMMAND, extra.command_timer)):
+                    state.timers.restore(job_key, kind, timer)
+                if extra.root:
+                    state.children.setdefault(extra.root, set()).add(job_key)
             state.tenants.count(job_key, 1)
         for root, timer in state.cascades.items():
             state.timers.restore(root, CASCADE, timer)
@@ -359,6 +372,8 @@ class State:
             import_header(self, row)
         elif kind == "t":
             self.timeline.restore(row)
+        elif kind == "r":
+            self.requests.restore(rest, row)
         elif kind == "l":
             self.tenants.set(rest, row[0], ())
         elif kind == "m":
@@ -377,19 +392,6 @@ class State:
                 self.latest.setdefault(contract.tenant, TenantContracts())[contract.name] = contract
         else:
             raise ValueError(f"state item {key[:40]!r} is of no known kind")
-
-    def _restore_timers(self, job: Job) -> None:
-        timers = self.timers
-        if not 0 < job.deadline <= self.log_time:  # a deadline that passed was fired, and stays only to be known
-            timers.restore(job.key, DEADLINE, job.deadline)
-        timers.restore(job.key, SETTLE, job.settle)
-        extra = job.extra
-        if extra is not None:
-            timers.restore(job.key, HOLD, extra.hold)
-            timers.restore(job.key, LEASE, extra.lease)
-            timers.restore(job.key, COMMAND, extra.command_timer)
-            if extra.root:
-                self.children.setdefault(extra.root, set()).add(job.key)
 
 
 def _contract_key(contract: Contract) -> str:

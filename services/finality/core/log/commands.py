@@ -10,7 +10,7 @@ from finality.core.hashing import MAX_INT
 from finality.core.log.accept_input import MAX_COMMAND, read_epoch_command
 from finality.core.log.genesis import Voters
 
-__all__ = ["MAX_DEPTH", "CommandRecord", "decode_command", "is_gap", "is_limit"]
+__all__ = ["MAX_DEPTH", "CommandRecord", "decode_command", "is_gap", "is_limit", "is_rerun"]
 
 MAX_DEPTH = 64
 
@@ -19,6 +19,7 @@ _TOPIC_ID = re.compile(r"[!-~]{1,249}")
 
 
 _TENANT = re.compile(r"[ -.0-~]{1,504}")
+_ACTION = re.compile(r"[!-~]{1,253}")
 _BRACKETS = re.compile(rb'"(?:[^"\\]|\\.)*"|[\[\]{}]')
 
 
@@ -28,6 +29,7 @@ class CommandRecord(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkn
     contract: document · contract-delete: tenant, name · voters: sites · fold: fold · epoch: site, generation (number 0)
     · namespace: namespace · quarantine, release: job · gap: topic, partition, since, upto
     · from fold version 3 on: close: job (keys separated by line feeds) · limit: tenant, upto (0 = no limit)
+    · rerun: job, name (the action, a line feed, and who asks), upto (seconds until the request expires)
     if_version: a contract is changed only if this is its newest version ("" = must be new).
     """
 
@@ -83,6 +85,12 @@ def is_gap(command: CommandRecord) -> bool:
 def is_limit(command: CommandRecord) -> bool:
     """A limit names a tenant as job keys spell it, and a number of open jobs."""
     return _TENANT.fullmatch(command.tenant) is not None and 0 <= command.upto <= MAX_INT
+
+
+def is_rerun(command: CommandRecord) -> bool:
+    """A rerun names an action, who asks for it, and an expiry of at most 30 days."""
+    action, _, requester = command.name.partition("\n")
+    return _ACTION.fullmatch(action) is not None and 0 < len(requester) <= 200 and 0 < command.upto <= 30 * 86_400
 
 
 def _is_deep(value: bytes) -> bool:

@@ -43,7 +43,7 @@ def to_give_again(
     everything = {place: value for rows in folded for place, value in rows.items()}
     for place in sorted(everything):
         command = bare(everything[place])
-        if command is None or command.op == "epoch":
+        if command is None or command.op in ("epoch", "rerun"):  # A repeated `rerun` could start the job twice.
             continue
         if command.op in _LASTING or any(place not in rows for rows in folded):
             last.pop(matter_of(command), None)

@@ -62,6 +62,7 @@ class Said(msgspec.Struct, gc=False):
     sha256: str = ""
     outcome: str = ""
     code: str = ""
+    marks: tuple[str, ...] = ()
 
 
 read_said = msgspec.json.Decoder(Said).decode

@@ -1,8 +1,8 @@
 """Internal. Finds the runs that can fill a schedule among events, and makes the event for a run that never came.
 
 A job belongs to the contract that selects its first event, as in the fold. It has begun once an event says that it runs
-or ran; one that only waits in a queue has not. A manual run or a backfill never counts. A date more than a day after
-the event arrived is ignored. The validator and dry runs share this module.
+or ran; one that only waits in a queue has not. A manual run, a backfill or a rerun never counts. A date more than a
+day after the event arrived is ignored. The validator and dry runs share this module.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import msgspec
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.selectors import SelectorIndex
 from finality.core.errors import Rejected
-from finality.core.event import TRIGGER, UNSCHEDULED, is_time
+from finality.core.event import ORDER_LABEL, TRIGGER, UNSCHEDULED, is_time
 from finality.core.job_key import job_key, parse_job_key
 from finality.site.promises.admission import example_job, example_series
 from finality.site.promises.expected_runs import moment
@@ -90,7 +90,7 @@ class BegunRuns:
 
     def _first(self, said: _Said, contracts: Mapping[str, SelectorIndex]) -> _Known | None:
         key = parse_job_key(said.job)
-        if key.tenant not in contracts or said.ends_children:
+        if key.tenant not in contracts or said.ends_children or ORDER_LABEL in said.labels:
             return None
         contract = contracts[key.tenant].select(key.source, key.kind, said.name, said.labels, said.series)
         if contract is None or contract.expect is None:

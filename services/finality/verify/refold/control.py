@@ -163,6 +163,8 @@ class Control:
             return _gap(command["topic"], command["partition"], command["since"], command["upto"])
         if op == "close" and self.fold_version >= 3:
             return {"close": command["job"].split("\n")}  # the fold replaces this by how many it closed
+        if op == "rerun" and self.fold_version >= 3:
+            return {"rerun": (command["job"], command["name"], command["upto"])}  # the fold replaces this too
         if op == "limit" and self.fold_version >= 3:
             return self._limit(command["tenant"], command["upto"])
         return {"error": "UNKNOWN_OPERATION"}

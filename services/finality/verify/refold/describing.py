@@ -96,7 +96,7 @@ class Description:
 def fitted(entry: dict[str, Any]) -> bytes:
     """The canonical bytes of a version 3 entry, without the fields that would make it too large."""
     rest = dict(entry)
-    for field in (*_EXPENDABLE, *(("start", "created", "attempts") if entry["kind"] == "delta" else ())):
+    for field in ("reruns", *_EXPENDABLE, *(("start", "created", "attempts") if entry["kind"] == "delta" else ())):
         if len(canonical(rest)) <= LARGEST_ENTRY:
             break
         rest.pop(field, None)

@@ -56,7 +56,12 @@ _FIELDS: dict[str, Any] = {
     "word": is_text,
 }
 _LONGEST = {"message": 1024, "series": 256, "url": 1024}  # the texts that version 3 added
-_FIELDS_3: dict[str, Any] = {**_FIELDS, **dict.fromkeys(_LONGEST, is_text), "ends_children": is_truth}
+_FIELDS_3: dict[str, Any] = {
+    **_FIELDS,
+    **dict.fromkeys(_LONGEST, is_text),
+    "ends_children": is_truth,
+    "repairs": is_text,
+}
 _EMPTY: dict[str, Any] = {
     **dict.fromkeys(_FIELDS_3, ""),
     "answers": None,

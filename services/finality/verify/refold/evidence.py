@@ -35,6 +35,9 @@ class Observation:
         self.slot = time_of(event["slot"]) if slot_counts else None
         self.says = event if version >= 3 else {}
         self.order = key_of_order(event, version)
+        if event["repairs"]:  # `reruns.py` put the order key of a rerun's event there.
+            a, b, c = map(int, event["repairs"].split())
+            self.order = (a, b, c)
         self.claim: Claim | None = None
         phase, reason = event["phase"], event["reason"]
         if self.deleted and not phase:

@@ -20,6 +20,7 @@ from finality.verify.refold.owed.children import end_children
 from finality.verify.refold.owed.contracts import Contract, built_in
 from finality.verify.refold.packs import events_of
 from finality.verify.refold.reading import BadJson, document_of, is_text, shaped
+from finality.verify.refold.reruns import ask_for_rerun, repair
 from finality.verify.refold.writing import canonical, digest_of
 
 __all__ = ["Folding"]
@@ -57,6 +58,7 @@ class Folding:
         self.horizons: dict[str, int] = {}
         self.breakers: dict[str, tuple[int, int]] = {}
         self.cascades: dict[str, int] = {}
+        self.requesters: dict[str, str] = {}
         self.control = Control(genesis)
         self.life = Life(self)
         self.ageing = Ageing(self)
@@ -156,6 +158,8 @@ class Folding:
                 found["error"] = self.life.take_back(entry.get("job", ""))
             elif "close" in entry:
                 found["closed"] = sum(self._close(key) for key in entry.pop("close"))
+            elif "rerun" in entry:
+                found = ask_for_rerun(self.life, *entry.pop("rerun"))
             self.say("control", entry | {name: item for name, item in found.items() if item}, None)
         if before < 3 <= self.fold_version:
             self.ageing.begin()
@@ -213,6 +217,9 @@ class Folding:
         at = int(event["at"]) if event["at"] else None
         if event["ends_children"]:
             end_children(self, self.life, event)
+            return
+        if event["repairs"]:
+            self._fresh += filter(None, [repair(self.life, event)])
             return
         real = None
         if at is not None and self.fold_version < 3:
@@ -372,9 +379,9 @@ class Folding:
             times = [self.source_times.get(source), self.horizons.get(source)]
             found.append(_item("s/" + source, ["" if time is None else str(time) for time in times]))
         found += [_item(key, [failures, str(until)]) for key, (failures, until) in self.breakers.items()]
-        found += [job.item() for job in self.finished.values()]
-        found += [job.item() for job in self.open_jobs.values()]
-        return found
+        jobs = [*self.finished.values(), *self.open_jobs.values()]
+        found += [_item("r/" + job.key, job.requests) for job in jobs if job.requests]
+        return found + [job.item() for job in jobs]
 
     def _open_cascades(self) -> list[list[str]]:
         return [[root, str(timer)] for root, timer in sorted(self.cascades.items())]

@@ -17,10 +17,22 @@ from finality.verify.refold.evidence import Evidence, Observation
 from finality.verify.refold.owed.contracts import Contract
 from finality.verify.refold.writing import canonical
 
-__all__ = ["CASCADED", "CLOSED", "DELETED", "DISPUTED", "EXPIRED", "LEASE_LOST", "MANY", "PASSED_GAP", "STALE", "Job"]
+__all__ = [
+    "CASCADED",
+    "CLOSED",
+    "DELETED",
+    "DISPUTED",
+    "EXPIRED",
+    "LEASE_LOST",
+    "MANY",
+    "PASSED_GAP",
+    "RERUN",
+    "STALE",
+    "Job",
+]
 
 EXPIRED, CASCADED, PASSED_GAP, LEASE_LOST, DELETED, MANY, DISPUTED = 1, 2, 4, 8, 16, 32, 64
-CLOSED, STALE = 128, 256
+CLOSED, STALE, RERUN = 128, 256, 512
 
 
 class Job:
@@ -43,6 +55,7 @@ class Job:
         self.command = ""  # id; "-" before the next one, "+" when that wait is over
         self.breaker = ""
         self.silent_since = 0
+        self.requests: list[list[Any]] = []  # the rows of its item `r`
         self._seen: list[Observation] = []
         self._known: set[tuple[str, bool, int, bool]] = set()
         self._evidence: Evidence | None = Evidence([])
@@ -109,6 +122,11 @@ class Job:
         return CLOSED in self.flags or STALE in self.flags
 
     @property
+    def reruns(self) -> list[str]:
+        """The keys of the jobs that reported for its requests."""
+        return [row[3] for row in self.requests if row[3]]
+
+    @property
     def marks(self) -> list[str]:
         """What stands beside an outcome or delta."""
         names = {
@@ -121,6 +139,7 @@ class Job:
             "QUARANTINED": DISPUTED in self.flags,
             "CLOSED": CLOSED in self.flags,
             "STALE": STALE in self.flags,
+            "RERUN": RERUN in self.flags,
         }
         return [name for name, holds in names.items() if holds]
 

@@ -9,7 +9,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from finality.verify.refold.events import contents_of, read_event
-from finality.verify.refold.jobs import CASCADED, DISPUTED, EXPIRED, LEASE_LOST, PASSED_GAP, Job
+from finality.verify.refold.jobs import CASCADED, DISPUTED, EXPIRED, LEASE_LOST, PASSED_GAP, RERUN, Job
 from finality.verify.refold.orders import Orders
 from finality.verify.refold.owed.contracts import Contract, most_specific
 from finality.verify.refold.owed.judging import Judgement, judge, late_judgement, outcome_of
@@ -35,12 +35,13 @@ class Life:
         """A job that nobody knew. Returns a code when something of it is refused."""
         key = event["job"]
         tenant, source, _, kind, _ = key.split("/")
-        choice = self.world.contracts_of(tenant)
+        is_rerun = self.world.fold_version >= 3 and "finality.dev/order" in event["labels"]
+        choice = [] if is_rerun else self.world.contracts_of(tenant)
         contract = most_specific(
             choice, unquote(source), unquote(kind), event["name"], event["labels"], event["series"]
         )
         job = Job(key, contract or self.world.default_of(tenant))
-        contract = job.contract
+        contract, job.flags = job.contract, {RERUN} if is_rerun else set()
         if contract.cascade or contract.needs_labels:
             self._meet_family(job, event)
         self.world.open_jobs[key] = job
@@ -84,12 +85,14 @@ class Life:
                 self.decide(job, False)
             return ""
         code, counts = self._lease_step(job, event) if contract.lease is not None else ("", True)
+        awaited = self.orders.awaited(job)
         moved = job.observe(event, self.world.fold_version, counts)
         if contract.deadline and job.slot_counts(event, self.world.fold_version):
             due = (job.evidence.slot or 0) + contract.deadline
             job.timers["deadline"] = self.world.alarm(job.key, "deadline", due)
         if contract.contiguous and event["revision"]:
             moved = self._follow_on(job, event) or moved
+        moved = moved and awaited != (job.evidence.phase, job.evidence.attempts)
         if event["answers"] is not None:
             self.orders.answered(job, event["answers"])
         self.decide(job, moved)
@@ -265,7 +268,8 @@ class Life:
             self._ended_roots = []
 
     def _described(self, job: Job) -> dict[str, Any]:
-        return job.description.fields() if self.world.fold_version >= 3 else {}
+        chain = {"reruns": job.reruns} if job.reruns else {}
+        return job.description.fields() | chain if self.world.fold_version >= 3 else {}
 
     def _judge(self, job: Job) -> Judgement:
         return judge(job.contract, job.evidence, job.labels, job.name, LEASE_LOST in job.flags)
@@ -326,7 +330,7 @@ class Life:
         rest: dict[str, Any] = {"marks": job.marks, "phase": seen.phase, "stages": judgement.stages}
         if self.world.fold_version >= 3:
             rest |= {"attempts": seen.attempts, "created": _text(seen.created), "start": _text(seen.start)}
-            always = ("name", "series", "message")
+            always = ("name", "series", "message", "reruns")
             rest |= {field: value for field, value in self._described(job).items() if is_whole or field in always}
         self.world.say("delta", {**entry, **{name: value for name, value in rest.items() if value}}, job)
 

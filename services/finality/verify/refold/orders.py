@@ -9,7 +9,7 @@ from finality.verify.refold.jobs import Job
 from finality.verify.refold.owed.contracts import Contract
 from finality.verify.refold.world import World
 
-__all__ = ["Orders"]
+__all__ = ["Orders", "command_id"]
 
 
 class Orders:
@@ -44,23 +44,31 @@ class Orders:
                 return True
             job.breaker = ""
             job.budgets[action] = given + 1
-            job.command = _command_id(job, action, given + 1)
+            job.command = command_id(job, action, given + 1)
             job.timers["command"] = world.start(job.key, "command", rule["expires"])
-            entry = {
-                "action": action,
-                "attempt": given + 1,
-                "budget": rule["budget"],
-                "contract": [contract.name, contract.version],
-                "epoch": world.epoch,
-                "expires_after": str(rule["expires"]),
-                "id": job.command,
-                "job": job.key,
-                "kind": "command",
-                "time": str(world.log_time - world.ahead),
-            }
-            world.say("command", entry, job)
+            terms = {"attempt": given + 1, "budget": rule["budget"], "expires_after": str(rule["expires"])}
+            self.request(job, job.command, action, terms)
             return True
         return False
+
+    def request(self, job: Job, ident: str, action: str, terms: dict[str, Any]) -> None:
+        """Emit an action request. Version 3 describes the job in it, and adds it to the job's requests."""
+        world, contract = self.world, [job.contract.name, job.contract.version]
+        time = str(world.log_time - world.ahead)
+        entry = {"action": action, "contract": contract, "epoch": world.epoch, "id": ident, "job": job.key}
+        if world.fold_version >= 3:
+            known = job.description.fields()
+            entry |= {field: known[field] for field in ("labels", "name", "series", "slot") if field in known}
+            number = job.requests[-1][1] + 1 if job.requests else 1
+            job.requests = [*job.requests[-31:], [ident, number, time, "", "", 0]]
+            world.requesters[ident] = job.key
+        world.say("command", {**entry, **terms, "kind": "command", "time": time}, job)
+
+    def awaited(self, job: Job) -> tuple[str, int] | None:
+        """The ending for which a request is pending. In version 3, its repetition does not end the wait."""
+        if self.world.fold_version < 3 or job.command in ("", "-", "+") or not job.evidence.ended:
+            return None
+        return job.evidence.phase, job.evidence.attempts
 
     def answered(self, job: Job, answer: dict[str, Any]) -> None:
         """An executor answered."""
@@ -78,7 +86,7 @@ class Orders:
         """The rule whose command is waited for, None when a newer contract no longer has it."""
         for rule in job.contract.compensations:
             given = job.budgets.get(rule["action"], 0)
-            if given and _command_id(job, rule["action"], given) == job.command:
+            if given and command_id(job, rule["action"], given) == job.command:
                 return rule
         return None
 
@@ -98,6 +106,7 @@ def _breaker(contract: Contract, action: str) -> str:
     return f"b/{contract.tenant}/{contract.name}/{action}"
 
 
-def _command_id(job: Job, action: str, attempt: int) -> str:
+def command_id(job: Job, action: str, attempt: int | str) -> str:
+    """The ID of an action request."""
     parts = ["finality/command/1", job.key, job.contract.name, job.contract.version, action, str(attempt)]
     return sha256("\0".join(parts).encode()).hexdigest()[:32]

@@ -31,11 +31,13 @@ def restored(genesis: dict[str, Any], items: Iterable[bytes], index: int) -> Fol
     fold = Folding(genesis)
     fold.index = index
     try:
-        jobs, contracts = [], []
+        jobs, contracts, requests = [], [], {}
         for item in items:
             key, _, body = item.partition(b"\0")
             if key.startswith(b"j/"):
                 jobs.append(item)
+            elif key.startswith(b"r/"):
+                requests[key[2:].decode()] = json.loads(body)
             elif key.startswith(b"c/"):
                 contracts.append(json.loads(body))
             else:
@@ -46,6 +48,8 @@ def restored(genesis: dict[str, Any], items: Iterable[bytes], index: int) -> Fol
             if is_newest:
                 fold.control.newest[contract.tenant, contract.name] = contract
         for job in sorted([_load_job(fold, item) for item in jobs], key=lambda job: job.final):
+            job.requests = requests.get(job.key, [])
+            fold.requesters |= {row[0]: job.key for row in job.requests}
             if job.final:
                 fold.finished[job.key] = job
             else:

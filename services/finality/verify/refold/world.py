@@ -26,6 +26,7 @@ class World(Protocol):
     open_jobs: dict[str, Job]
     finished: dict[str, Job]
     cascades: dict[str, int]
+    requesters: dict[str, str]  # request ID -> job key; the job may have forgotten the request since
     breakers: dict[str, tuple[int, int]]
 
     @property

@@ -105,9 +105,11 @@ def fitted(entry: DeltaEntry | OutcomeEntry) -> bytes:
     encoded = encode(entry)
     if len(encoded) <= MAX_ENTRY:
         return encoded
+    entry.reruns = ()
+    encoded = encode(entry)
     for field in (*_EXPENDABLE, *(("start", "created", "attempts") if type(entry) is DeltaEntry else ())):
-        setattr(entry, field, None if field in ("labels", "metrics") else 0 if field == "attempts" else "")
-        encoded = encode(entry)
         if len(encoded) <= MAX_ENTRY:
             break
+        setattr(entry, field, None if field in ("labels", "metrics") else 0 if field == "attempts" else "")
+        encoded = encode(entry)
     return encoded

@@ -14,7 +14,7 @@ from sys import intern
 import msgspec
 
 from finality.core.contracts.contract import Contract
-from finality.core.event import ENDED, MAX_EVENT_BYTES, PHASES, fault_of, is_time, phase_rank
+from finality.core.event import ENDED, MAX_EVENT_BYTES, ORDER_LABEL, PHASES, fault_of, is_time, phase_rank
 from finality.core.job_key import MAX_KEY_BYTES, is_job_key
 from finality.core.jobs.ageing.timeline import LEAP
 from finality.core.jobs.describing.description import describe
@@ -152,7 +152,7 @@ class UsualEvents:
         job, log_time = state.jobs.get(key), state.log_time
         if job is None:
             is_key = ident and len(key) <= MAX_KEY_BYTES and ident.isascii() and ident.isprintable()
-            if not is_key or not self._is_new(key, group.source, at):
+            if not is_key or not self._is_new(key, group.source, at) or (event.labels and ORDER_LABEL in event.labels):
                 return None
             contract = group.contract or self._rules.contract_of(
                 key, event.name, event.labels or {}, described.series if described else ""

@@ -1,0 +1,83 @@
+"""Internal. The action requests of each job, and the rerun that reported for each one (fold version 3).
+
+They are a state item of their own, so that the fold can find a finished job by a request ID without unpacking it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import msgspec
+
+from finality.core.jobs.job import NO_TIME
+from finality.core.jobs.job_item import text
+
+__all__ = ["MAX_REQUESTS", "Request", "Requests"]
+
+MAX_REQUESTS = 32
+
+
+class Request(msgspec.Struct, gc=False):
+    """number: its place among the job's requests, from 1. time: the log time at which it was made.
+
+    rerun, start: the key and the earliest start of the job that reported for it. attempt: which attempt of the original
+    job that is, or 0 until one of its events has been merged.
+    """
+
+    id: str
+    number: int
+    time: int
+    rerun: str = ""
+    start: int = NO_TIME
+    attempt: int = 0
+
+
+class Requests:
+    """by_job: the latest requests of each job, oldest first. touch: announces that a state item will change."""
+
+    def __init__(self, touch: Callable[[str], None]) -> None:
+        self.by_job: dict[str, list[Request]] = {}
+        self._by_id: dict[str, tuple[str, Request]] = {}
+        self._touch = touch
+
+    def last(self, key: str) -> Request | None:
+        """The latest request of a job."""
+        return self.by_job[key][-1] if key in self.by_job else None
+
+    def add(self, key: str, ident: str, time: int) -> None:
+        """Remember a new request, and forget the oldest one if the job has too many."""
+        self._touch("r/" + key)
+        rows = self.by_job.setdefault(key, [])
+        rows.append(Request(ident, rows[-1].number + 1 if rows else 1, time))
+        self._by_id[ident] = (key, rows[-1])
+        if len(rows) > MAX_REQUESTS:
+            del self._by_id[rows.pop(0).id]
+
+    def find(self, ident: str) -> tuple[str, Request] | None:
+        """The request with this ID and the key of its job."""
+        return self._by_id.get(ident)
+
+    def reruns(self, key: str) -> tuple[str, ...]:
+        """The keys of a job's reruns, in the order of their requests."""
+        return tuple([row.rerun for row in self.by_job[key] if row.rerun]) if key in self.by_job else ()
+
+    def drop(self, key: str) -> None:
+        """Forget the requests of a job that is being forgotten."""
+        if key in self.by_job:
+            self._touch("r/" + key)
+            for row in self.by_job.pop(key):
+                del self._by_id[row.id]
+
+    def row(self, key: str) -> list[Any] | None:
+        """The contents of a job's state item `r`, or None if it has none."""
+        rows = self.by_job.get(key, ())
+        return [[row.id, row.number, str(row.time), row.rerun, text(row.start), row.attempt] for row in rows] or None
+
+    def restore(self, key: str, rows: list[Any]) -> None:
+        """The inverse of `row`."""
+        self.by_job[key] = [
+            Request(ident, number, int(time), rerun, int(start) if start else NO_TIME, attempt)
+            for ident, number, time, rerun, start, attempt in rows
+        ]
+        self._by_id |= {row.id: (key, row) for row in self.by_job[key]}

@@ -1,0 +1,71 @@
+"""Internal. Finds the action request that started a job, and makes the event that counts for the original job.
+
+docs/RERUNS.md lists the mark that each target puts on its rerun. All of them become the label `finality.dev/order`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from msgspec.structs import replace
+
+from finality.core.event import ORDER_LABEL, Event
+from finality.sources.base import Mapped
+from finality.sources.reading.payload import text_at
+
+__all__ = ["airflow_mark", "dbt_mark", "has_mark", "marked", "with_repairs"]
+
+_TAG = "finality_order"  # The OpenLineage client derives the key of a tag from the name of an environment variable.
+_PREFIX = "finality-"
+_MARK = re.compile(r"finality(?:-|__)([0-9a-f]{32})")
+_REQUEST = re.compile(r"[0-9a-f]{32}")
+
+
+def airflow_mark(facets: dict[str, Any]) -> str:
+    """The request ID in the run ID of the DAG run that an OpenLineage event belongs to, or ""."""
+    return _request(
+        text_at(facets, "airflowDagRun", "dagRun", "run_id") or text_at(facets, "airflow", "dagRun", "run_id")
+    )
+
+
+def dbt_mark(record: dict[str, Any]) -> str:
+    """The request ID in a log line or an artifact of dbt, or ""."""
+    return _request(
+        text_at(record, "info", "extra", "FINALITY_ORDER") or text_at(record, "metadata", "env", "FINALITY_ORDER")
+    )
+
+
+def marked(found: Mapped, request: str) -> Mapped:
+    """The events of a record, labelled with a request ID if there is one."""
+    return Mapped(tuple([_labelled(event, request) for event in found.events]), found.unknown) if request else found
+
+
+def has_mark(event: Event) -> bool:
+    """A quick test whether `with_repairs` may have anything to do for an event."""
+    return ORDER_LABEL in event.labels or _TAG in event.labels or event.name.startswith(_PREFIX)
+
+
+def with_repairs(events: Iterable[Event], source: str) -> Iterator[Event]:
+    """Label the events of reruns, and follow each one that stands for a whole rerun by its copy with `repairs`.
+
+    A child or an element of a Slurm array is only a part of the rerun, so its success must not repair anything.
+    """
+    for given in events:
+        request = _request(given.name if source == "slurm" else given.labels.get(_TAG, ""))
+        event = _labelled(given, request) if request else given
+        yield event
+        request = event.labels.get(ORDER_LABEL, "")
+        is_part = event.parent or (source == "slurm" and not event.job.rpartition("/")[2].isdigit())
+        if _REQUEST.fullmatch(request) and not (is_part or event.repairs or event.ends_children):
+            yield replace(event, repairs=request)
+
+
+def _request(text: str) -> str:
+    found = _MARK.fullmatch(text)
+    return found[1] if found else ""
+
+
+def _labelled(event: Event, request: str) -> Event:
+    return event if event.ends_children else replace(event, labels={**event.labels, ORDER_LABEL: request})
