@@ -7,16 +7,19 @@ import time
 from pathlib import Path
 from typing import Annotated
 
+import msgspec
 import typer
+from msgspec.structs import replace
 
 from finality.cli.context import context_of
 from finality.cli.jobs import checked_key
 from finality.cli.output import note, plain, show_json, show_table
-from finality.clock import show_moment
+from finality.clock import moment_of, show_moment
 from finality.core.errors import DependencyError, Failed, UsageError
 from finality.core.names import Names
 from finality.core.notes import note_key
 from finality.executor.action import read_action
+from finality.executor.fill import is_described
 from finality.executor.http_client import Away
 from finality.executor.memory import PAUSE, pause_of
 from finality.executor.order import Order
@@ -24,7 +27,7 @@ from finality.executor.service import actions_of
 from finality.executor.targets import Means, carry_out
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import SharedNotes
-from finality.site.promises.orders import order_row, orders_in
+from finality.site.promises.orders import APPROVAL, decide, order_row, orders_in
 
 __all__ = ["app"]
 
@@ -32,7 +35,11 @@ app = typer.Typer(
     no_args_is_help=True, help="Check, test and pause the actions that run when a job misses its contract."
 )
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
+_Request = Annotated[str, typer.Argument(help="ID of the request, as shown by 'finality actions list --waiting'.")]
+_Comment = Annotated[str, typer.Option(help="Reason for the decision. The first 500 characters are kept.")]
+_Owner = Annotated[str, typer.Option(help="Who decides. Default: the current user.")]
 _ACTIONS = "actions"
+_KEPT_NS = 31 * 86_400 * 10**9
 
 
 def _shared(ctx: typer.Context) -> SharedNotes:
@@ -74,6 +81,9 @@ def try_out(
     action: Annotated[str, typer.Argument(help="Name of the action.")],
     job: Annotated[str, typer.Option(help="Job key. The job does not have to exist.")],
     as_json: AsJson = False,
+    values: Annotated[
+        list[str] | None, typer.Option("--set", help="NAME=VALUE for name, series, slot or labels.X. Repeatable.")
+    ] = None,
 ) -> None:
     """Show what an action would do for a job, without changing anything.
 
@@ -83,6 +93,7 @@ def try_out(
     """
     context = context_of(ctx)
     order = Order(action, 1, ("", ""), str(10**12), "0" * 32, checked_key(job), str(time.time_ns()))
+    order = _described(order, values or [])
     known = actions_of(context)
     if (order.tenant, action) not in known:
         names = ", ".join(sorted(name for tenant, name in known if tenant == order.tenant)) or "none"
@@ -102,19 +113,34 @@ def try_out(
         raise Failed(result.answer)
 
 
+def _described(order: Order, values: list[str]) -> Order:
+    for text in values:
+        name, has_value, value = text.partition("=")
+        if not (has_value and is_described(name)):
+            raise UsageError(f"--set {text[:60]!r} is not valid; write name=, series=, slot= or labels.X= and a value")
+        if name.startswith("labels."):
+            order = replace(order, labels={**order.labels, name.removeprefix("labels."): value})
+        else:
+            order = replace(order, **{name: str(moment_of(value, time.time_ns())) if name == "slot" else value})
+    return order
+
+
 @app.command("list")
 def list_orders(
     ctx: typer.Context,
     job: Annotated[str, typer.Option(help="Only this job key. Default: all jobs.")] = "",
     limit: Annotated[int, typer.Option(help="Maximum number of requests to show, newest first.", min=1)] = 50,
     as_json: AsJson = False,
+    waiting: Annotated[bool, typer.Option("--waiting", help="Only requests that wait for approval.")] = False,
 ) -> None:
     """List the action requests of the last 30 days, with their results.
 
     Example: finality actions list --limit 20
     """
     shared = _shared(ctx)
-    found = list(orders_in(shared.notes, time.time_ns(), job).items())[:limit]
+    now = time.time_ns()
+    orders = orders_in(shared.notes, now, job).items()
+    found = [(ident, done) for ident, done in orders if not waiting or done.is_waiting(now // 10**6)][:limit]
     pause = pause_of(shared.notes, time.time_ns())
     if as_json:
         show_json({"paused": pause is not None, "orders": [order_row(ident, done) for ident, done in found]})
@@ -122,9 +148,42 @@ def list_orders(
     cells = [
         (show_moment(done.begun * 10**6), done.action, done.state, done.job, done.answer[:60]) for _, done in found
     ]
-    show_table(("started", "action", "state", "job", "response"), cells)
+    if waiting:
+        rows = [(ident, done.action, done.job, order_row(ident, done)["approval"]["expires"]) for ident, done in found]
+        show_table(("id", "action", "job", "expires"), rows)
+    else:
+        show_table(("started", "action", "state", "job", "response"), cells)
     if pause is not None:
         note(f"all actions are paused by {pause.owner}: {pause.reason}")
+
+
+@app.command()
+def approve(ctx: typer.Context, request: _Request, comment: _Comment = "", owner: _Owner = "") -> None:
+    """Approve an action request that waits for approval.
+
+    Example: finality actions approve 3c648ba871832a3faa281f64af20c4d9
+    """
+    _decide(ctx, request, True, owner, comment)
+
+
+@app.command()
+def reject(ctx: typer.Context, request: _Request, comment: _Comment = "", owner: _Owner = "") -> None:
+    """Reject an action request that waits for approval.
+
+    Example: finality actions reject 3c648ba871832a3faa281f64af20c4d9 --comment 'the input is still wrong'
+    """
+    _decide(ctx, request, False, owner, comment)
+
+
+def _decide(ctx: typer.Context, request: str, is_approved: bool, owner: str, comment: str) -> None:
+    shared, now = _shared(ctx), time.time_ns()
+    done = orders_in(shared.notes, now).get(request)
+    if done is None:
+        raise UsageError(f"no action request has the ID {request[:60]!r}; run 'finality actions list --waiting'")
+    decided = decide(done, is_approved, owner or getpass.getuser(), comment, now // 10**6)
+    shared.notes.say(note_key(APPROVAL, request), msgspec.to_builtins(decided), now, now + _KEPT_NS)
+    shared.write()
+    note(plain(f"{done.action} for {done.job} is {decided.decision}"))
 
 
 @app.command()

@@ -3,6 +3,7 @@ itself."""
 
 from __future__ import annotations
 
+import getpass
 import sys
 from collections import Counter
 from collections.abc import Iterable
@@ -36,7 +37,9 @@ from finality.site.await_command import Answers, await_command
 from finality.site.jobs import JobFeed, LatestEntries, description_of, history_of, latest_entries, saved_job
 from finality.site.leading import give_command
 from finality.site.open_site import OpenSite, read_model_of
+from finality.site.promises.known_actions import actions_at
 from finality.site.promises.orders import recorded_orders
+from finality.site.promises.reruns import rerun_command, rerun_job
 
 __all__ = ["app", "checked_key", "proof_of"]
 
@@ -232,6 +235,8 @@ def show(
         "history": [{"index": row.number, **row.decoded()} for row in history],
         "proof": proof_of(said[-1], partition) if said else _NO_PROOF,
     }
+    if "reruns" in document:
+        answer["reruns"] = document["reruns"]
     if not said:
         answer["proven"] = False
     if any(row.decoded()["kind"] == "command" for row in history):
@@ -282,6 +287,8 @@ def _print_job(answer: dict[str, Any]) -> None:
     show_table(("item", "expected", "actual", "verdict"), rows)
     if answer["outcome"] == "EXPIRED" and "deadline" not in answer["expected"]:
         typer.echo("the deadline had passed; fold version 1 does not record by how much")
+    for rerun_key in answer.get("reruns", ()):
+        typer.echo(f"rerun: {rerun_key}")
     for order in answer.get("orders", ()):
         typer.echo(
             plain(f"{order['begun']}  {order['action']}: {order['state']}; {order['request']}; {order['answer']}")
@@ -338,6 +345,22 @@ def release(ctx: typer.Context, key: _Key, site: _Site = "", wait: _Wait = 30, j
     Example: finality jobs release default/google-borg/default/job/6251639640
     """
     _order(ctx, "release", key, site, wait, json)
+
+
+@app.command()
+def rerun(
+    ctx: typer.Context,
+    key: _Key,
+    action: Annotated[str, typer.Option(help="Action to run. Default: the tenant's only action.")] = "",
+    owner: Annotated[str, typer.Option(help="Who is responsible. Default: the current user.")] = "",
+) -> None:
+    """Rerun a finished job. The rerun counts as its next attempt and amends its outcome.
+
+    Example: finality jobs rerun default/kubernetes/default/job/7f3c --action rerun-job
+    """
+    job, handle = checked_key(key), chosen_site(ctx, "")
+    rerun_job(handle, rerun_command(job, action, owner or getpass.getuser(), actions_at(handle)), 30)
+    note(f"the rerun is requested; to follow it, run: finality jobs show {job}")
 
 
 app.command("close")(close_jobs)

@@ -26,6 +26,7 @@ from msgspec.structs import replace
 
 from finality.core.contracts.check import Fault
 from finality.core.contracts.document import Duration, Level, Metadata, Url
+from finality.core.contracts.quantity import parse_duration
 from finality.core.contracts.read_yaml import load_other
 from finality.core.errors import UsageError
 from finality.executor.fill import NAMES, unknown_names
@@ -161,8 +162,15 @@ class LocalCommand(Level, frozen=True):
     idempotent: bool = False
 
 
+class NeededApproval(Level, frozen=True):
+    """A person must approve each request. expires: how long a request waits for that."""
+
+    expires: Duration
+
+
 class Spec(Level, frozen=True):
-    """Exactly one target. timeout: for each request, or for a command."""
+    """Exactly one target. timeout: for each request, or for a command. rerun: whether the job that the action starts
+    is the next attempt of the job that missed its contract."""
 
     airflow: Airflow | None = None
     kubernetes: Kubernetes | None = None
@@ -173,6 +181,11 @@ class Spec(Level, frozen=True):
     http: HttpRequest | None = None
     command: LocalCommand | None = None
     timeout: Duration = "30s"
+    approval: NeededApproval | None = None
+    rerun: bool = True
+
+
+_TARGET_NAMES = tuple([name for name in Spec.__struct_fields__ if name not in ("approval", "rerun", "timeout")])
 
 
 class Action(Level, frozen=True):
@@ -188,8 +201,18 @@ class Action(Level, frozen=True):
         """The one that is given."""
         return next(found for found in self._targets() if found is not None)
 
+    @property
+    def approval_ns(self) -> int:
+        """How long a request waits for approval, or 0 if it needs none."""
+        return parse_duration(self.spec.approval.expires) if self.spec.approval is not None else 0
+
+    @property
+    def texts(self) -> list[str]:
+        """All texts of the target, which may contain placeholders."""
+        return list(_texts(msgspec.to_builtins(self.target)))
+
     def _targets(self) -> list[Any]:
-        return [getattr(self.spec, name) for name in self.spec.__struct_fields__ if name != "timeout"]
+        return [getattr(self.spec, name) for name in _TARGET_NAMES]
 
 
 def read_action(text: str, where: str) -> tuple[Action | None, list[Fault]]:
@@ -206,6 +229,8 @@ def read_actions(folder: Path) -> dict[tuple[str, str], Action]:
     found: dict[tuple[str, str], Action] = {}
     files = sorted(file for file in folder.rglob("*") if file.suffix in (".yaml", ".yml", ".json") and file.is_file())
     for file in files:
+        if any(part.startswith("..") for part in file.relative_to(folder).parts):
+            continue  # A ConfigMap volume keeps the real files in such a folder, and links to them from the top.
         try:
             text = file.read_text("utf-8-sig")
         except (OSError, UnicodeDecodeError) as error:
@@ -230,7 +255,7 @@ def _line_of(text: str, fault: Fault) -> int:
 def _relations(action: Action) -> Iterator[Fault]:
     """What cannot be right although each value is."""
     spec = action.spec
-    given = [name for name in spec.__struct_fields__ if name != "timeout" and getattr(spec, name) is not None]
+    given = [name for name in _TARGET_NAMES if getattr(spec, name) is not None]
     if len(given) != 1:
         named = ", ".join(given) or "no target"
         yield Fault(
@@ -248,9 +273,15 @@ def _relations(action: Action) -> Iterator[Fault]:
                 f"specifies {' and '.join(chosen) or 'nothing to do'}",
                 f"specify exactly one of {', '.join(names)}",
             )
-    for name in sorted(set(unknown_names(_texts(msgspec.to_builtins(target))))):
+    for name in sorted(set(unknown_names(action.texts))):
         known = ", ".join(f"${{{one}}}" for one in NAMES)
-        yield Fault(("spec", given[0]), f"uses the unknown variable ${{{name}}}", f"use one of {known}, ${{id.1}}, …")
+        yield Fault(
+            ("spec", given[0]),
+            f"uses the unknown variable ${{{name}}}",
+            f"use one of {known}, ${{labels.NAME}}, ${{id.1}}, …",
+        )
+    if spec.approval is not None and action.approval_ns < 10**9:
+        yield Fault(("spec", "approval"), "expires in less than a second", "give people time, such as expires: 30m")
     for secret in _secrets(target):
         if (secret.env is None) == (secret.file is None):
             yield Fault(("spec", given[0]), "has a secret without a source", "write {env: NAME} or {file: PATH}")

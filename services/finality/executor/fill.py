@@ -9,24 +9,31 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping
+from datetime import UTC, datetime, timedelta
 from typing import Any
 from urllib.parse import quote
 
 from finality.core.job_key import parse_job_key
 from finality.executor.order import Order
 
-__all__ = ["NAMES", "fill", "fill_address", "fill_tree", "unknown_names", "values_of"]
+__all__ = ["NAMES", "fill", "fill_address", "fill_tree", "is_described", "missing_names", "unknown_names", "values_of"]
 
-NAMES = ("action", "attempt", "contract", "id", "instance", "job", "kind", "order", "source", "tenant")
+_DESCRIBED = ("name", "series", "slot")
+NAMES = ("action", "attempt", "contract", "id", "instance", "job", "kind", "order", "source", "tenant", *_DESCRIBED)
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _VALUE = re.compile(r"\$(\$)?\{([^{}]*)\}")
 _PART = re.compile(r"id\.([1-9][0-9]?)")
 
 
 def values_of(order: Order) -> dict[str, str]:
-    """What an action may use. id.1, id.2, …: the parts of the id between slashes."""
+    """What an action may use. id.1, id.2, …: the parts of the id between slashes. The slot is in RFC 3339."""
     key = parse_job_key(order.job)
     parts = {f"id.{number}": part for number, part in enumerate(key.id.split("/"), 1)}
+    slot = (_EPOCH + timedelta(microseconds=int(order.slot) // 1000)).isoformat() if order.slot else ""
+    described = {"name": order.name, "series": order.series, "slot": slot.replace("+00:00", "Z")}
     return {
+        **described,
+        **{f"labels.{name}": value for name, value in order.labels.items()},
         **key._asdict(),
         **parts,
         "action": order.action,
@@ -65,5 +72,18 @@ def fill_tree(tree: Any, values: Mapping[str, str]) -> Any:
 
 def unknown_names(texts: Iterable[str]) -> list[str]:
     """Names in braces that stand for nothing."""
-    found = [match[2] for text in texts for match in _VALUE.finditer(text) if not match[1]]
-    return [name for name in found if name not in NAMES and not _PART.fullmatch(name)]
+    return [name for name in _names(texts) if not (name in NAMES or _PART.fullmatch(name) or is_described(name))]
+
+
+def missing_names(texts: Iterable[str], values: Mapping[str, str]) -> list[str]:
+    """The placeholders for a name, series, slot or label that the job does not have."""
+    return sorted({name for name in _names(texts) if is_described(name) and not values.get(name)})
+
+
+def is_described(name: str) -> bool:
+    """Whether a placeholder comes from the job's description, which may lack it."""
+    return name in _DESCRIBED or (name.startswith("labels.") and name != "labels.")
+
+
+def _names(texts: Iterable[str]) -> list[str]:
+    return [match[2] for text in texts for match in _VALUE.finditer(text) if not match[1]]

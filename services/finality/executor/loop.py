@@ -3,6 +3,7 @@
 | step | remembered as | who dies after it leaves |
 | --- | --- | --- |
 | an order is read | nothing | an order that is read again |
+| it needs approval | awaiting approval | an order that goes on waiting |
 | it is about to be sent | begun | one that was perhaps sent: again where that does no harm, else in doubt |
 | the target has answered | done, failed | an answer that the log is still to be told |
 | the log was told | told | nothing |
@@ -35,7 +36,8 @@ from finality.executor.limits import Limits
 from finality.executor.memory import Memory
 from finality.executor.order import Order, read_order
 from finality.executor.targets import Result, may_repeat
-from finality.site.promises.orders import Done, State
+from finality.site.promises.known_actions import KnownAction, KnownActions
+from finality.site.promises.orders import Approval, Done, State
 
 __all__ = ["Answers", "CarryOut", "Executor"]
 
@@ -65,6 +67,7 @@ class _Task:
         self.tries = 0
         self.is_again = False
         self.is_ours = False
+        self.approval: Approval | None = None
         self.running: Future[Result] | None = None
 
 
@@ -99,13 +102,18 @@ class Executor:
         self._read: dict[SourcePartition, int] = {}  # offset behind the last record
         self._stored: dict[SourcePartition, int] = {}
         self._counts: Counter[str] = Counter()
+        self._has_published = False
 
     def step(self) -> int:
         """Read, begin, collect, tell. Raises `DependencyError`, and goes on after."""
         self._memory.follow()
         if not self._leads():
+            self._has_published = False
             time.sleep(0.1)
             return self._collect()  # who leads now finds the answers in the notes
+        if not self._has_published:
+            self._memory.publish(_known(self._actions))
+            self._has_published = True
         count = self._take()
         if self._memory.pause is None:
             self._log.ends("actions_rest")
@@ -138,7 +146,7 @@ class Executor:
         """New orders, as long as not too many wait."""
         if len(self._tasks) >= _MOST_WAITING:
             return 0
-        records = self._reader.poll(_BATCH, 0.0 if self._tasks else 0.25)
+        records = self._reader.poll(_BATCH, 0.02 if self._tasks else 0.25)
         for place in self._reader.closed():
             self._tasks = {ident: task for ident, task in self._tasks.items() if task.place != place or task.running}
             self._read.pop(place, None)
@@ -155,7 +163,7 @@ class Executor:
 
     def _is_wanted(self, task: _Task) -> bool:
         """There is something left to do. An order that somebody had begun is looked at more closely."""
-        order, known = task.order, self._memory.order(task.order.id)
+        order, known = task.order, self._started(task.order.id)
         if known is None or known.state == "begun":
             action = self._actions.get((order.tenant, order.action))
             if known is not None and action is not None and not may_repeat(action):
@@ -166,16 +174,39 @@ class Executor:
             return True
         return not known.is_over
 
+    def _started(self, ident: str) -> Done | None:
+        """What is known of an order, unless it only waits for approval."""
+        known = self._memory.order(ident)
+        return None if known is not None and known.state == "awaiting approval" else known
+
+    def _is_approved(self, task: _Task, action: Action, asking: dict[str, Done]) -> bool:
+        """Whether the order may be sent. Adds it to `asking` if people do not know of it yet."""
+        order, known = task.order, self._memory.order(task.order.id)
+        expires = min(int(order.time) + action.approval_ns, order.ends) // 10**6
+        decided = self._memory.decision(order.id)
+        if decided is not None and decided.decision != "pending" and decided.at < expires:
+            task.approval = decided
+            if decided.decision == "rejected":
+                self._end(task, "failed", f"{decided.by} rejected it")
+            return decided.decision == "approved"
+        task.approval = Approval(expires)
+        if self._clock.wall_ns() // 10**6 >= expires:
+            self._end(task, "failed", "nobody approved it in time")
+        elif known is None:
+            asking[order.id] = self._note(task, "awaiting approval")
+        return False
+
     def _begin(self) -> None:
         """Send what is due, within the limits."""
         now = self._clock.monotonic_ns()
         free = self._limits.at_once - sum(task.running is not None for task in self._tasks.values())
         chosen: list[tuple[_Task, Action]] = []
+        asking: dict[str, Done] = {}
         for ident, task in list(self._tasks.items()):
             order = task.order
             if task.running is not None or task.due > now:
                 continue
-            known = self._memory.order(ident)
+            known = self._started(ident)
             if known is not None and (known.is_over or not (task.is_ours or self._is_wanted(task))):
                 del self._tasks[ident]  # somebody else took it up while it waited here
                 continue
@@ -189,10 +220,15 @@ class Executor:
             if action is None:
                 self._end(task, "failed", f"tenant {order.tenant} has no action {order.action!r}")
                 continue
+            if action.approval_ns and known is None and not self._is_approved(task, action, asking):
+                continue
             if len(chosen) < free and self._limits.admit(action, now):
                 task.is_ours = True
                 chosen.append((task, action))
-        self._memory.keep({task.order.id: self._note(task, "begun") for task, _ in chosen})
+        self._memory.keep(asking | {task.order.id: self._note(task, "begun") for task, _ in chosen})
+        for ident, done in asking.items():
+            text = f"{done.action} for {done.job} needs approval; run: finality actions approve {ident}"
+            self._log.event("order", text, "warning", job=done.job)
         for task, action in chosen:
             self._hook.at("order.begun", -1)
             task.tries += 1
@@ -254,10 +290,12 @@ class Executor:
         order, now = task.order, self._clock.wall_ns() // 10**6
         known = self._memory.order(order.id)
         begun = known.begun if known is not None else now
-        ended = 0 if state == "begun" else now
-        return Done(
+        ended = 0 if state in ("begun", "awaiting approval") else now
+        done = Done(
             order.job, order.action, order.attempt, state, begun, ended, max(1, task.tries), request[:500], answer[:500]
         )
+        approval = task.approval or (known.approval if known is not None else None)
+        return replace(done, approval=approval, requested_by=order.requested_by)
 
     def _say(self, done: Done) -> None:
         self._counts[done.state] += 1
@@ -276,3 +314,10 @@ class Executor:
         except Retry:  # the group moved on; what is read again is known
             return
         self._stored |= dict(moved)
+
+
+def _known(actions: Mapping[tuple[str, str], Action]) -> KnownActions:
+    tenants: dict[str, dict[str, KnownAction]] = {}
+    for (tenant, name), action in actions.items():
+        tenants.setdefault(tenant, {})[name] = KnownAction(action.approval_ns // 10**9)
+    return KnownActions(tenants)

@@ -12,7 +12,8 @@ import msgspec
 
 from finality.core.interfaces import Clock
 from finality.core.notes import Followed, Notes, note_key
-from finality.site.promises.orders import ORDER, Done
+from finality.site.promises.known_actions import ACTIONS, LOADED, KnownActions
+from finality.site.promises.orders import APPROVAL, ORDER, Approval, Done
 
 __all__ = ["PAUSE", "Memory", "Pause", "pause_of"]
 
@@ -54,6 +55,16 @@ class Memory:
     def order(self, ident: str) -> Done | None:
         """What is known of an order."""
         return self._notes.notes.one(ORDER, ident, Done, self._clock.wall_ns())
+
+    def decision(self, ident: str) -> Approval | None:
+        """A person's decision about an order, if there is one."""
+        return self._notes.notes.one(APPROVAL, ident, Approval, self._clock.wall_ns())
+
+    def publish(self, actions: KnownActions) -> None:
+        """Tell others which actions exist. The note is written in the background, because nothing depends on it."""
+        now = self._clock.wall_ns()
+        if self._notes.notes.one(ACTIONS, LOADED, KnownActions, now) != actions:
+            self._notes.notes.say(note_key(ACTIONS, LOADED), msgspec.to_builtins(actions), now)
 
     def keep(self, orders: dict[str, Done]) -> None:
         """Remember these, and return when they are kept. Raises `DependencyError`: nothing may follow from them yet."""

@@ -8,7 +8,10 @@ __all__ = ["Order", "read_order"]
 
 
 class Order(msgspec.Struct, frozen=True, gc=False):
-    """A command entry of the certified log. id: idempotency key. time: log time, ns; expires_after: from there on."""
+    """A command entry of the certified log. id: idempotency key. time: log time, ns; expires_after: from there on.
+
+    name, series, labels and slot (ns UTC) describe the job, from fold version 3 on. requested_by: the operator, if any.
+    """
 
     action: str
     attempt: int
@@ -17,6 +20,11 @@ class Order(msgspec.Struct, frozen=True, gc=False):
     id: str
     job: str
     time: str
+    labels: dict[str, str] = {}
+    name: str = ""
+    requested_by: str = ""
+    series: str = ""
+    slot: str = ""
 
     @property
     def tenant(self) -> str:

@@ -199,7 +199,9 @@ def test_slurm_and_dbt_by_their_programs(tmp_path: Path) -> None:
     submit = f'slurm: {{programs: "{tmp_path}", submit: [/jobs/load.sh, "${{id}}"]}}'
     result, ident = done(submit, key, commands=programs)
     assert result.answer == "4711"
-    assert f"--comment=finality:{ident} /jobs/load.sh 50101" in (tmp_path / "ran").read_text()
+    assert (
+        f"--comment=finality:{ident} --job-name=finality-{ident} /jobs/load.sh 50101" in (tmp_path / "ran").read_text()
+    )
     queue.write_text(f"other\nfinality:{ident}\n")
     assert done(submit, key, commands=programs, is_again=True)[0].answer == "it was submitted before"
     requeue = f'slurm: {{programs: "{tmp_path}", requeue: "${{id}}"}}'

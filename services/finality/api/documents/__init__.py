@@ -28,7 +28,19 @@ from finality.api.documents.contracts import (
     RehearsedJob,
     UnjudgedRuns,
 )
-from finality.api.documents.jobs import ContractState, HistoryEntry, Job, JobPage, OrderRow, Proof, Verdict
+from finality.api.documents.jobs import (
+    ActionRow,
+    ApprovalAsked,
+    ApprovalRow,
+    ContractState,
+    HistoryEntry,
+    Job,
+    JobPage,
+    OrderRow,
+    Proof,
+    RerunAsked,
+    Verdict,
+)
 from finality.api.documents.scaling import AchievedRow, Achievement, DecisionRow, FleetRow, RuleRow
 from finality.api.documents.series import Limit, Series, SeriesAction, SeriesDay, SeriesDetail, SeriesPage, SeriesRun
 from finality.api.documents.sites import (
@@ -48,8 +60,11 @@ __all__ = [
     "Achievement",
     "Acknowledged",
     "AcknowledgementAsked",
+    "ActionRow",
     "Alert",
     "AlertedJob",
+    "ApprovalAsked",
+    "ApprovalRow",
     "BrokenContract",
     "CheckedContract",
     "ContractFault",
@@ -74,6 +89,7 @@ __all__ = [
     "Rehearsal",
     "RehearsalAsked",
     "RehearsedJob",
+    "RerunAsked",
     "RuleRow",
     "Series",
     "SeriesAction",

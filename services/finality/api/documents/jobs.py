@@ -2,11 +2,24 @@
 
 from __future__ import annotations
 
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 
 import msgspec
 
-__all__ = ["ContractState", "HistoryEntry", "Job", "JobPage", "OrderRow", "Proof", "RunState", "Verdict"]
+__all__ = [
+    "ActionRow",
+    "ApprovalAsked",
+    "ApprovalRow",
+    "ContractState",
+    "HistoryEntry",
+    "Job",
+    "JobPage",
+    "OrderRow",
+    "Proof",
+    "RerunAsked",
+    "RunState",
+    "Verdict",
+]
 
 Outcome = Literal["SATISFIED", "VIOLATED", "EXPIRED", "CANCELLED", "UNPROVEN", ""]
 RunState = Literal["succeeded", "failed", "expired", "missed", "cancelled", "unproven", "overdue", "running", ""]
@@ -85,6 +98,7 @@ class ContractState(msgspec.Struct, kw_only=True):
     contract's liveness probe answers, while that fails and the job is open, else "". proven: false if the job's
     entries have expired from the certified log. The state then comes from the saved state, and the proof is empty.
     slot: the time for which it was scheduled. The other fields from `display_name` on are those of `Job`.
+    reruns: the keys of the jobs that count as its later attempts, oldest first.
     """
 
     key: str
@@ -115,21 +129,56 @@ class ContractState(msgspec.Struct, kw_only=True):
     metrics: dict[str, str] = {}
     parent: str = ""
     slot: str = ""
+    reruns: list[str] = []
+
+
+class ActionRow(msgspec.Struct, kw_only=True):
+    """An action that the executor has loaded for a tenant."""
+
+    tenant: str
+    name: str
+    needs_approval: bool
+
+
+class RerunAsked(msgspec.Struct, forbid_unknown_fields=True):
+    """A request to rerun a job. You can omit the action if the tenant has only one."""
+
+    action: Annotated[str, msgspec.Meta(max_length=253)] = ""
+
+
+class ApprovalAsked(msgspec.Struct, forbid_unknown_fields=True):
+    """A decision about an action request."""
+
+    decision: Literal["approved", "rejected"]
+    comment: Annotated[str, msgspec.Meta(max_length=500)] = ""
+
+
+class ApprovalRow(msgspec.Struct, kw_only=True):
+    """The approval that an action request needs. `by`, `at` and `comment` are empty until somebody has decided."""
+
+    decision: Literal["pending", "approved", "rejected"]
+    expires: str
+    by: str
+    at: str
+    comment: str
 
 
 class OrderRow(msgspec.Struct, kw_only=True):
     """An action that an executor carried out for a job. request: what was sent, without secrets; answer: what came
-    back. ended: "" while it runs."""
+    back. ended: "" while it runs. requested_by: the operator, or "" if a compensation asked for it."""
 
     id: str
     action: str
     attempt: int
-    state: Literal["begun", "done", "failed", "expired", "in doubt"]
+    state: Literal["begun", "done", "failed", "expired", "in doubt", "awaiting approval"]
     begun: str
     ended: str
     tries: int
     request: str
     answer: str
+    job: str = ""
+    requested_by: str = ""
+    approval: ApprovalRow | None = None
 
 
 class HistoryEntry(msgspec.Struct, kw_only=True):

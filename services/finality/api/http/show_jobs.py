@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from finality.api.documents import ContractState, HistoryEntry, Job, OrderRow, Proof
+from finality.api.documents import ApprovalRow, ContractState, HistoryEntry, Job, OrderRow, Proof
 from finality.api.http.moments import time_of, time_of_ms
 from finality.core.hashing import entry_hash
 from finality.core.job_key import parse_job_key
@@ -16,7 +16,7 @@ from finality.index.read_index import Row
 from finality.index.said import Said, decode_said
 from finality.index.tables import changed_ms, place_of
 from finality.index.write_index import Change
-from finality.site.promises.orders import Done
+from finality.site.promises.orders import Approval, Done
 
 __all__ = ["history_entry", "job_of", "job_of_change", "order_of", "proof_of", "proof_of_row", "seconds_of", "state_of"]
 
@@ -126,6 +126,7 @@ def state_of(entry: bytes, proof: Proof, inherited: bytes | None = None) -> Cont
         attempts=said.attempts,
         proof=proof,
         slot=time_of(said.slot),
+        reruns=list(said.reruns),
         **_described(said),
     )
 
@@ -149,7 +150,15 @@ def order_of(ident: str, done: Done) -> OrderRow:
         tries=done.tries,
         request=done.request,
         answer=done.answer,
+        job=done.job,
+        requested_by=done.requested_by,
+        approval=None if done.approval is None else _approval(done.approval),
     )
+
+
+def _approval(asked: Approval) -> ApprovalRow:
+    at, expires = time_of_ms(asked.at) if asked.at else "", time_of_ms(asked.expires)
+    return ApprovalRow(decision=asked.decision, expires=expires, by=asked.by, at=at, comment=asked.comment)
 
 
 def history_entry(one: CertifiedEntry) -> HistoryEntry:

@@ -8,7 +8,7 @@
 | kubernetes restart | one rollout: an annotation names the order |
 | argo | the workflow is asked first: one that runs is left alone |
 | github | likewise |
-| dbt | retries what failed in the last command: nothing, when that was all right |
+| dbt | never run twice |
 | slurm requeue | a job that waits is left alone |
 | slurm submit | the queue is asked first: a comment names the order |
 | http, command | never sent twice, unless the action says `idempotent` |

@@ -40,7 +40,7 @@ def airflow(target: Airflow, means: Means) -> str:
     if target.trigger is not None:
         place = f"{base}/api/v2/dags/{means.part(target.trigger.dag)}/dagRuns"
         run = {
-            "dag_run_id": f"finality__{means.order.id}",
+            "dag_run_id": f"finality{'' if means.is_rerun else '_action'}__{means.order.id}",
             "logical_date": None,
             "conf": means.tree(target.trigger.conf),
         }

@@ -16,6 +16,7 @@ from finality.executor.action import (
     LocalCommand,
     Slurm,
 )
+from finality.executor.fill import missing_names
 from finality.executor.http_client import Refused
 from finality.executor.targets.airflow import airflow
 from finality.executor.targets.kubernetes import kubernetes
@@ -56,12 +57,19 @@ _TARGETS: dict[type, Callable[[Any, Means], str]] = {
 def may_repeat(action: Action) -> bool:
     """An order that was perhaps carried out may be sent again."""
     target = action.target
+    if isinstance(
+        target, Dbt
+    ):  # dbt cannot tell whether it has run for this order, so a repeat could be a second rerun.
+        return False
     return target.idempotent if isinstance(target, HttpRequest | LocalCommand) else True
 
 
 def carry_out(action: Action, means: Means) -> Result:
     """Do what an action says. Raises `Away` where the target does not answer: then it is worth another try."""
     target = action.target
+    if missing := missing_names(action.texts, means.values):
+        reason = f"the job has no value for ${{{missing[0]}}}; its source must report one, under fold version 3"
+        return Result(False, "", reason)
     try:
         answer = _TARGETS[type(target)](target, means)
     except Refused as refusal:

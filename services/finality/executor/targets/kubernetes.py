@@ -9,7 +9,9 @@ Source: Kubernetes API reference, "Job" and "Deployment"; "Jobs", section on nam
 from __future__ import annotations
 
 import os
+from typing import Any
 
+from finality.core.event import ORDER_LABEL
 from finality.executor.action import Kubernetes, Secret
 from finality.executor.http_client import Refused
 from finality.executor.targets.means import Means
@@ -33,14 +35,25 @@ def kubernetes(target: Kubernetes, means: Means) -> str:
     if target.job is not None:
         job = means.tree(target.job)
         job = {"apiVersion": "batch/v1", "kind": "Job", **job}
-        labels = {**job.get("metadata", {}).get("labels", {}), "finality.dev/order": means.order.id}
-        job["metadata"] = {**job.get("metadata", {}), "name": f"finality-{means.order.id}", "labels": labels}
+        job["metadata"] = {**job.get("metadata", {}), "name": means.mark}
+        if means.is_rerun:
+            _label(job, ("metadata", "labels"), means.order.id)
+            _label(job, ("spec", "template", "metadata", "labels"), means.order.id)
         answer = http.change("POST", f"{base}/apis/batch/v1/namespaces/{space}/jobs", headers, job, done=(409,))
     else:
         assert target.restart is not None
-        note = {"finality.dev/order": means.order.id}
+        note = {ORDER_LABEL: means.order.id}
         change = {"spec": {"template": {"metadata": {"annotations": note}}}}
         place = f"{base}/apis/apps/v1/namespaces/{space}/deployments/{means.part(target.restart.deployment)}"
         headers = {**headers, "Content-Type": "application/strategic-merge-patch+json"}
         answer = http.change("PATCH", place, headers, change)
     return f"{answer.status} {answer.document.get('reason', '')}".strip() if answer.status else answer.text
+
+
+def _label(manifest: dict[str, Any], path: tuple[str, ...], order: str) -> None:
+    for name in path:
+        manifest[name] = manifest.get(name) or {}
+        manifest = manifest[name]
+        if not isinstance(manifest, dict):
+            raise Refused(f"{name} in the Job's manifest is not a mapping; correct the action")
+    manifest[ORDER_LABEL] = order

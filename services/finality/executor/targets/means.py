@@ -48,7 +48,8 @@ def secret_text(secret: Secret | None) -> str:
 
 class Means:
     """told: what was done, as people read it. is_rehearsal: nothing is changed. is_again: the order may have been
-    carried out before, by somebody who died then."""
+    carried out before, by somebody who died then. is_rerun: a job that the target starts must carry the mark that
+    docs/RERUNS.md specifies; mark: its usual form."""
 
     def __init__(
         self, options: ActionOptions, spec: Spec, order: Order, is_rehearsal: bool = False, is_again: bool = False
@@ -57,6 +58,8 @@ class Means:
         self.values = values_of(order)
         self.is_rehearsal = is_rehearsal
         self.is_again = is_again
+        self.is_rerun = spec.rerun
+        self.mark = f"finality-{order.id}"
         self.timeout_s = parse_duration(spec.timeout) / 1e9
         self._options = options
         self.told: list[str] = []
@@ -89,13 +92,19 @@ class Means:
         """Run a program that changes nothing."""
         return self._run(words, "", {})
 
-    def run(self, words: Sequence[str], folder: str = "", env: Mapping[str, Secret] | None = None) -> Ran:
-        """Run a program. Raises `Refused` for one that may not run, or ends with an error."""
+    def run(
+        self, words: Sequence[str], folder: str = "", env: Mapping[str, Secret] | None = None, marks: Sequence[str] = ()
+    ) -> Ran:
+        """Run a program. marks: the environment variables that carry the mark of a rerun.
+
+        Raises `Refused` for one that may not run, or ends with an error.
+        """
         self.told.append(" ".join([repr(word) if " " in word or not word else word for word in words]))
         if self.is_rehearsal:
             self._require(words[0])
             return Ran(None, "not run")
-        ran = self._run(words, folder, {name: secret_text(secret) for name, secret in (env or {}).items()})
+        secrets = {name: secret_text(secret) for name, secret in (env or {}).items()}
+        ran = self._run(words, folder, secrets | dict.fromkeys(marks if self.is_rerun else (), self.mark))
         if ran.code:
             raise Refused(f"exit code {ran.code}: {ran.text}")
         return ran

@@ -10,6 +10,9 @@ from finality.executor.targets.means import Means
 
 __all__ = ["dbt", "local_command", "slurm"]
 
+# dbt copies the first into its log lines and artifacts. The OpenLineage client turns the second into a tag.
+_DBT_MARKS = ("DBT_ENV_CUSTOM_ENV_FINALITY_ORDER", "OPENLINEAGE__TAGS__RUN__FINALITY_ORDER")
+
 
 def local_command(target: LocalCommand, means: Means) -> str:
     """Run it; the end of what it printed."""
@@ -20,7 +23,8 @@ def local_command(target: LocalCommand, means: Means) -> str:
 def dbt(target: Dbt, means: Means) -> str:
     """Retry what failed in the last command of a project."""
     more = ["--profiles-dir", target.profiles] if target.profiles else []
-    return means.run([target.program, "retry", "--project-dir", target.project, *more], target.project, target.env).text
+    words = [target.program, "retry", "--project-dir", target.project, *more]
+    return means.run(words, target.project, target.env, _DBT_MARKS).text
 
 
 def slurm(target: Slurm, means: Means) -> str:
@@ -37,4 +41,5 @@ def slurm(target: Slurm, means: Means) -> str:
         return means.run([f"{folder}scontrol", "requeue", job]).text
     if means.is_again and mark in means.look([f"{folder}squeue", "--noheader", "--format=%k"]).text.split():
         return "it was submitted before"
-    return means.run([f"{folder}sbatch", "--parsable", f"--comment={mark}", *means.tree(target.submit)]).text
+    name = [f"--job-name={means.mark}"] if means.is_rerun else []  # Accounting stores comments only if configured to.
+    return means.run([f"{folder}sbatch", "--parsable", f"--comment={mark}", *name, *means.tree(target.submit)]).text

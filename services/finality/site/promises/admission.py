@@ -20,6 +20,7 @@ from finality.core.errors import UsageError
 from finality.core.log.commands import CommandRecord
 from finality.kafka.send_command import read_control
 from finality.site.open_site import OpenSite
+from finality.site.promises.known_actions import action_faults, actions_at
 from finality.site.promises.schedule import fault_of
 
 __all__ = ["MOST", "admit", "faults_alone", "faults_beside"]
@@ -138,4 +139,6 @@ def admit(site: OpenSite, contract: Contract, others: Iterable[Contract]) -> lis
     refusing = [fault for fault in faults if not fault.warning]
     if refusing:
         raise UsageError(f"{contract.name}: {refusing[0].render()}")
+    if contract.compensations:
+        faults += action_faults(contract, actions_at(site))
     return [structs.replace(fault, where=contract.name) for fault in faults]

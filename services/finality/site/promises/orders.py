@@ -6,24 +6,36 @@ import time
 from typing import Any, Literal
 
 import msgspec
+from msgspec.structs import replace
 
 from finality.clock import show_moment
-from finality.core.errors import FinalityError
+from finality.core.errors import FinalityError, UsageError
 from finality.core.names import Names
 from finality.core.notes import Notes
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import read_notes
 from finality.settings import Context
 
-__all__ = ["ORDER", "Done", "State", "order_row", "orders_in", "recorded_orders"]
+__all__ = ["APPROVAL", "ORDER", "Approval", "Done", "State", "decide", "order_row", "orders_in", "recorded_orders"]
 
 ORDER = "order"  # kind of note, by the order's id
-State = Literal["begun", "done", "failed", "expired", "in doubt"]
+APPROVAL = "approval"  # kind of note: a person's decision, by the order's id
+State = Literal["begun", "done", "failed", "expired", "in doubt", "awaiting approval"]
+
+
+class Approval(msgspec.Struct, frozen=True):
+    """The approval that a request needs. expires, at: ms UTC. by, at and comment describe the decision."""
+
+    expires: int
+    decision: Literal["pending", "approved", "rejected"] = "pending"
+    by: str = ""
+    at: int = 0
+    comment: str = ""
 
 
 class Done(msgspec.Struct, frozen=True, omit_defaults=True):
     """What is kept of an order. request: what was sent, without secrets; answer: what came back. begun, ended: ms UTC.
-    told: the log knows how it ended."""
+    told: the log knows how it ended. requested_by: the operator, if no compensation asked for it."""
 
     job: str
     action: str
@@ -35,6 +47,13 @@ class Done(msgspec.Struct, frozen=True, omit_defaults=True):
     request: str = ""
     answer: str = ""
     told: bool = False
+    approval: Approval | None = None
+    requested_by: str = ""
+
+    def is_waiting(self, now: int) -> bool:
+        """Whether a person can still approve or reject it. now: ms UTC."""
+        asked = self.approval if self.state == "awaiting approval" else None
+        return asked is not None and asked.decision == "pending" and now < asked.expires
 
     @property
     def is_over(self) -> bool:
@@ -45,11 +64,30 @@ class Done(msgspec.Struct, frozen=True, omit_defaults=True):
 def orders_in(notes: Notes, now: int, job: str = "") -> dict[str, Done]:
     """Orders by id, the newest first; of one job, or of all. now: ns UTC."""
     found = {ident: done for ident, done in notes.all(ORDER, Done, now).items() if job in ("", done.job)}
+    for ident, done in found.items():
+        if done.state == "awaiting approval" and (decided := notes.one(APPROVAL, ident, Approval, now)):
+            found[ident] = replace(done, approval=decided)  # The executor has not acted on it yet.
     return dict(sorted(found.items(), key=lambda item: item[1].begun, reverse=True))
 
 
+def decide(done: Done, is_approved: bool, by: str, comment: str, now: int) -> Approval:
+    """The note that approves or rejects a request. now: ms UTC. Raises `UsageError` if it cannot be decided."""
+    asked = done.approval
+    if asked is None:
+        raise UsageError(f"this request needs no approval; its state is {done.state!r}")
+    if asked.decision != "pending":
+        raise UsageError(f"{asked.by} has already {asked.decision} this request")
+    if not done.is_waiting(now):
+        raise UsageError("the time for approving this request has passed; rerun the job to make a new request")
+    return Approval(asked.expires, "approved" if is_approved else "rejected", by[:200], now, comment[:500])
+
+
 def order_row(ident: str, done: Done) -> dict[str, Any]:
-    """An order as a document."""
+    """An order as a document. It has `approval` and `requested_by` only if they apply."""
+    more: dict[str, Any] = {"requested_by": done.requested_by} if done.requested_by else {}
+    if (asked := done.approval) is not None:
+        times = {"expires": show_moment(asked.expires * 10**6), "at": show_moment(asked.at * 10**6) if asked.at else ""}
+        more["approval"] = msgspec.to_builtins(asked) | times
     return {
         "id": ident,
         "job": done.job,
@@ -61,6 +99,7 @@ def order_row(ident: str, done: Done) -> dict[str, Any]:
         "tries": done.tries,
         "request": done.request,
         "answer": done.answer,
+        **more,
     }
 
 

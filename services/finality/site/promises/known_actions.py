@@ -1,0 +1,69 @@
+"""Internal. The actions that the executor has loaded, which it publishes in the notes.
+
+The API and the command line can then check the name of an action without access to the action files.
+"""
+
+from __future__ import annotations
+
+import time
+
+import msgspec
+
+from finality.core.contracts.contract import Contract, Fault
+from finality.core.contracts.quantity import format_duration
+from finality.core.errors import FinalityError
+from finality.core.notes import Notes
+from finality.kafka.notes_topic import read_notes
+from finality.site.open_site import OpenSite
+
+__all__ = ["ACTIONS", "LOADED", "KnownAction", "KnownActions", "action_faults", "actions_at", "actions_in"]
+
+ACTIONS, LOADED = "actions", "loaded"  # the kind and the ID of the note
+
+
+class KnownAction(msgspec.Struct, frozen=True, omit_defaults=True):
+    """approval_s: how long a request waits for approval, or 0 if it needs none."""
+
+    approval_s: int = 0
+
+
+class KnownActions(msgspec.Struct, frozen=True):
+    """The actions of each tenant, by name."""
+
+    tenants: dict[str, dict[str, KnownAction]]
+
+    def lacks(self, tenant: str, action: str) -> tuple[str, str] | None:
+        """What is wrong with requesting this action for a tenant and what to do about it, or None."""
+        own = self.tenants.get(tenant, {})
+        if action in own:
+            return None
+        names = ", ".join(sorted(own)[:10])
+        advice = f"give the executor an action file with this name and metadata.tenant: {tenant}"
+        return f"tenant {tenant} has no action {action!r}", f"use one of {names}, or {advice}" if names else advice
+
+
+def actions_in(notes: Notes, now: int) -> KnownActions | None:
+    """What the executor that started last has loaded, or None if none has ever run."""
+    return notes.one(ACTIONS, LOADED, KnownActions, now)
+
+
+def actions_at(site: OpenSite) -> KnownActions | None:
+    """Like `actions_in`, from a site's notes. Also None if the caller cannot read them."""
+    try:
+        return actions_in(read_notes({site.name: site.kafka}, site.names)[0], time.time_ns())
+    except FinalityError:
+        return None
+
+
+def action_faults(contract: Contract, known: KnownActions | None) -> list[Fault]:
+    """Warnings about compensations that cannot work. They reject nothing, because the action may be deployed later."""
+    found = []
+    for number, row in enumerate(contract.compensations if known is not None else ()):
+        assert known is not None
+        place = ("spec", "compensations", number)
+        if lack := known.lacks(contract.tenant, row.action):
+            found.append(Fault((*place, "action"), f"cannot run, because {lack[0]}", lack[1], warning=True))
+        elif (wait := known.tenants[contract.tenant][row.action].approval_s * 10**9) > row.expires:
+            reason = f"ends a request before its approval expires, which is after {format_duration(wait)}"
+            found.append(Fault((*place, "expires"), reason, "make it longer than that", warning=True))
+    return found
