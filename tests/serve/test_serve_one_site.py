@@ -71,11 +71,17 @@ def test_the_borg_sample_has_its_known_outcomes_despite_a_kill(serve, stack1, tm
     def indexed(site):
         return max((value for _, value in site.metric("finality_index_rows_total")), default=0)
 
+    def ingested(site):
+        return max((value for _, value in site.metric("finality_source_records_total")), default=0)
+
     killed = serve(config)
-    until(lambda: indexed(killed) > 10_000, lambda: f"the first jobs; {killed.process}", patience_s=300)
+    until(lambda: ingested(killed) > 10_000, lambda: f"the first records; {killed.process}", patience_s=300)
     killed.process.kill()
     listed = command(config, "jobs", "list", "--limit", "0", "--json").document["jobs"]
     assert {row["key"]: row["outcome"] for row in listed} != known, "the kill must come before the end"
+    indexing = serve(config)  # The index is the slowest stage, so it gets a kill of its own.
+    until(lambda: indexed(indexing) > 10_000, lambda: f"the first jobs; {indexing.process}", patience_s=300)
+    indexing.process.kill()
 
     def outcomes(site):
         found, after = {}, ""
