@@ -124,3 +124,26 @@ groups:
         annotations:
           summary: "site {{ $labels.site }}: records were rejected as dead letters (about {{ $value | humanize }} in 10 minutes)"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityTopicPaused
+        expr: max by (site, topic) (finality_topic_paused) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "site {{ $labels.site }}: topic {{ $labels.topic }} is paused, because its schema registry cannot be used"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityTopicsUnread
+        expr: max by (site, kafka) (finality_topic_cluster_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "site {{ $labels.site }}: ingest cannot read the existing topics of cluster {{ $labels.kafka }}"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityUnmappedStatus
+        expr: sum by (tenant, source) (increase(finality_topic_records_total{result="unmapped"}[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "source {{ $labels.tenant }}/{{ $labels.source }} received values that its mapping does not cover"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 import msgspec
 
@@ -17,9 +17,11 @@ __all__ = [
     "IssuerOptions",
     "ReceiverOptions",
     "RedactOptions",
+    "RegistryOptions",
     "SnapshotOptions",
     "SourceOptions",
     "TenantOptions",
+    "TopicOptions",
 ]
 
 PAGERDUTY_URL = "https://events.pagerduty.com/v2/enqueue"  # for a receiver that specifies no url
@@ -54,6 +56,29 @@ class TenantOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The limits of one tenant. None means no limit."""
 
     events_per_second: Annotated[float, msgspec.Meta(ge=0.1, le=1e9)] | None = None
+
+
+class RegistryOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A schema registry. It takes a username and password, a bearer token from token_file, or a client certificate.
+    proxy, ca_file: see `outbound/route.py`."""
+
+    url: str
+    username: str = ""
+    password: str = ""
+    token_file: str = ""
+    ca_file: str = ""
+    cert_file: str = ""
+    key_file: str = ""
+    proxy: str = "none"
+
+
+class TopicOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Existing topics. allow: for each tenant, or for "*", the patterns of the topics that its Sources may read, as
+    TOPIC or CLUSTER:TOPIC. clusters: the client options of other Kafka clusters."""
+
+    allow: dict[str, Annotated[tuple[str, ...], msgspec.Meta(max_length=256)]] = {}
+    clusters: Annotated[dict[str, dict[str, Any]], msgspec.Meta(max_length=16)] = {}
+    registries: dict[str, RegistryOptions] = {}
 
 
 class IndexOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

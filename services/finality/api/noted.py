@@ -10,6 +10,7 @@ from finality.site.promises.acknowledgements import Acknowledgement, acknowledge
 from finality.site.promises.decisions import DECISION, FLEET, Decision, FleetState, decisions_in
 from finality.site.promises.expected_runs import Decided, decided_in
 from finality.site.promises.orders import ORDER, Done, orders_in
+from finality.topics.catalog import KIND, Catalog, catalog_of
 
 __all__ = ["Noted"]
 
@@ -18,7 +19,7 @@ class Noted:
     """As the notes said it last. One thread takes them in, and others may ask meanwhile.
 
     listing: alerts and silences. timetables: how far runs that are expected were decided. fleets: how those stand that
-    are scaled, by SITE/NAME; decisions: of seven days, the newest first.
+    are scaled, by SITE/NAME; decisions: of seven days, the newest first. sources: the applied Source documents.
     """
 
     def __init__(self) -> None:
@@ -28,13 +29,17 @@ class Noted:
         self._orders: Mapping[str, list[tuple[str, Done]]] = {}
         self.fleets: Mapping[str, FleetState] = {}
         self.decisions: Sequence[tuple[str, int, Decision]] = ()
+        self.sources = Catalog((), ())
         self._seen = (0, 0)
+        self._seen_sources = 0
 
     def take(self, notes: Notes, now: int) -> None:
         """To be called whenever the notes have changed. now: ns UTC."""
         self.listing.take(notes, now)
         self.acknowledgements = acknowledgements_in(notes, now)
         self.timetables = decided_in(notes, now)
+        if notes.changes_of(KIND) != self._seen_sources:
+            self.sources, self._seen_sources = catalog_of(notes, (), now), notes.changes_of(KIND)
         orders, decisions = notes.changes_of(ORDER), notes.changes_of(DECISION)  # there may be many of them
         if decisions != self._seen[1]:
             self.fleets = notes.all(FLEET, FleetState, now)

@@ -42,6 +42,7 @@ from finality.site.lag import lag_of
 from finality.site.open_site import open_site
 from finality.site.roles import statuses_of
 from finality.sources.event_rules import RuleSettings
+from finality.topics.located import ExistingTopics
 
 __all__ = ["ApiOptions", "ApiService"]
 
@@ -181,7 +182,7 @@ class ApiService:
     def _read_letters(self) -> list[tuple[Letter, str]]:
         site = self._index.opened()
         raw = site.names.raw("")
-        topics = source_topics(site.kafka, raw)
+        topics = source_topics(site.kafka, raw) | ExistingTopics(site).names
         newest = nlargest(_LETTERS, letters_of(site), key=lambda letter: letter.at)
         names = [topics.get(letter.origin.topic_id, "") if letter.origin else "" for letter in newest]
         return [(letter, name.removeprefix(raw)) for letter, name in zip(newest, names, strict=True)]

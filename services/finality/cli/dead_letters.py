@@ -20,6 +20,7 @@ from finality.runtime.notes import note
 from finality.site.dead_letters import letters_of
 from finality.site.open_site import OpenSite
 from finality.sources.registry import NAMED, source_by_name
+from finality.topics.located import ExistingTopics
 
 __all__ = ["app"]
 
@@ -48,8 +49,8 @@ def list_letters(
     Example: finality dead-letters list --code BAD_ROW
     """
     handle = chosen_site(ctx, site)
-    topics = source_topics(handle.kafka, handle.names.raw(""))
-    found = _choose(letters_of(handle), code, _topic_of(handle, topic), topics)
+    topics = _topics_of(handle)
+    found = _choose(letters_of(handle), code, _topic_of(handle, topic, topics), topics)
     shown = found[:limit] if limit else found
     if json:
         show_json({"letters": [_row(letter, topics) for letter in shown], "total": len(found)})
@@ -84,7 +85,7 @@ def show(
     """
     handle = chosen_site(ctx, site)
     letter = _find(handle, place)
-    topics = source_topics(handle.kafka, handle.names.raw(""))
+    topics = _topics_of(handle)
     if save is not None:
         try:
             save.write_bytes(letter.value)
@@ -125,19 +126,24 @@ def replay(
 ) -> None:
     """Send the raw records of dead letters again, after you have fixed the cause.
 
+    Records of an existing topic are mapped with its current Source, and only their events are sent.
+
     Example: finality dead-letters replay --code BAD_COLUMNS --to google-borg
     """
     if not (places or code or topic or every):
         raise UsageError("specify which dead letters to replay: PARTITION:INDEX, --code, --topic or --all")
     handle = chosen_site(ctx, site)
     topics = source_topics(handle.kafka, handle.names.raw(""))
-    target = _topic_of(handle, to)
+    existing = ExistingTopics(handle)
+    target = _topic_of(handle, to, topics)
     if target and target not in topics.values():
         raise UsageError(f"source topic {target} does not exist; use one of {', '.join(sorted({*topics.values()}))}")
     chosen = [_find(handle, place) for place in places or ()] if places else list(letters_of(handle))
-    found = _choose(iter(chosen), code, _topic_of(handle, topic), topics)
+    found = _choose(iter(chosen), code, _topic_of(handle, topic, existing.names), topics | existing.names)
     more = [(NAMED, source_by_name(source).name.encode())] if source else []
-    done = reoffer(handle.kafka, found, topics, target, again, more)
+    mapped = [] if to or source else [letter for letter in found if existing.has(letter)]
+    rest = [letter for letter in found if not (mapped and existing.has(letter))]
+    done = reoffer(handle.kafka, rest, topics, target, again, more) + (existing.replay(mapped, again) if mapped else [])
     if json:
         show_json({"records": [{**row._asdict(), "letters": list(row.letters), "sent": not row.why} for row in done]})
     else:
@@ -164,9 +170,14 @@ def _find(site: OpenSite, text: str) -> Letter:
     raise UsageError(f"there is no dead letter at {text}; run 'finality dead-letters list' to list them")
 
 
-def _topic_of(site: OpenSite, word: str) -> str:
+def _topics_of(site: OpenSite) -> dict[str, str]:
+    """The names of all source topics and existing topics, by id."""
+    return source_topics(site.kafka, site.names.raw("")) | ExistingTopics(site).names
+
+
+def _topic_of(site: OpenSite, word: str, topics: dict[str, str]) -> str:
     """A source topic by its own name or that of its source."""
-    return word if not word or word.startswith(site.names.raw("")) else site.names.raw(word)
+    return word if not word or word in topics.values() or word.startswith(site.names.raw("")) else site.names.raw(word)
 
 
 def _topic_name(letter: Letter, topics: dict[str, str]) -> str:

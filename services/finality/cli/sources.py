@@ -10,6 +10,7 @@ from typing import Annotated, Any
 import msgspec
 import typer
 
+from finality.cli.applied_sources import add_commands
 from finality.cli.output import plain, show_json
 from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import rules_of, show_filled
@@ -114,7 +115,7 @@ def _show(found: dict[str, Any], limit: int) -> None:
 @app.command("close-gap")
 def close_gap(
     ctx: typer.Context,
-    source: Annotated[str, typer.Argument(help="Last part of the source topic's name, such as dbt.")],
+    source: Annotated[str, typer.Argument(help="Last part of the source topic's name, or an existing topic.")],
     partition: Annotated[int, typer.Argument(help="Partition of that topic.", min=0)],
     site: Annotated[str, typer.Option(help="Site to use. Default: the active site.")] = "",
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
@@ -140,8 +141,13 @@ def close_gap(
 def name_gap(ctx: typer.Context, site: str, source: str, partition: int) -> dict[str, Any]:
     """The document that `close-gap --json` prints. Errors as `finality.site.close_gap`."""
     from finality.site.close_gap import close_gap
+    from finality.topics.located import ExistingTopics
 
-    return close_gap(chosen_site(ctx, site), source, partition)
+    handle = chosen_site(ctx, site)
+    existing = ExistingTopics(handle)
+    if source in existing.names.values():
+        return existing.close_gap(source, partition)
+    return close_gap(handle, source, partition)
 
 
 def check_files(files: list[Path], source: str = "", zone: str = "") -> dict[str, Any]:
@@ -240,3 +246,6 @@ def _row(job: Job) -> dict[str, Any]:
         "conflict": bool(job.rivals),
         **names_of(job),
     }
+
+
+add_commands(app)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from finality.components.launch import Launch
 from finality.core.errors import DependencyError, UsageError
 from finality.runtime.build import copier_of, ingest_of, learner_of, reconciler_of, require_copy, slot_of
@@ -9,6 +11,7 @@ from finality.runtime.build_projector import projector_of
 from finality.runtime.run_loop import Loop
 from finality.runtime.snapshot_keeper import SnapshotKeeper
 from finality.site.open_site import OpenSite, open_site
+from finality.workers.reconciler import ReconcilerInterfaces
 
 __all__ = ["copier", "ingest", "learner", "projector", "voter"]
 
@@ -31,13 +34,28 @@ def _origin(launch: Launch) -> OpenSite | None:
 
 def ingest(launch: Launch) -> Loop:
     """Ingest, reading the source topics of its own site or of `launch.origin`."""
-    return ingest_of(_own(launch), launch.topics, traces=launch.traces, origin=_origin(launch))
+    site, origin = _own(launch), _origin(launch)
+    loop = ingest_of(site, launch.topics, traces=launch.traces, origin=origin)
+    if not site.context.topics.allow or launch.topics:
+        return loop
+    from finality.topics.service import WithExistingTopics
+
+    return WithExistingTopics(loop, site, origin.name if origin else "")
 
 
 def voter(launch: Launch) -> Loop:
     """The reconciler. The same loop is the standby while another site is active."""
     site = _own(launch)
-    return reconciler_of(site, launch.replica, launch.slot, SnapshotKeeper(site), traces=launch.traces)
+    adapt = partial(_with_existing_topics, site)
+    return reconciler_of(site, launch.replica, launch.slot, SnapshotKeeper(site), adapt=adapt, traces=launch.traces)
+
+
+def _with_existing_topics(site: OpenSite, ports: ReconcilerInterfaces) -> ReconcilerInterfaces:
+    if not site.context.topics.allow or site.genesis.parameters.log_time == "events":
+        return ports
+    from finality.topics.lag import LagInExistingTopics
+
+    return ports._replace(lag=LagInExistingTopics(ports.lag, site))
 
 
 def learner(launch: Launch) -> Loop:

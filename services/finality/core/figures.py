@@ -105,6 +105,18 @@ FIGURES: Mapping[str, Meaning] = {
     ),
     "finality_source_unknown_words_total": Meaning("counter", "Source statuses that the adapter does not recognise"),
     "finality_ingest_seconds": Meaning("histogram", "Time from appending a source record to appending its events"),
+    "finality_topic_records_total": Meaning(
+        "counter",
+        "Records of existing topics, by result: mapped, unmapped, ignored or rejected",
+        ("tenant", "source", "result"),
+    ),
+    "finality_topic_lag_records": Meaning(
+        "gauge", "Records of an existing topic not yet read", ("kafka", "topic", "partition")
+    ),
+    "finality_topic_paused": Meaning("gauge", "1 for a topic that waits for its schema registry", ("kafka", "topic")),
+    "finality_topic_cluster_failing": Meaning(
+        "gauge", "1 while ingest cannot read the existing topics of a cluster", ("kafka",)
+    ),
     "finality_source_lag_records": Meaning("gauge", "Records of a source topic not yet read", ("topic", "partition")),
     "finality_unacknowledged_records": Meaning("gauge", "Records sent to the input and not yet acknowledged"),
     # projector

@@ -96,6 +96,10 @@ class Names(NamedTuple):
         """Consumer group of a service that uses one (ingest)."""
         return f"{self.namespace}.{service}"
 
+    def topics_group(self, epoch: int) -> str:
+        """Consumer group for existing topics. Each forced failover starts a new one, named after its epoch."""
+        return f"{self.namespace}.ingest.topics-{epoch}"
+
     def transactional_id(self, link: str, topic: str, partition: int) -> str:
         """One id per (namespace, generation, link, target topic, partition), shared by all processes."""
         return f"{self.namespace}.g{self.generation}.{link}.{topic}.{partition}"

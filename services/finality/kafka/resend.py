@@ -8,12 +8,12 @@ anything is sent: so a repeat sends nothing twice, whoever did the first.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
 from confluent_kafka import KafkaException
 
-from finality.core.errors import DependencyError, FinalityError, Retry
+from finality.core.errors import DependencyError, FinalityError, Rejected, Retry
 from finality.core.records import Headers, Record
 from finality.core.results.dead_letter import REPLAY, Letter, SourceOffset, is_event, limited_events, raw_headers
 from finality.kafka.client.appender import KafkaAppender
@@ -22,9 +22,10 @@ from finality.kafka.client.errors import translate
 from finality.kafka.client.read_to_end import RecordPicker, describe, end_offsets, read_to_end, start_offsets
 from finality.kafka.client.watch import describe_patiently
 
-__all__ = ["Sent", "reoffer", "source_topics"]
+__all__ = ["Sent", "SourceRecords", "reoffer", "source_topics"]
 
 _TIMEOUT_S = 60.0
+_Convert = Callable[[SourceOffset, Record | None], Sequence[Record]]
 
 
 class Sent(NamedTuple):
@@ -54,10 +55,12 @@ def reoffer(
     to: str = "",
     again: bool = False,
     more: Headers = (),
+    convert: _Convert | None = None,
 ) -> list[Sent]:
     """Send the source records of some letters, each once. to: another topic than their own. again: also those that were
-    sent before. more: headers that each gets. Raises `DependencyError` when one was not acknowledged; then run it
-    again."""
+    sent before. more: headers that each gets. convert: gives the records to send in place of one, or raises `Rejected`.
+
+    Raises `DependencyError` when one was not acknowledged; then run it again."""
     groups: dict[SourceOffset, list[Letter]] = defaultdict(list)
     done: list[Sent] = []
     for letter in letters:
@@ -73,7 +76,7 @@ def reoffer(
     for origin, group in sorted(groups.items()):
         targets[to or topics[origin.topic_id]].append((origin, group))
     for topic, rows in targets.items():
-        done += _send(settings, topic, rows, topics, again, more)
+        done += _send(settings, topic, rows, topics, again, more, convert)
     return done
 
 
@@ -84,18 +87,24 @@ def _send(
     topics: dict[str, str],
     again: bool,
     more: Headers,
+    convert: _Convert | None,
 ) -> list[Sent]:
     topic_id, partitions = describe(settings, topic)
     known = set() if again else _sent_before(settings, topic, topic_id, partitions, [origin for origin, _ in rows])
     appender = KafkaAppender(settings, topic, message_timeout_s=_TIMEOUT_S)
-    records = _SourceRecords(settings, topics)
+    records = SourceRecords(settings, topics)
     done = []
     try:
         for origin, group in rows:
             target = origin.partition % partitions
             places = tuple([letter.place for letter in group])
             record = records.find(origin) or _from_letters(group)
-            found = [record] if record is not None else _from_events(group)
+            try:
+                found = convert(origin, record) if convert else [record] if record is not None else []
+            except Rejected as error:
+                done.append(Sent(places, topic, target, f"it is still rejected: {error}"))
+                continue
+            found = found or _from_events(group)
             if origin.header in known:
                 done.append(Sent(places, topic, target, "it was already replayed; use --again to replay it once more"))
             elif not found:
@@ -146,7 +155,7 @@ def _sent_before(
     return known
 
 
-class _SourceRecords:
+class SourceRecords:
     """Records of source topics, while they are there; one connection for each partition."""
 
     def __init__(self, settings: KafkaSettings, topics: dict[str, str]) -> None:

@@ -79,7 +79,7 @@ class Unread(NamedTuple):
 class KafkaLagWatch:
     """A `LagWatch` over all topics whose names begin with `prefix`, read by `group`.
 
-    bound_s: `max_source_lag`. silence_holds: False for a site that may be lost.
+    bound_s: `max_source_lag`. silence_holds: False for a site that may be lost. select: chooses among those topics.
     """
 
     def __init__(
@@ -91,7 +91,9 @@ class KafkaLagWatch:
         clock: Clock,
         log: Log | Callable[[str], None],
         silence_holds: bool = True,
+        select: Callable[[str], bool] = lambda topic: True,
     ) -> None:
+        self._select = select
         self._silence_holds = silence_holds
         self._settings = settings
         self._group = group
@@ -133,8 +135,11 @@ class KafkaLagWatch:
 
     # -- on the thread --------------------------------------------------------------------------
 
+    def _is_source(self, topic: str) -> bool:
+        return topic.startswith(self._prefix) and self._select(topic)
+
     def _run(self) -> None:
-        round_ = _Round(self._settings, self._group, self._prefix, self._clock, self._bound_ms // 2)
+        round_ = _Round(self._settings, self._group, self._is_source, self._clock, self._bound_ms // 2)
         pause = threading.Event()
         while True:
             self._wanted.wait()
@@ -157,9 +162,11 @@ class _Round:
     young_ms: records of at most this age need not be looked at.
     """
 
-    def __init__(self, settings: KafkaSettings, group: str, prefix: str, clock: Clock, young_ms: int) -> None:
+    def __init__(
+        self, settings: KafkaSettings, group: str, is_source: Callable[[str], bool], clock: Clock, young_ms: int
+    ) -> None:
         self._young_ns = young_ms * 1_000_000
-        self._prefix = prefix
+        self._is_source = is_source
         self._where = f"the offsets of {group} at {settings.servers}"
         self._clock = clock
         self._admin = shared_admin(settings)
@@ -179,7 +186,7 @@ class _Round:
             places = [
                 (name, partition)
                 for name, topic in sorted(topics.items())
-                if name.startswith(self._prefix)
+                if self._is_source(name)
                 for partition in topic.partitions
             ]
             late = self._late(places)

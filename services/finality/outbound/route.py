@@ -20,12 +20,15 @@ _LOOPBACK = ("127.0.0.1", "localhost", "::1")
 
 class Route(NamedTuple):
     """proxy: `DIRECT`, `ENVIRONMENT` or a URL. ca_file: a PEM file with CAs to trust. allowed: URL prefixes that may be
-    requested; None allows all. system_cas: whether the system's CAs are trusted in addition to those in ca_file."""
+    requested; None allows all. system_cas: whether the system's CAs are trusted in addition to those in ca_file.
+    cert_file, key_file: a client certificate and its key, as PEM files."""
 
     proxy: str = DIRECT
     ca_file: str = ""
     allowed: tuple[str, ...] | None = None
     system_cas: bool = True
+    cert_file: str = ""
+    key_file: str = ""
 
     def __repr__(self) -> str:
         """Leaves out the proxy's credentials."""
@@ -60,6 +63,8 @@ class Route(NamedTuple):
         context = ssl.create_default_context()
         if self.ca_file:
             context.load_verify_locations(self.ca_file)
+        if self.cert_file:
+            context.load_cert_chain(self.cert_file, self.key_file or None, password=str)  # It must never prompt.
         return context
 
     def checked(self, section: str) -> Route:

@@ -29,7 +29,7 @@ from finality.sources.event_rules import RuleSettings, with_rules
 from finality.sources.registry import build, pick, pin
 from finality.workers.ingest import Ingest, IngestOptions, PartitionKey, Roles, by_job, by_root
 
-__all__ = ["chooser", "ingest_of", "sources_of"]
+__all__ = ["chooser", "ingest_of", "input_appender", "options_of", "roles_of", "sources_of"]
 
 OverGaps = Callable[[str, int, int], int]
 
@@ -58,19 +58,15 @@ def ingest_of(
         admin.require_inputs(place, admin.GenesisRecord(site.genesis, site.genesis_value))
     clock = SystemClock()
     options = site.context.sources
-    prefix, roles, sources = site.names.raw(""), ControlLog(), sources_of(site.context)
+    prefix, sources, roles = site.names.raw(""), sources_of(site.context), roles_of(site, origin is not None)
     keys: dict[str, PartitionKey] = {
         site.names.raw(topic): by_root if row.partition_by == "root" else by_job
         for name, row in options.items()
         for topic in (name, *row.topics)
     }
 
-    choose = chooser(site, sources, lambda: roles.fold)
-    rates = {name: row.events_per_second for name, row in site.context.tenants.items() if row.events_per_second}
-    others = others_of(site, clock)
-    over_gaps = roles.over_gaps if origin is None else _over_gaps_of(origin, roles.over_gaps)
-    control = KafkaReader(site.kafka, site.names.control, {0: 0}, clock, dense=True)
-    tell_troubles("kafka_away", site.name, control, site=site.name)
+    choose = chooser(site, sources, lambda: roles.log.fold)
+    over_gaps = roles.log.over_gaps if origin is None else _over_gaps_of(origin, roles.log.over_gaps)
     reader = KafkaGroupReader(
         site.kafka if origin is None else origin.kafka,
         site.names.group("ingest"),
@@ -83,16 +79,38 @@ def ingest_of(
     )
     return Ingest(
         reader if traces is None else cast(GroupReader, TracedSources(reader, traces)),
-        KafkaAppender(site.kafka, site.names.topic("input"), gapless=True, linger_ms=5, max_bytes=write_limit("input")),
+        input_appender(site),
         site.genesis.partitions,
         choose,
         clock,
         probe if probe is not None else NoStepHook(),
         keys,
-        IngestOptions(rates=rates, marks_delays=FoldSwitch(site).is_done),
-        roles=Roles(site.home, control, roles, others, is_open_at(site), origin is not None, reads_packs_at(site)),
+        options_of(site),
+        roles=roles,
         watch=reader,
         log=SERVICE_LOG,
+    )
+
+
+def roles_of(site: OpenSite, stands_by: bool) -> Roles:
+    """What tells one ingest loop whether its site is active."""
+    clock = SystemClock()
+    control = KafkaReader(site.kafka, site.names.control, {0: 0}, clock, dense=True)
+    tell_troubles("kafka_away", site.name, control, site=site.name)
+    others = others_of(site, clock)
+    return Roles(site.home, control, ControlLog(), others, is_open_at(site), stands_by, reads_packs_at(site))
+
+
+def options_of(site: OpenSite) -> IngestOptions:
+    """The options of an ingest loop, from the configuration."""
+    rates = {name: row.events_per_second for name, row in site.context.tenants.items() if row.events_per_second}
+    return IngestOptions(rates=rates, marks_delays=FoldSwitch(site).is_done)
+
+
+def input_appender(site: OpenSite) -> KafkaAppender:
+    """The producer of one ingest loop."""
+    return KafkaAppender(
+        site.kafka, site.names.topic("input"), gapless=True, linger_ms=5, max_bytes=write_limit("input")
     )
 
 

@@ -108,6 +108,8 @@ def load_context(config: str | None, environment: Mapping[str, str] | None = Non
     document, text = _read(path)
     if "sites" not in document and _LOCAL.exists():
         document["sites"] = _read(_LOCAL)[0]["sites"]
+    if _LOCAL.exists() and document.get("sites") == _read(_LOCAL)[0]["sites"]:
+        document = _with_all_topics(document)
     return _parse(document, str(path), text)
 
 
@@ -118,7 +120,13 @@ def local_context(config: str | None, stack: str) -> Context:
     document, text = _read(Path(chosen)) if chosen else ({}, "")
     if "sites" in document:
         raise UsageError(f"{chosen} has its own [sites], but --local starts a site; remove them or omit --local")
-    return _parse({**document, "sites": tomllib.loads(stack)["sites"]}, str(chosen or CURRENT), text)
+    return _parse(_with_all_topics({**document, "sites": tomllib.loads(stack)["sites"]}), str(chosen or CURRENT), text)
+
+
+def _with_all_topics(document: dict[str, Any]) -> dict[str, Any]:
+    """A local site lets every Source read every topic, unless its configuration has an allow-list."""
+    topics = document.get("topics", {})
+    return {**document, "topics": {"allow": {"*": ["*", "*:*"]}, **topics}} if isinstance(topics, dict) else document
 
 
 def _read(path: Path) -> tuple[dict[str, Any], str]:
@@ -160,8 +168,12 @@ def _placed(context: Context, folder: Path) -> Context:
         return replace(table, **{setting: str(folder / name)}) if name else table
 
     receivers = {name: resolved(row, "key_file") for name, row in context.alerts.receivers.items()}
+    registries = dict(context.topics.registries)
+    for setting in ("ca_file", "cert_file", "key_file", "token_file"):
+        registries = {name: resolved(row, setting) for name, row in registries.items()}
     return replace(
         context,
+        topics=replace(context.topics, registries=registries),
         alerts=replace(resolved(context.alerts, "ca_file"), receivers=receivers),
         archive=resolved(context.archive, "ca_file"),
         actions=resolved(context.actions, "ca_file"),

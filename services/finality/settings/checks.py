@@ -49,6 +49,7 @@ def check_context(context: Context) -> None:
     _check_outbound(context)
     _check_fleets(context)
     _check_archive(context)
+    _check_topics(context)
     for name, site in context.sites.items():
         if not is_namespace(name):
             raise UsageError(f"{context.path}: site {name!r} may contain only a-z, 0-9, '.' and '-'")
@@ -115,6 +116,21 @@ def _check_alerts(context: Context) -> None:
             raise UsageError(f"{place}.receivers.{name}: {wrong}")
 
 
+def _check_topics(context: Context) -> None:
+    for name, options in context.topics.clusters.items():
+        place = f"{context.path}: topics.clusters.{name}"
+        if not is_namespace(name) or name in context.sites:
+            raise UsageError(f"{place}: use a name made of a-z, 0-9, '.' and '-' that is not the name of a site")
+        if "bootstrap.servers" not in options:
+            raise UsageError(f"{place} is missing 'bootstrap.servers'")
+    for name, registry in context.topics.registries.items():
+        place = f"{context.path}: topics.registries.{name}"
+        if not re.fullmatch(r"https?://[^/@\s?#]+(/[^\s?#]*)?", registry.url):
+            raise UsageError(f"{place}.url must be an http or https URL; put a login into username and password")
+        if (registry.password or registry.token_file) and not (is_protected(registry.url) or is_private(registry.url)):
+            raise UsageError(f"{place}.url must use https, because the registry has a password or token")
+
+
 def _check_outbound(context: Context) -> None:
     """The messages never quote a proxy or a receiver's URL, because both can contain a secret."""
     alerts, oidc = context.alerts, context.api.oidc
@@ -123,6 +139,7 @@ def _check_outbound(context: Context) -> None:
         ("alerts.probe_proxy", alerts.probe_proxy),
         ("actions.proxy", context.actions.proxy),
         ("api.oidc.proxy", oidc.proxy),
+        *((f"topics.registries.{name}.proxy", row.proxy) for name, row in context.topics.registries.items()),
     ):
         if proxy not in (DIRECT, ENVIRONMENT) and not is_proxy_url(proxy):
             raise UsageError(

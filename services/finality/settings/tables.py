@@ -22,6 +22,7 @@ from finality.options import (
     SnapshotOptions,
     SourceOptions,
     TenantOptions,
+    TopicOptions,
 )
 
 __all__ = ["Context", "RedisTable", "Site", "nearest"]
@@ -39,6 +40,7 @@ _NOT_COMPUTED = (
     "tenants",
     "index",
     "redact",
+    "topics",
 )  # by a voter
 
 
@@ -96,6 +98,7 @@ class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     snapshots: SnapshotOptions = SnapshotOptions()
     archive: ArchiveOptions = ArchiveOptions()
     redact: RedactOptions = RedactOptions()
+    topics: TopicOptions = TopicOptions()
 
     def site(self, name: str) -> Site:
         """A site by name. Raises `UsageError` with the nearest known name."""

@@ -14,7 +14,7 @@ from finality.kafka.source_marks import offset_behind
 from finality.site.leading import give_command
 from finality.site.open_site import OpenSite
 
-__all__ = ["close_gap", "source_gaps"]
+__all__ = ["close_gap", "record_gap", "source_gaps"]
 
 
 def source_gaps(site: OpenSite) -> list[dict[str, Any]]:
@@ -41,8 +41,12 @@ def close_gap(site: OpenSite, source: str, partition: int) -> dict[str, Any]:
 
     Raises `UsageError` for a source or partition that does not exist.
     """
-    gap, topic_id = _gap_of(site, site.names.raw(source), partition)
-    since, upto = gap["since"], gap["upto"]
+    return record_gap(site, *_gap_of(site, site.names.raw(source), partition))
+
+
+def record_gap(site: OpenSite, gap: dict[str, Any], topic_id: str) -> dict[str, Any]:
+    """Append the command for a gap, unless it is empty."""
+    partition, since, upto = gap["partition"], gap["since"], gap["upto"]
     if since >= upto:
         return gap
     give_command(

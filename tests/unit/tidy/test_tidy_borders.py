@@ -77,6 +77,8 @@ THREADS = {
     "services/finality/validator/service.py": "the pool for probes, and for questions to sites",
     "services/finality/api/stream/server.py": "the server's own loop: streams wait for news there",
     "services/finality/client/airflow.py": "the loop of Airflow's triggerer, which must not wait for an answer",
+    "services/finality/topics/service.py": "a cluster that does not respond must not delay the others",
+    "services/finality/topics/lag.py": "a leader must not wait for the notes topic",
     "services/finality/cli/verify.py": "a refold on each core, in processes of their own",
     "services/finality/lab/proxy.py": "bytes pass while its owner does other things",
     "services/finality/lab/simulation/world.py": "each simulated process is a thread, of which one runs at a time",

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, ParamSpec, TypeVar
 
 import msgspec
 from litestar import Request, Router, post
@@ -20,18 +20,18 @@ from litestar.exceptions import (
 )
 from litestar.openapi.datastructures import ResponseSpec
 from litestar.openapi.spec import OpenAPIMediaType, OpenAPIType, Operation, RequestBody, Schema
-from litestar.params import FromPath
+from litestar.params import FromPath, FromQuery
 
 from finality.api.access.gate import Gate
 from finality.api.documents import Problem
 from finality.api.http.limits import Rate
 from finality.api.http.problems import PROBLEM, may_answer
 from finality.api.http.ways_in import SENDERS
+from finality.api.intake.declared import DeclaredIntake
 from finality.api.intake.outbox import Outbox
 from finality.api.intake.rate_buckets import RateBuckets
 from finality.api.intake.records import JSON, LINES, Foreign, Sent, records_in
 from finality.api.intake.signed import is_signed
-from finality.api.visitor import Visitor
 from finality.clock import SystemClock
 from finality.core.errors import DependencyError, Rejected, UsageError
 from finality.core.names import Names
@@ -39,7 +39,7 @@ from finality.core.records import ADMITTED
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.other_sites import KafkaOtherSites
 from finality.settings import Context
-from finality.sources.base import Source, SourceSettings
+from finality.sources.base import SourceSettings
 from finality.sources.registry import build, pin
 
 __all__ = ["BODY", "Accepted", "intake_routes"]
@@ -48,6 +48,8 @@ BODY = 8_000_000  # bytes of a request
 _UNREAD = ResponseSpec(
     Problem, generate_examples=False, description="The content type is not supported. Send JSON.", media_type=PROBLEM
 )
+_P = ParamSpec("_P")
+_T = TypeVar("_T")
 _BEARER = {"WWW-Authenticate": "Bearer"}
 
 
@@ -89,6 +91,7 @@ def intake_routes(
     sources = pin(known, {name: row.topics for name, row in options.items()})
     box = outbox if outbox is not None else _to_the_leader(context)
     secrets, rate, limits = context.api.webhooks, Rate(), buckets or RateBuckets(context.tenants)
+    declared = DeclaredIntake(context, lambda: gate.noted.sources)
 
     @post(
         "/{source:str}",
@@ -99,8 +102,9 @@ def intake_routes(
         security=SENDERS,
         operation_class=_WithEvents,
     )
-    async def take(request: Request[Any, Any, Any], source: FromPath[str]) -> Accepted:
-        """Answered when Kafka has them. A repeated delivery changes nothing."""
+    async def take(request: Request[Any, Any, Any], source: FromPath[str], tenant: FromQuery[str] = "") -> Accepted:
+        """Answered when Kafka has them. A repeated delivery changes nothing. `source` is a built-in source or an
+        applied Source, and `tenant` chooses between Sources of the same name."""
         sender = gate.sender(request.headers)
         address = request.client.host if request.client else ""
         if not rate.takes(f"sender {sender.name}" if sender is not None else f"address {address}"):
@@ -114,9 +118,13 @@ def intake_routes(
         found = sources.get(source)
         if sender is None and not (found and is_signed(found.name, secrets.get(source, ()), request.headers, body)):
             raise _unknown(gate, request.headers)
-        if found is None:
-            raise NotFoundException(f"source {source!r} does not exist; run 'finality sources list' to list them")
-        records = await sync_to_thread(_records, found, media, dict(request.headers), body, sender)
+        if found is not None:
+            records = await sync_to_thread(_refusing, records_in, found, media, dict(request.headers), body, sender)
+        elif sender is not None and (own := _refusing(declared.find, source, tenant, sender)) is not None:
+            records = await sync_to_thread(_refusing, declared.records, own, media, dict(request.headers), body)
+            source = "canonical"
+        else:
+            raise NotFoundException(f"source {source!r} does not exist; run 'finality sources list' or 'sources show'")
         try:
             await (box.send(source, records) if sender is None else _send_limited(box, limits, source, records))
         except Rejected as error:
@@ -177,9 +185,9 @@ def _unknown(gate: Gate, headers: Mapping[str, str]) -> HTTPException:
     )
 
 
-def _records(source: Source, media: str, headers: Mapping[str, str], body: bytes, sender: Visitor | None) -> list[Sent]:
+def _refusing(read: Callable[_P, _T], *given: _P.args, **named: _P.kwargs) -> _T:
     try:
-        return records_in(source, media, headers, body, sender)
+        return read(*given, **named)
     except Foreign as error:
         raise PermissionDeniedException(str(error)) from None
     except UsageError as error:

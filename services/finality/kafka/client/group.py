@@ -29,11 +29,11 @@ from finality.core.plurals import counted
 from finality.core.records import Record, committed_under
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import TopicAbsent, meaning, translate
-from finality.kafka.client.read_to_end import describe
+from finality.kafka.client.read_to_end import describe, start_offsets
 from finality.kafka.client.reader import CONSUMER, LASTING, record_of
 from finality.kafka.client.topic_ids import TopicIds
 
-__all__ = ["GroupProgress", "KafkaGroupReader", "Stood", "progress_of"]
+__all__ = ["GroupProgress", "KafkaGroupReader", "Stood", "committed_offset", "progress_of"]
 
 Stood = Callable[[str, int], int | None]  # the offset behind the last record read of (topic id, partition), None: never
 
@@ -263,7 +263,7 @@ class KafkaGroupReader:
             offset = committed_under(place.topic_id, row.offset, row.metadata)
             if offset < 0 and place.topic_id == place.topic:
                 self._require_same_topic(place, end)
-            stood = _standing(offset, first, place.topic_id, row.partition, self._stood)
+            stood = self._standing_in(place, offset, first)
             stood = min(stood, owed.get((place.topic_id, row.partition), stood))
             resume = self._over_gaps(place.topic_id, row.partition, stood)
             if resume < first:
@@ -273,6 +273,9 @@ class KafkaGroupReader:
             self._opened.append((place, resume))
             starts.append(TopicPartition(row.topic, row.partition, resume))
         return starts
+
+    def _standing_in(self, place: SourcePartition, committed: int, first: int) -> int:
+        return _standing(committed, first, place.topic_id, place.partition, self._stood)
 
     def _require_same_topic(self, place: SourcePartition, end: int) -> None:
         """Without topic ids, the fold would drop the records of a recreated topic as duplicates."""
@@ -340,13 +343,18 @@ def progress_of(
     topic_id, count = describe(settings, topic)
     if not 0 <= partition < count:
         raise UsageError(f"topic {topic} has {counted(count, 'partition')}, so partition {partition} does not exist")
+    committed = committed_offset(settings, group, topic, topic_id, partition)
+    first = start_offsets(settings, topic, [partition])[partition]
+    return GroupProgress(topic_id, _standing(committed, first, topic_id, partition, stood), first)
+
+
+def committed_offset(settings: KafkaSettings, group: str, topic: str, topic_id: str, partition: int) -> int:
+    """A group's offset in a partition of the topic with this id. It is negative if there is none."""
     consumer, _ = open_consumer(settings, group, {**CONSUMER, "group.id": group})  # it asks, and joins no group
     try:
         row = _committed(consumer, [TopicPartition(topic, partition)])[0]
-        committed = committed_under(topic_id, row.offset, row.metadata)
-        first, _ = consumer.get_watermark_offsets(TopicPartition(topic, partition), timeout=_CALL_S)
     except KafkaException as error:
         raise translate(error, f"topic {topic} at {settings.servers}") from None
     finally:
         consumer.close()
-    return GroupProgress(topic_id, _standing(committed, first, topic_id, partition, stood), first)
+    return committed_under(topic_id, row.offset, row.metadata)

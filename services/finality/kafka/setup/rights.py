@@ -59,7 +59,8 @@ def rights_of(service: str, names: Names) -> list[Right]:
 
 def required_rights(service: str, names: Names) -> list[Right]:
     """The permissions without which a service does not start."""
-    return [right for right in rights_of(service, names) if right.name not in names.optional]
+    optional = (*names.optional, names.notes) if service == "ingest" else names.optional  # Only Sources need notes.
+    return [right for right in rights_of(service, names) if right.name not in optional]
 
 
 def _name_of(resource: str, name: str, names: Names) -> str:

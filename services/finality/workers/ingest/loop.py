@@ -40,7 +40,7 @@ from finality.core.records import Headers
 from finality.sources.base import Source
 from finality.workers.ingest.commits import Commits
 from finality.workers.ingest.delays import Delays
-from finality.workers.ingest.map_batch import BatchMapper, Out, PartitionKey, Session, by_job, by_root
+from finality.workers.ingest.map_batch import BatchMapper, Out, PartitionKey, RecordMapper, Session, by_job, by_root
 from finality.workers.ingest.rate_windows import RateWindows
 
 __all__ = ["Ingest", "IngestOptions", "PartitionKey", "Roles", "by_job", "by_root"]
@@ -82,6 +82,7 @@ class Ingest:
     choose: the source of a record, by its topic, value and headers (None: nobody knows its shape). keys: what decides
     the input partition, by source topic. roles: None = always active. counts: records, events, rejected, unknown words.
     watch: reports recreated source topics, which are then read from their start. log: where that is reported.
+    records: maps the records in place of `choose` and `keys`.
     """
 
     def __init__(
@@ -97,6 +98,7 @@ class Ingest:
         roles: Roles | None = None,
         watch: SourceWatch | None = None,
         log: Log | None = None,
+        records: RecordMapper | None = None,
     ) -> None:
         self._reader = reader
         self._watch = watch
@@ -123,7 +125,7 @@ class Ingest:
         self._rates = RateWindows(self._options.rates)
         delays = Delays(clock.wall_ns, self._options.marks_delays)
         self._mapper = BatchMapper(
-            partitions, choose, dict(keys or {}), self._options.part, self.counts, self._rates, delays
+            partitions, choose, dict(keys or {}), self._options.part, self.counts, self._rates, delays, records
         )
 
     def step(self) -> int:

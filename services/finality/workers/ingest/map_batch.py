@@ -20,7 +20,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
 from operator import attrgetter
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from finality.core.errors import Rejected
 from finality.core.event import MAX_EVENT_BYTES, Event, check_event, encode_event
@@ -42,11 +42,11 @@ from finality.core.records import (
     SourceMark,
     encode_source,
 )
-from finality.sources.base import Source
+from finality.sources.base import Mapped, Source
 from finality.workers.ingest.delays import Delays
 from finality.workers.ingest.rate_windows import RateWindows
 
-__all__ = ["BatchMapper", "Out", "PartitionKey", "Session", "by_job", "by_root"]
+__all__ = ["BatchMapper", "Out", "PartitionKey", "RecordMapper", "Session", "by_job", "by_root"]
 
 _TRACE_BYTES = 128  # a traceparent has 55; it is repeated for each event of a record
 _FAULT_BYTES = 512  # of each text that says what is wrong with a rejected record
@@ -66,6 +66,19 @@ def by_job(event: Event) -> str:
 def by_root(event: Event) -> str:
     """Partition key: the root job, so that a family lies in one partition (needed for cascades)."""
     return event.root or event.parent or event.job
+
+
+class RecordMapper(Protocol):
+    """Maps whole records. It replaces the choice of a source where the result depends on a record's offset or key."""
+
+    def map(self, raw: RawRecord) -> Mapped:
+        """The events of a record from the latest batch. Raises `Rejected`."""
+
+    def is_history(self, raw: RawRecord) -> bool:
+        """Whether the record was written before anybody asked Finality to read its topic."""
+
+    def key_of(self, topic: str) -> PartitionKey:
+        """What decides the input partition of the topic's events."""
 
 
 class Out(NamedTuple):
@@ -117,7 +130,9 @@ class BatchMapper:
         counts: Counter[str],
         rates: RateWindows | None = None,
         delays: Delays | None = None,
+        records: RecordMapper | None = None,
     ) -> None:
+        self._records = records
         self._rates = rates if rates is not None and rates.rates else None
         self._delays = delays
         self._partitions = partitions
@@ -145,7 +160,7 @@ class BatchMapper:
 
     def _map_run(self, topic: str, run: Iterable[RawRecord], session: Session, most: int) -> Iterator[Out]:
         """Records that follow each other in one source partition."""
-        key_of = self._keys.get(topic, by_job)
+        key_of = self._keys.get(topic, by_job) if self._records is None else self._records.key_of(topic)
         records = taken = 0
         for raw in run:
             offset = raw.record.offset
@@ -176,12 +191,15 @@ class BatchMapper:
         if raw.is_unreadable:
             raise Rejected("UNREADABLE")
         value = record.value if record.value is not None else b""
-        source = self._choose(topic, value, record.headers)
-        if source is None:
-            raise Rejected("UNKNOWN_FORMAT")
         events = []
+        whole, source = self._records, None
         try:
-            mapped = source.map(value, record.headers)
+            if whole is not None:
+                mapped = whole.map(raw)
+            elif (source := self._choose(topic, value, record.headers)) is not None:
+                mapped = source.map(value, record.headers)
+            else:
+                raise Rejected("UNKNOWN_FORMAT")
             for event in mapped.events:
                 check_event(event, event.job in self._targets)
                 encoded = encode_event(event)
@@ -191,10 +209,10 @@ class BatchMapper:
         except (Rejected, MemoryError):
             raise
         except Exception as error:  # a mistake of ours in one source must not stop all the others
-            raise Rejected("SOURCE_FAILED", f"{source.name}: {type(error).__name__}") from error
+            raise Rejected("SOURCE_FAILED", f"{source.name if source else topic}: {type(error).__name__}") from error
         if mapped.unknown:
             self._counts["unknown"] += len(mapped.unknown)
-        if self._delays is not None and self._delays.has_waited(record.timestamp):
+        if self._delays and self._delays.has_waited(record.timestamp) and not (whole and whole.is_history(raw)):
             return [self._delays.marked(event, encoded, record.timestamp) for event, encoded in events]
         return events
 

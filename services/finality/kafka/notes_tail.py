@@ -1,0 +1,61 @@
+"""Internal. Reads one kind of note, with the guarantee that everything written before the call is included."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from time import monotonic
+
+from confluent_kafka import KafkaException, TopicPartition
+
+from finality.core.errors import Retry
+from finality.core.names import Names
+from finality.core.notes import Notes, note_key
+from finality.kafka.client.connection import KafkaSettings, open_consumer
+from finality.kafka.client.errors import translate
+from finality.kafka.client.read_to_end import end_offsets
+from finality.kafka.client.reader import CONSUMER, LASTING
+
+__all__ = ["NotesTail"]
+
+_TIMEOUT_S = 10.0
+
+
+class NotesTail:
+    """The notes of one kind at the given sites. It never writes."""
+
+    def __init__(self, sites: Mapping[str, KafkaSettings], names: Names, kind: str) -> None:
+        self.notes = Notes()
+        self._sites = sites
+        self._topic = names.notes
+        self._prefix = note_key(kind, "")
+        self._next = dict.fromkeys(sites, 0)
+        own = {**CONSUMER, **LASTING, "auto.offset.reset": "earliest", "queued.min.messages": 1_000}
+        self._consumers = {site: open_consumer(row, f"{self._topic}.tail", own)[0] for site, row in sites.items()}
+        for consumer in self._consumers.values():
+            consumer.assign([TopicPartition(self._topic, 0, 0)])
+
+    def catch_up(self) -> None:
+        """Read every site's topic to its current end. Raises `DependencyError`, or `UsageError` without permission."""
+        for site, settings in self._sites.items():
+            where = f"topic {self._topic} at {settings.servers}"
+            end = end_offsets(settings, self._topic, (0,), timeout_s=_TIMEOUT_S)[0]
+            deadline = monotonic() + _TIMEOUT_S
+            while self._next[site] < end:
+                if monotonic() > deadline:
+                    raise Retry(f"{where} could not be read to its end; check the brokers and this user's permissions")
+                try:
+                    self._read(site, min(end - self._next[site], 1_000))
+                except KafkaException as error:
+                    raise translate(error, where) from None
+
+    def close(self) -> None:
+        """Release the connections."""
+        for consumer in self._consumers.values():
+            consumer.close()
+
+    def _read(self, site: str, limit: int) -> None:
+        for message in self._consumers[site].consume(limit, 0.05):
+            if message.error() is None:
+                self._next[site] = (message.offset() or 0) + 1
+                if (key := message.key() or b"").startswith(self._prefix):
+                    self.notes.read(site, key, message.value())

@@ -1,0 +1,138 @@
+"""Internal. The applied versions of all Source documents, and which of them reads a given record. It does no I/O.
+
+Each version is a note that never changes once it is complete. It lists the offset at which it starts in every
+partition that existed when it was applied. In a partition that it does not list, it starts at offset 0.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from fnmatch import fnmatchcase
+from functools import cached_property
+from typing import Any
+
+import msgspec
+
+from finality.core.interfaces import SourcePartition
+from finality.core.notes import Notes
+from finality.sources.declared.document import SourceDocument, decode_document
+
+__all__ = ["KIND", "Applied", "Catalog", "Version", "catalog_of"]
+
+KIND = "source"
+Starts = dict[str, dict[str, list[int]]]
+
+
+class Version(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A note. number: counts the versions of one Source. order: counts those of all Sources. at: when it was applied,
+    in ms. document: None if the version removes its Source. starts: offsets by cluster, topic id and partition.
+    unreached: clusters that did not respond, where the previous version stays in force. is_pending: `apply` has not
+    recorded the offsets yet."""
+
+    tenant: str
+    name: str
+    number: int
+    order: int
+    at: int
+    document: dict[str, Any] | None = None
+    starts: Starts = {}
+    unreached: tuple[str, ...] = ()
+    is_pending: bool = False
+
+
+class Applied:
+    """A version with its parsed document. sites: the names of the sites, whose clusters a document reads by default."""
+
+    def __init__(self, version: Version, sites: frozenset[str]) -> None:
+        self.version = version
+        self.title = f"{version.tenant}/{version.name}"
+        self._sites = sites
+
+    @cached_property
+    def document(self) -> SourceDocument | None:
+        """The document. Raises `UsageError` for one that a newer release stored."""
+        stored = self.version.document
+        return None if stored is None else decode_document(msgspec.json.encode(stored))
+
+    def reads_from(self, cluster: str) -> bool:
+        """Whether the document names any topic of a cluster."""
+        spec = self.document and self.document.spec
+        if not spec or not (spec.topics or spec.topic_pattern):
+            return False
+        return cluster == spec.cluster if spec.cluster else cluster in self._sites
+
+    def names(self, cluster: str, topic: str) -> bool:
+        """Whether the document names a topic of a cluster."""
+        if self.document is None or not self.reads_from(cluster):
+            return False
+        spec = self.document.spec
+        return topic in spec.topics or bool(spec.topic_pattern and fnmatchcase(topic, spec.topic_pattern))
+
+    def start(self, cluster: str, place: SourcePartition) -> int:
+        """The first offset of a partition to which this version applies."""
+        offsets = self.version.starts.get(cluster, {}).get(place.topic_id, ())
+        return offsets[place.partition] if place.partition < len(offsets) else 0
+
+
+class Catalog:
+    """All complete versions, oldest first, by Source. pending: the versions that are being applied."""
+
+    def __init__(self, versions: Iterable[Version], sites: Iterable[str]) -> None:
+        ordered = sorted(versions, key=lambda row: (row.order, row.at, row.tenant, row.name))
+        self.sites = frozenset(sites)
+        self.pending = [row for row in ordered if row.is_pending]
+        self.last_order = max((row.order for row in ordered), default=0)
+        self.sources: dict[tuple[str, str], list[Applied]] = {}
+        for row in ordered:
+            if not row.is_pending:
+                self.sources.setdefault((row.tenant, row.name), []).append(Applied(row, self.sites))
+        self._timelines: dict[tuple[str, SourcePartition], list[tuple[int, Applied | None]]] = {}
+
+    def current(self) -> list[Applied]:
+        """The latest version of each Source that has not been removed."""
+        return [rows[-1] for rows in self.sources.values() if rows[-1].version.document is not None]
+
+    def owner(self, cluster: str, topic: str) -> Applied | None:
+        """The current Source that names a topic. If a new topic matches several patterns, the oldest Source has it."""
+        return next((row for row in self.current() if row.names(cluster, topic)), None)
+
+    def timeline(self, cluster: str, place: SourcePartition) -> list[tuple[int, Applied | None]]:
+        """The offsets at which the reading version of a partition changes, from 0 on. None means that none reads it."""
+        found = self._timelines.get((cluster, place))
+        if found is None:
+            sources = [[row for row in rows if cluster not in row.version.unreached] for rows in self.sources.values()]
+            sources = [rows for rows in sources if any(row.names(cluster, place.topic) for row in rows)]
+            offsets = sorted({0, *(row.start(cluster, place) for rows in sources for row in rows)})
+            found = [(offset, _reading(sources, cluster, place, offset)) for offset in offsets]
+            self._timelines[cluster, place] = found
+        return found
+
+    def version_at(self, cluster: str, place: SourcePartition, offset: int) -> Applied | None:
+        """The version that reads a record, or None."""
+        return next(row for start, row in reversed(self.timeline(cluster, place)) if start <= offset)
+
+    def next_read(self, cluster: str, place: SourcePartition, offset: int) -> int | None:
+        """The first offset at or after this one that a version reads, or None if there is none."""
+        if self.version_at(cluster, place, offset) is not None:
+            return offset
+        return next((start for start, row in self.timeline(cluster, place) if start > offset and row), None)
+
+    def free_from(self, cluster: str, place: SourcePartition) -> int | None:
+        """The offset from which no version reads a partition, or None while one reads its newest records."""
+        free: int | None = None
+        for start, row in self.timeline(cluster, place):
+            free = None if row is not None else start if free is None else free
+        return free
+
+
+def _reading(sources: list[list[Applied]], cluster: str, place: SourcePartition, offset: int) -> Applied | None:
+    for rows in sources:
+        row = next((row for row in reversed(rows) if row.start(cluster, place) <= offset), None)
+        if row is not None and row.names(cluster, place.topic):
+            return row
+    return None
+
+
+def catalog_of(notes: Notes, sites: Iterable[str], now_ns: int) -> Catalog:
+    """The catalog in a site's notes."""
+    return Catalog(notes.all(KIND, Version, now_ns).values(), sites)
