@@ -140,6 +140,12 @@ services:
     command: [run, archive]
     volumes: ["./deploy/compose/finality.toml:/etc/finality/finality.toml:ro", "archive:/var/lib/finality"]
     networks: [primary, dr]
+  collector: # polls the systems in [collectors.NAME]; see docs/sources/COLLECTORS.md
+    <<: *service
+    profiles: [collectors]
+    command: [run, collector]
+    environment: [GITHUB_TOKEN, GITLAB_TOKEN, JENKINS_TOKEN, TEMPORAL_TOKEN]
+    networks: [primary, dr]
 
   copier:
     <<: *service

@@ -76,6 +76,10 @@ archive: # copies the logs to archive.location in the config (docs/VERIFY.md); f
   claim: "" # a PersistentVolumeClaim, mounted at /archive, if the location is a folder; with serve, all pods share it
   secrets: "" # a Secret whose entries are its environment, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
   resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}
+collector: # polls the systems in [collectors.NAME] of the config (docs/sources/COLLECTORS.md); add their ports to networkPolicy.ports
+  enabled: false
+  secrets: "" # a Secret whose entries are its environment, for token_env
+  resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 1Gi}}
 
 drill: # a failover drill now and then (docs/DRILLS.md); its login must be allowed to create and delete topics
   schedule: "" # as cron has it, such as "15 3 * * *"; empty: none

@@ -118,6 +118,21 @@ groups:
           summary: "retention deleted records before they were archived"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
+      - alert: FinalityCollectorBehind
+        expr: max by (collector) (finality_collector_behind) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "collector {{ $labels.collector }} is behind, so its failed and missed runs are not reported"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityCollectorDropsRecords
+        expr: sum by (collector) (increase(finality_collector_dropped_records_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "collector {{ $labels.collector }} dropped records"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
       - alert: FinalityDeadLetters
         expr: sum by (site) (increase(finality_dead_letters_total[10m])) > 0
         labels: {severity: warning}

@@ -7,11 +7,13 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 __all__ = [
+    "GITHUB_URL",
     "PAGERDUTY_URL",
     "ActionOptions",
     "AlertOptions",
     "ApiOptions",
     "ArchiveOptions",
+    "CollectorOptions",
     "FleetOptions",
     "IndexOptions",
     "IssuerOptions",
@@ -24,6 +26,7 @@ __all__ = [
     "TopicOptions",
 ]
 
+GITHUB_URL = "https://api.github.com"  # for a collector that specifies no url
 PAGERDUTY_URL = "https://events.pagerduty.com/v2/enqueue"  # for a receiver that specifies no url
 
 
@@ -103,6 +106,27 @@ class ArchiveOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     region: str = ""
     access_key_id: str = ""
     secret_access_key: str = ""
+    ca_file: str = ""
+
+
+class CollectorOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One system to poll; docs/sources/COLLECTORS.md describes the settings. tenant, instance: "" = the source's."""
+
+    kind: Literal["slurm", "temporal", "github", "gitlab", "jenkins"]
+    tenant: str = ""
+    instance: str = ""
+    url: str = ""
+    watch: Annotated[tuple[str, ...], msgspec.Meta(max_length=1_000)] = ()
+    user: str = ""
+    token_env: str = ""
+    token_file: str = ""
+    command: tuple[str, ...] = ()
+    jobs: bool = True
+    interval: str = "1m"
+    overlap: str = "2m"
+    backfill: str = "1h"
+    max_lag: str = "10m"
+    proxy: str = "environment"
     ca_file: str = ""
 
 

@@ -39,6 +39,7 @@ USERS = (
     "scaler",
     "executor",
     "archive",
+    "collector",
     "serve",
     "people",
     "tools",

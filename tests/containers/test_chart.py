@@ -202,6 +202,15 @@ def test_the_executor_has_its_actions_and_their_secrets(tmp_path: Path) -> None:
     assert next(row for row in rows if row["kind"] == "ConfigMap")["data"] == own["actions"]
 
 
+def test_the_collector_gets_its_tokens_alone_or_under_serve(tmp_path: Path) -> None:
+    own = {"collector": {"enabled": True, "secrets": "tokens"}}
+    found = documents(tmp_path, alone=own, served=own | example("small"))
+    for spec in (of_kind(found["alone"], "Deployment")["collector"], of_kind(found["served"], "StatefulSet")["serve"]):
+        (container,) = spec["template"]["spec"]["containers"]
+        assert container["envFrom"] == [{"secretRef": {"name": "tokens"}}]
+        assert CliRunner().invoke(command_line(), [*container["args"], "--help"]).exit_code == 0
+
+
 def test_the_archiver_gets_its_volume_and_credentials_alone_or_under_serve(tmp_path: Path) -> None:
     own = {"archive": {"enabled": True, "claim": "audit", "secrets": "bucket"}}
     found = documents(tmp_path, alone=own, served=own | example("small"))

@@ -10,4 +10,5 @@ __all__ = ["EXAMPLE", "LOGIN", "SETTINGS"]
 
 _TEXT = (ROOT / "docs" / "CONFIGURATION.md").read_text("utf-8")
 EXAMPLE, LOGIN = re.findall(r"^```toml\n(.*?)^```$", _TEXT, re.M | re.S)
-SETTINGS = re.findall(r"^\| `([\w.]+ = .+?)` \| (.+?) \| .+ \|$", _TEXT, re.M)  # (line of TOML, default)
+_TABLES = _TEXT + (ROOT / "docs" / "sources" / "COLLECTORS.md").read_text("utf-8")
+SETTINGS = re.findall(r"^\| `([\w.]+ = .+?)` \| (.+?) \| .+ \|$", _TABLES, re.M)  # (line of TOML, default)

@@ -32,6 +32,7 @@ The pod of one service.
   scratch  whether it keeps a job index
   actions  whether it sees the files of actions
   archive  the values of the archive, if it writes one
+  collector  the values of the collector, if it runs inside serve
 */ -}}
 {{- define "finality.pod" -}}
 {{- $values := .root.Values -}}
@@ -77,7 +78,7 @@ spec:
       image: "{{ $values.image.repository }}:{{ $values.image.tag }}"
       imagePullPolicy: {{ $values.image.pullPolicy }}
       args: {{- toJson .args | nindent 8 }}
-      {{- with compact (list .own.secrets (.archive).secrets) }}
+      {{- with compact (list .own.secrets (.archive).secrets (.collector).secrets) }}
       envFrom:
         {{- range . }}
         - secretRef: {name: {{ . }}}

@@ -31,6 +31,11 @@ With serve.enabled, one workload replaces all others.
 {{- $archive = .Values.archive }}
 {{- $_ := set $services "archive" (dict "own" (omit $archive "secrets") "user" "archive" "kind" "Deployment" "more" list "archive" $archive) }}
 {{- end }}
+{{- $collector := dict }}
+{{- if (.Values.collector).enabled }}
+{{- $collector = .Values.collector }}
+{{- $_ := set $services "collector" (dict "own" $collector "user" "collector" "kind" "Deployment" "more" list) }}
+{{- end }}
 {{- if .Values.standby }}
 {{- $more := list "--from" .Values.copyFrom }}
 {{- $_ := set $services "copier" (dict "own" .Values.copier "user" "copier" "kind" "Deployment" "more" $more) }}
@@ -46,7 +51,7 @@ With serve.enabled, one workload replaces all others.
 {{- if .Values.validator.enabled }}{{ $more = concat $more (list "--grpc-listen" "0.0.0.0:8090") }}{{ end }}
 {{- if .Values.scaler.enabled }}{{ $more = concat $more (list "--scaler-listen" "0.0.0.0:8091") }}{{ end }}
 {{- $own := merge (dict "secrets" (ternary .Values.executor.secrets "" .Values.executor.enabled)) .Values.serve }}
-{{- $services = dict "serve" (dict "own" $own "user" "serve" "kind" "StatefulSet" "more" $more "scratch" true "actions" .Values.executor.enabled "archive" $archive) }}
+{{- $services = dict "serve" (dict "own" $own "user" "serve" "kind" "StatefulSet" "more" $more "scratch" true "actions" .Values.executor.enabled "archive" $archive "collector" $collector) }}
 {{- end }}
 {{- $parts := list }}
 {{- range $name, $service := $services }}

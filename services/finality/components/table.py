@@ -66,6 +66,10 @@ def _has_archive(context: Context) -> bool:
     return bool(context.archive.location)
 
 
+def _has_collectors(context: Context) -> bool:
+    return bool(context.collectors)
+
+
 def _has_keda_fleet(context: Context) -> bool:
     return any(not row.command for row in context.fleets.values())
 
@@ -85,6 +89,9 @@ COMPONENTS: Mapping[str, Component] = {
     "validator": Component("validator:build", ("validator",), "validator:check", 8090, has_generation=False),
     "executor": Component("executor:build", ("executor",), "executor:check", is_served=_has_actions),
     "archive": Component("archive:build", ("archive",), "archive:check", is_served=_has_archive, has_generation=False),
+    "collector": Component(
+        "collector:build", ("collector",), "collector:check", is_served=_has_collectors, has_generation=False
+    ),
     "scaler": Component(
         "scaling:build_scaler", ("scaler",), "scaling:check_scaler", 8091, _has_keda_fleet, has_generation=False
     ),

@@ -11,6 +11,7 @@ that is why the topic that holds them is compacted.
 | CLOCK | a machine's clock is far from what a quorum of voters says | FAST, SLOW |
 | RETENTION | a reader still needs records that have used up half of their retention | READER |
 | DIFFERS | a learner says something else than the quorum | class of the first difference |
+| COLLECTOR_BEHIND | a collector is more than its `max_lag` behind | ERROR, RATE_LIMIT, BACKLOG |
 
 Nothing is decided by an alert, and none is ever read by a fold.
 """
@@ -23,7 +24,8 @@ from finality.core.hashing import encode
 
 __all__ = ["PASSING", "Alert", "Told", "decode_alert", "encode_alert"]
 
-PASSING = ("STALLED", "CLOCK", "RETENTION")  # true only while somebody looks; others stay true of a stopped replica
+# These are true only while somebody looks; the others stay true of a stopped replica.
+PASSING = ("STALLED", "CLOCK", "RETENTION", "COLLECTOR_BEHIND")
 
 
 class Alert(msgspec.Struct, frozen=True, omit_defaults=True):

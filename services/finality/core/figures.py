@@ -170,6 +170,16 @@ FIGURES: Mapping[str, Meaning] = {
     "finality_copy_age_seconds": Meaning(
         "gauge", "Replication lag in seconds: the span of data that a failover now would leave behind", _PARTITION
     ),
+    # collector
+    "finality_collector_lag_seconds": Meaning("gauge", "Age of a collector's position", ("collector",)),
+    "finality_collector_behind": Meaning(
+        "gauge", "1 while a collector is more than max_lag behind; the validator reports it too", ("collector",)
+    ),
+    "finality_collector_records_total": Meaning("counter", "Records that a collector wrote to Kafka", ("collector",)),
+    "finality_collector_dropped_records_total": Meaning(
+        "counter", "Records that a collector could not write, because they were too large or invalid", ("collector",)
+    ),
+    "finality_collector_failed_polls_total": Meaning("counter", "Polls that ended with an error", ("collector",)),
     # archive
     "finality_archive_age_seconds": Meaning(
         "gauge", "Time since the archive last held everything that the active site had"

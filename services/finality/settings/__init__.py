@@ -175,6 +175,7 @@ def _placed(context: Context, folder: Path) -> Context:
         context,
         topics=replace(context.topics, registries=registries),
         alerts=replace(resolved(context.alerts, "ca_file"), receivers=receivers),
+        collectors={name: resolved(resolved(row, "token_file"), "ca_file") for name, row in context.collectors.items()},
         archive=resolved(context.archive, "ca_file"),
         actions=resolved(context.actions, "ca_file"),
         api=replace(context.api, oidc=resolved(context.api.oidc, "ca_file")),

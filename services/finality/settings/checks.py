@@ -15,6 +15,7 @@ from finality.options import (
 )
 from finality.outbound.allow_list import is_allowed
 from finality.outbound.route import DIRECT, ENVIRONMENT, is_proxy_url
+from finality.settings.collector_checks import check_collectors
 from finality.settings.tables import Context
 
 __all__ = ["check_context", "is_private", "is_protected"]
@@ -50,6 +51,7 @@ def check_context(context: Context) -> None:
     _check_fleets(context)
     _check_archive(context)
     _check_topics(context)
+    check_collectors(context, is_protected)
     for name, site in context.sites.items():
         if not is_namespace(name):
             raise UsageError(f"{context.path}: site {name!r} may contain only a-z, 0-9, '.' and '-'")

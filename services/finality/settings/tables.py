@@ -16,6 +16,7 @@ from finality.options import (
     AlertOptions,
     ApiOptions,
     ArchiveOptions,
+    CollectorOptions,
     FleetOptions,
     IndexOptions,
     RedactOptions,
@@ -29,6 +30,7 @@ __all__ = ["Context", "RedisTable", "Site", "nearest"]
 
 _NOT_COMPUTED = (
     "archive",
+    "collectors",
     "snapshots",
     "path",
     "log_format",
@@ -99,6 +101,7 @@ class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     archive: ArchiveOptions = ArchiveOptions()
     redact: RedactOptions = RedactOptions()
     topics: TopicOptions = TopicOptions()
+    collectors: dict[str, CollectorOptions] = {}
 
     def site(self, name: str) -> Site:
         """A site by name. Raises `UsageError` with the nearest known name."""

@@ -59,7 +59,8 @@ def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = 
 
 
 class Problems:
-    """See the module's head. is_history: whether a run that ended and arrived at these times (ms) is too old."""
+    """See the module's head. is_history: whether a run that ended and arrived at these times (ms) is too old.
+    delayed_until: the earliest time at which a job's end could have been collected."""
 
     def __init__(
         self,
@@ -67,7 +68,9 @@ class Problems:
         alerting: Alerting,
         contract_of: ContractOf = lambda tenant, name, version: None,
         is_history: Callable[[int, int], bool] = lambda ended, arrived: False,
+        delayed_until: Callable[[str, int], int] = lambda job, ended: ended,
     ) -> None:
+        self._delayed_until = delayed_until
         self._contract_of = contract_of
         self._is_history = is_history
         self._latest: dict[tuple[str, str, str], list[Row]] = {}  # finished runs, kept for one step
@@ -136,7 +139,8 @@ class Problems:
             return False
         contract = self._contract(said)
         waited = 0 if contract is None else (contract.settle or 0) + sum(map(_longest_wait, contract.compensations))
-        return self._is_history(int(said.end) // 10**6, (int(said.time) - waited) // 10**6)
+        ended = self._delayed_until(said.job, int(said.end) // 10**6)
+        return self._is_history(ended, (int(said.time) - waited) // 10**6)
 
     def _tell_failure(self, tenant: str, row: Row) -> None:
         """The runs of a series count by event time, so one that arrives late cannot outweigh a later success."""

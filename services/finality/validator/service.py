@@ -28,6 +28,7 @@ from finality.runtime.kept_answers import KeptAnswer
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.contracts import applied_contracts
 from finality.site.open_site import OpenSite
+from finality.validator.collector_lag import CollectorLag
 from finality.validator.drift import Drift
 from finality.validator.expected.minder import Minder
 from finality.validator.outages import Outages
@@ -83,9 +84,12 @@ class Validator:
         self._index = shared.index()
         self._index.subscribe(self._inbox)
         self._outages = Outages(notes.notes)
+        self._collectors = CollectorLag(shared.context, notes.notes)
         self._max_age_ms = parse_duration(shared.context.alerts.max_age) // 10**6
         self._versions: dict[tuple[str, str, str], Contract | None] = {}
-        self._problems = Problems(self._index.jobs, alerting, self._contract_of, self._is_history)
+        self._problems = Problems(
+            self._index.jobs, alerting, self._contract_of, self._is_history, self._collectors.delayed_until
+        )
         self._pool = ThreadPoolExecutor(8, "probe")
         alerts = shared.context.alerts
         self._probes = Probes(alerts.probes, self._pool, alerts.probe_proxy, alerts.ca_file)
@@ -111,6 +115,8 @@ class Validator:
         if self._may_tell():
             if time.monotonic() - self._index.heard_s() < _FRESH_S:
                 self._outages.beat(self._clock.wall_ns() // 10**6)
+            epoch = self._active.epoch()
+            self._collectors.follow(1 if epoch is None else epoch.active.epoch, self._clock.wall_ns())
             count += self._problems.step()
             count += self._minder.step() if self._minder is not None else 0
             self._probe()
@@ -126,6 +132,7 @@ class Validator:
             Figure("finality_unjudged_slots_total", self._unjudged + (minder.unjudged if minder is not None else 0)),
             *self._index.figures(),
             *self._alerting.figures(),
+            *(self._collectors.figures() if self.tells else ()),
             Figure("finality_drifting_jobs", len(self._drifting)),
             Figure("finality_failing_probes", len(self._failing)),
         ]
@@ -164,7 +171,7 @@ class Validator:
         elif not self.tells and 0 <= self._index.behind() <= _NEAR:
             self.tells = True
             self._problems.begin(self._index.opened().genesis.partitions)
-            self._minder = Minder(self._index.opened(), self.notes, self._clock)
+            self._minder = Minder(self._index.opened(), self.notes, self._clock, self._collectors.known_until)
             SERVICE_LOG.event(
                 "alerts_begin", f"{self._name} is active: job alerts are sent from this site", site=self._name
             )

@@ -37,6 +37,7 @@ def configured(**tables):
         ({"sites": {"primary": SITE, "dr": SITE}}, ["copier"]),
         ({"actions": {"folder": "actions"}}, []),
         ({"archive": {"location": "archive"}}, ["archive"]),
+        ({"collectors": {"hpc": {"kind": "slurm"}}}, ["collector"]),
         ({"actions": {"commands": ["/bin/true"]}}, ["executor"]),
         ({"fleets": {"a": {}}}, ["scaler"]),
         ({"fleets": {"a": {"command": ["work"]}}}, ["fleet"]),

@@ -20,6 +20,10 @@ from support.configuration_page import EXAMPLE, LOGIN, SETTINGS
 
 PAGE = "docs/CONFIGURATION.md"
 MAIL = 'alerts.receivers.mail.kind = "email"\nalerts.receivers.mail.url = "smtp://mail.example.com"'
+COLLECTORS = """collectors.hpc.kind = "slurm"
+collectors.lab.kind = "temporal"
+collectors.lab.url = "https://temporal.example.com"
+"""
 NOT_IN_THE_FILE = {"path"}
 DOCUMENTED = {field: alias for alias, field in {**ACTION_ALIASES, **FLEET_ALIASES}.items()}
 
@@ -46,6 +50,8 @@ def shown(default: Any) -> str:
     """A default in the words of the page."""
     if not default or default is msgspec.NODEFAULT:  # an empty dict comes from a factory
         return "none"
+    if default is True:
+        return "`true`"
     text = default if isinstance(default, str) else ", ".join(default) if isinstance(default, tuple) else f"{default:g}"
     return f"`{text}`"
 
@@ -53,7 +59,7 @@ def shown(default: Any) -> str:
 def path_of(line: str) -> str:
     """The setting that a line of TOML sets."""
     steps = line.partition(" = ")[0].split(".")
-    for table in ("sites", "sources", "receivers", "fleets", "tenants"):
+    for table in ("sites", "sources", "receivers", "fleets", "tenants", "collectors"):
         if table in steps[:2]:
             place = steps.index(table)
             steps[place + 1] = name_in(table)
@@ -68,7 +74,9 @@ def test_every_setting_has_its_line_and_default() -> None:
 
 
 @pytest.mark.parametrize(
-    "text", [EXAMPLE, LOGIN, "\n".join([*(line for line, _ in SETTINGS), MAIL])], ids=["whole", "login", "lines"]
+    "text",
+    [EXAMPLE, LOGIN, "\n".join([*(line for line, _ in SETTINGS), MAIL, COLLECTORS])],
+    ids=["whole", "login", "lines"],
 )
 def test_the_loader_takes_what_is_shown(text: str, tmp_path: Path) -> None:
     file = tmp_path / "finality.toml"

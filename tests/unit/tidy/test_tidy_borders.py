@@ -70,6 +70,7 @@ THREADS = {
     "services/finality/host/shared.py": "locks: the first component that needs a resource creates it",
     "services/finality/index/job_index.py": "one component runs the step while the others wait for its result",
     "services/finality/archive/service.py": "one write can take hours, and the health checks must not wait for it",
+    "services/finality/collectors/worker.py": "a poll can wait an hour for a rate limit",
     "services/finality/executor/loop.py": "orders take as long as their targets",
     "services/finality/scaling/keda_server.py": "the server's own loop: streams look there for news",
     "services/finality/scaling/service.py": "a question to the site takes seconds",

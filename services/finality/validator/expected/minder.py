@@ -8,7 +8,7 @@ an event that is sent again changes nothing.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 import msgspec
@@ -36,9 +36,19 @@ _SHOWN = 10  # missed slots that a note names
 
 
 class Minder:
-    """site: that leads. notes: followed by their owner. unjudged: how many slots it could not judge."""
+    """site: that leads. notes: followed by their owner. unjudged: how many slots it could not judge.
 
-    def __init__(self, site: OpenSite, notes: Followed, clock: Clock) -> None:
+    known_until: for a contract and a log time, the time before which all its runs have arrived. Later slots wait.
+    """
+
+    def __init__(
+        self,
+        site: OpenSite,
+        notes: Followed,
+        clock: Clock,
+        known_until: Callable[[Contract, int], int] = lambda contract, log_time: log_time,
+    ) -> None:
+        self._known_until = known_until
         self._site = site
         self._notes = notes
         self._clock = clock
@@ -105,7 +115,8 @@ class Minder:
                 if timetable.contract.deadline is not None and not run.slot:
                     self._unsent.append({"job": run.job, "slot": str(slot)})
         for ident, timetable in self._timetables.items():
-            for slot in timetable.decide(self._runs.log_time, self._runs.blind_until):
+            known = self._known_until(timetable.contract, self._runs.log_time)
+            for slot in timetable.decide(known, self._runs.blind_until):
                 event = missed_run(timetable, slot, self._selectors[timetable.contract.tenant])
                 self._unsent.append(event)
                 self._missed[ident] = ((slot // 10**6, event["job"]), *self._missed[ident])[:_SHOWN]

@@ -1,0 +1,66 @@
+"""Internal. The interface between the poller and the system that it polls."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator
+from datetime import UTC, datetime
+from typing import Any, NamedTuple, Protocol
+
+import msgspec
+
+from finality.core.records import Headers
+
+__all__ = ["Box", "Pause", "RawRecord", "Run", "System", "Window", "iso_time", "json_record"]
+
+Box = dict[str, Any]
+Pause = Callable[[float, str], None]
+"""Waits for so many seconds, for the given reason. Raises if the collector is stopped in the meantime."""
+
+
+class Window(NamedTuple):
+    """What one poll asks for. start, end: seconds UTC. unfinished: the runs that earlier polls marked to follow."""
+
+    start: int
+    end: int
+    unfinished: Collection[str] = ()
+
+
+class RawRecord(NamedTuple):
+    """A record in the format of the system's built-in source."""
+
+    value: bytes
+    headers: Headers = ()
+
+
+class Run(NamedTuple):
+    """One entry of a listing.
+
+    version: differs whenever the run has changed. records: fetches the details, and is called only for a new version.
+    follow: later listings may not show the run's end, so later windows name its `ident` as unfinished.
+    """
+
+    ident: str
+    version: str
+    records: Callable[[], Iterable[RawRecord]]
+    follow: bool = False
+
+
+class System(Protocol):
+    """max_window_s: the longest window that it is asked for, or 0 for any. lists_late: its listing comes from a
+    database that receives a backlog of changes after an outage."""
+
+    max_window_s: int
+    lists_late: bool
+
+    def runs(self, window: Window) -> Iterator[Run]:
+        """At least the runs that changed in the window. Raises `DependencyError` unless the listing is complete."""
+
+
+def iso_time(seconds: int) -> str:
+    """A time such as 2026-01-31T23:59:59Z."""
+    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+def json_record(document: Any) -> RawRecord:
+    """A document as a record."""
+    return RawRecord(msgspec.json.encode(document))

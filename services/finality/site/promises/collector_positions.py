@@ -1,0 +1,36 @@
+"""Internal. How far each collector has read. The collector writes these notes, and the validator reads them."""
+
+from __future__ import annotations
+
+import msgspec
+
+from finality.core.notes import Notes, note_key
+
+__all__ = ["Position", "position_in", "save_position"]
+
+_KIND = "collector"
+
+
+class Position(msgspec.Struct, frozen=True):
+    """All times are ms UTC.
+
+    until: Kafka has acknowledged every change that the system listed before this time. saved: when that was known.
+    epoch: of the active site that wrote the records. unfinished: runs that the collector must ask for by ID.
+    gaps: the start and end of the latest periods in which the collector was behind.
+    """
+
+    until: int
+    saved: int
+    epoch: int = 0
+    unfinished: tuple[str, ...] = ()
+    gaps: tuple[tuple[int, int], ...] = ()
+
+
+def position_in(notes: Notes, name: str, now_ns: int) -> Position | None:
+    """The saved position of a collector, or None if it has never run."""
+    return notes.one(_KIND, name, Position, now_ns)
+
+
+def save_position(notes: Notes, name: str, position: Position, now_ns: int) -> None:
+    """Replace the saved position. The owner of the notes writes it to Kafka."""
+    notes.say(note_key(_KIND, name), msgspec.to_builtins(position), now_ns)
