@@ -16,10 +16,11 @@ from msgspec.structs import replace
 from finality.core.cel import compiled_pattern
 from finality.core.contracts.glob import Glob
 from finality.core.errors import UsageError
-from finality.core.event import MAX_MESSAGE, MAX_SERIES, MAX_URL, TRIGGER, UNSCHEDULED, Event
+from finality.core.event import MAX_MESSAGE, MAX_SERIES, MAX_URL, ORDER_LABEL, TRIGGER, UNSCHEDULED, Event
 from finality.core.job_key import is_job_key, parse_job_key
 from finality.options import RedactOptions, SourceOptions
 from finality.sources.base import Headers, Mapped, Source
+from finality.sources.reading.rerun_marks import has_mark, with_repairs
 from finality.sources.unrevised import as_folded
 
 __all__ = ["MASK", "EventRules", "RuleSettings", "is_link", "with_rules"]
@@ -74,7 +75,7 @@ class EventRules:
         """The known values of `trigger` always stay, because a backfill would otherwise count as a scheduled run."""
         kept = {}
         for name, value in labels.items():
-            action = "" if name == TRIGGER and value in _TRIGGERS else self._action_for(name)
+            action = "" if name == ORDER_LABEL or (name == TRIGGER and value in _TRIGGERS) else self._action_for(name)
             if action != "drop":
                 kept[name] = MASK if action else value
         return kept
@@ -116,7 +117,8 @@ class EventRules:
 class _Ruled:
     """A source whose events follow the rules."""
 
-    def __init__(self, source: Source, rules: EventRules) -> None:
+    def __init__(self, source: Source, rules: EventRules, has_reruns: bool = False) -> None:
+        self._has_reruns = has_reruns
         self._map = source.map
         self._rules = rules
         self.name = source.name
@@ -124,6 +126,8 @@ class _Ruled:
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """See `Source`."""
         found, rules = self._map(value, headers), self._rules
+        if self._has_reruns and any(map(has_mark, found.events)):
+            found = Mapped(tuple(with_repairs(found.events, self.name)), found.unknown)
         for event in found.events:
             if rules.is_configured or event.url or event.message or len(event.series) > MAX_SERIES:
                 return Mapped(tuple(map(rules.apply, found.events)), found.unknown)
@@ -134,7 +138,7 @@ def with_rules(source: Source, settings: RuleSettings, fold: int = 3) -> Source:
     """The source as ingest maps it at a site with this fold version. Only `name` and `map` are available."""
     folded = as_folded(source, fold)
     assert folded is not None
-    return _Ruled(folded, EventRules(source.name, settings, has_urls=fold >= 3))  # type: ignore[return-value]
+    return _Ruled(folded, EventRules(source.name, settings, has_urls=fold >= 3), fold >= 3)  # type: ignore[return-value]
 
 
 def is_link(url: str) -> bool:

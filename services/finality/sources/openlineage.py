@@ -54,6 +54,7 @@ from finality.sources.reading.lineage_facets import run_url, schedule_of
 from finality.sources.reading.members import members
 from finality.sources.reading.other_forms import OtherForm
 from finality.sources.reading.payload import clip, count_of, json_object, object_at, text_at
+from finality.sources.reading.rerun_marks import airflow_mark, marked
 from finality.sources.reading.times import iso, zone_of
 
 __all__ = ["OpenLineage"]
@@ -191,7 +192,7 @@ class OpenLineage:
                 and events[0].job == self._key("run", run_id)
             ):
                 events.append(Event(at=at, ends_children=True, job=events[0].job, precision=precision))
-        return Mapped(tuple(events), tuple(unknown))
+        return marked(Mapped(tuple(events), tuple(unknown)), airflow_mark(facets) if is_version_3 else "")
 
     def read(self, path: Path) -> Iterator[Reading]:
         """JSON lines, an array, one event, or a page of Marquez' API."""

@@ -33,7 +33,8 @@ class _Unrevised:
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """See `Source`."""
         found = self._map(value, headers)
-        return Mapped(tuple([self._older(event) for event in found.events if not event.ends_children]), found.unknown)
+        events = [self._older(event) for event in found.events if not (event.ends_children or event.repairs)]
+        return Mapped(tuple(events), found.unknown)
 
     def _older(self, event: Event) -> Event:
         event = _without_version_3(event, self._has_schedule)

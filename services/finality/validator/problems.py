@@ -105,7 +105,7 @@ class Problems:
 
     def _tell(self, row: Row) -> None:
         said = said_of(row)
-        if not said.outcome:
+        if not said.outcome or said.is_rerun:  # The original job alerts for its chain.
             return
         if said.kind == "amendment":
             for cause in ENDINGS:

@@ -221,7 +221,7 @@ class Projector:
 
     def _count(self, said: Said) -> None:
         if said.kind == "outcome":
-            self.outcomes[said.outcome] += 1
+            self.outcomes[said.outcome] += "RERUN" not in said.marks  # The original job counts for its chain.
         elif said.kind == "amendment":
             self.counts["amendments"] += 1
         elif said.kind != "command":

@@ -47,6 +47,7 @@ from finality.sources.reading.documents import read_json
 from finality.sources.reading.members import members
 from finality.sources.reading.other_forms import OtherForm
 from finality.sources.reading.payload import clip, decimal_text, json_object, object_at, text_at
+from finality.sources.reading.rerun_marks import dbt_mark, marked
 from finality.sources.reading.times import iso
 
 __all__ = ["Dbt"]
@@ -106,7 +107,8 @@ class Dbt:
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """The event of a line that tells of a state, those of an artifact; nothing for others. Raises `Rejected`."""
         line = json_object(value)
-        return self._error(line) if text_at(line, "info", "name") == "RunResultError" else self._state(line)
+        found = self._error(line) if text_at(line, "info", "name") == "RunResultError" else self._state(line)
+        return marked(found, dbt_mark(line)) if found.events else found
 
     def map_before_3(self, value: bytes, headers: Headers) -> Mapped:
         """Like `map`, without the events that only carry an error text."""

@@ -4,6 +4,7 @@
 | --- | --- |
 | says something of jobs | an `event` for each, or a part of a `pack` |
 | ends the children of a job | the same event in every partition, because the children may be in any |
+| is the copy of a rerun's event | the same in every partition, because the original job may be in any |
 | is sound and says nothing of any job | nothing |
 | cannot be mapped | `rejected`: its raw bytes are the value, its headers are carried, the cause is a code in a header |
 | cannot be mapped, and is too large for one input record (it was packed) | the same in parts, each with its place |
@@ -232,7 +233,7 @@ class BatchMapper:
                 home = partition_of(key.encode(), self._partitions)
                 if key == event.job:
                     self._targets[key] = home
-            for target in range(self._partitions) if event.ends_children else (home,):
+            for target in range(self._partitions) if event.ends_children or event.repairs else (home,):
                 into = waiting.get(target)
                 if is_alone and into is not None:
                     full.append(_release(place, session, target))
