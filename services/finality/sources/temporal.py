@@ -154,7 +154,8 @@ class Temporal:
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """The states of one run. Raises `Rejected`."""
-        steps = _steps(json_value(value))
+        document = json_value(value)
+        steps = _steps(document)
         first = steps[0]
         if first.number != 1 or first.type != "WorkflowExecutionStarted":
             raise Rejected("NO_START", "a history must begin with its event 1, WorkflowExecutionStarted")
@@ -165,7 +166,8 @@ class Temporal:
         if latest.phase not in ENDED and str(last.number) != latest.revision:
             at, precision = last.time
             events.append(replace(latest, revision=str(last.number), at=at, precision=precision))
-        events[-1] = replace(events[-1], metrics=_metrics(steps), snapshot=True)
+        is_partial = type(document) is dict and document.get("partial") is True  # A collector left events out.
+        events[-1] = replace(events[-1], metrics={} if is_partial else _metrics(steps), snapshot=True)
         return Mapped(tuple(events), tuple(f"event:{clip(word, 64)}" for word in unknown[:16]))
 
     def read(self, path: Path) -> Iterator[Reading]:
