@@ -1,7 +1,7 @@
 """Runs the tests in groups and prints the slowest tests, the retried tests and the time of each group.
 
-`fast` is `make test`, `ci` is everything else that CI runs, and `chaos` is `make chaos`. A failed group does not stop
-the others. docs/TESTING.md describes the groups.
+`fast` is `make test`, `ci` is everything else that CI runs, and `chaos` is `make chaos`. `suites` runs the heavy
+suites and records those that pass. A failed group does not stop the others. docs/TESTING.md describes the groups.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from pathlib import Path
 from support.runner.chaos_slices import VARIABLE, chosen_slice
 from support.runner.groups import NEVER_RETRIED, Group, Run
 from support.runner.ordering import DURATIONS, file_of
+from support.runner.suites import SUITES, chosen_suites, digest_of, record_pass
 
 BIN = Path(sys.executable).parent
 ROOT = Path(__file__).resolve().parent.parent
@@ -54,7 +55,11 @@ def ci() -> list[Group]:
     print(f"Chaos slice: {name} (set {VARIABLE} to choose another)", flush=True)
     option = f"--chaos-slice={name}"
     usual, slow = pytest("not chaos or in_slice", option), pytest("(slow and not chaos) or in_slice", option)
-    servers = ["tests", *(f"--ignore={path}" for path in (*NEVER_RETRIED, DEMO, COMPOSE)), f"--deselect={ONE_JOB}"]
+    due = chosen_suites(ROOT)
+    print(f"Heavy suites: {', '.join(f'{name} ({why})' for name, why in due.items()) or 'none'}", flush=True)
+    resting = [path for name, suite in SUITES.items() if name not in due for path in suite.tests]
+    ignored = [f"--ignore={path}" for path in (*NEVER_RETRIED, DEMO, COMPOSE, *resting)]
+    servers = ["tests", *ignored, f"--deselect={ONE_JOB}"]
     return [
         Group("demo", usual, 15, tests=[DEMO]),
         Group("install", [sys.executable, str(ROOT / "tests" / "support" / "runner" / "install.py")], 25),
@@ -63,6 +68,15 @@ def ci() -> list[Group]:
         # The server tests keep both cores busy, but the container tests leave one free.
         Group("simulation", usual, 60, after=("demo", "servers"), tests=["tests/simulation"], background=True),
         Group("slow", slow, 60, after=("demo", "servers"), tests=UNITS, background=True),
+    ]
+
+
+def suites() -> list[Group]:
+    """The heavy suites, one after the other."""
+    names = list(SUITES)
+    return [
+        Group(name, pytest("not chaos"), 20, after=tuple(names[:number]), tests=SUITES[name].tests)
+        for number, name in enumerate(names)
     ]
 
 
@@ -75,7 +89,7 @@ def chaos() -> list[Group]:
     ]
 
 
-PLANS = {"fast": fast, "ci": ci, "chaos": chaos}
+PLANS = {"fast": fast, "ci": ci, "suites": suites, "chaos": chaos}
 
 
 def record_durations(run: Run) -> None:
@@ -102,8 +116,10 @@ def main() -> int:
         print("FINALITY_DATA is not set, so tests that read data outside the repository are left out.", flush=True)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # The run then kills its groups.
     with tempfile.TemporaryDirectory(prefix="finality-tests-") as folder:
-        run = Run(ROOT, Path(folder))
+        run, digests = Run(ROOT, Path(folder)), {name: digest_of(ROOT, name) for name in SUITES}
         passed = run.all([groups[name] for name in dict.fromkeys(chosen.groups or groups)])
+        for name in run.passed if chosen.plan == "suites" else ():
+            record_pass(name, digests[name])
         if chosen.record:
             record_durations(run)
     return 0 if passed else 1

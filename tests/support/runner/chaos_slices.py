@@ -22,13 +22,13 @@ ROTATION = ("upgrade", "secured")
 
 def chosen_slice(root: Path) -> str:
     """The slice that the environment names, or else the one for this commit. Raises `SystemExit` for a wrong name."""
-    name = os.environ.get(VARIABLE) or ROTATION[_commit_count(root) % len(ROTATION)]
+    name = os.environ.get(VARIABLE) or ROTATION[commit_count(root) % len(ROTATION)]
     if name not in SLICES:
         raise SystemExit(f"{VARIABLE}={name} is not a chaos slice: choose one of {', '.join(SLICES)}")
     return name
 
 
-def _commit_count(root: Path) -> int:
+def commit_count(root: Path) -> int:
     """The number of commits up to HEAD, or 0 outside a Git repository."""
     try:
         return int(subprocess.check_output(["git", "rev-list", "--count", "HEAD"], cwd=root, stderr=subprocess.DEVNULL))

@@ -110,6 +110,7 @@ class Run:
         self._folder = folder
         self._times = Path(os.environ.get(timing.VARIABLE) or folder).absolute() / f"run-{time.time_ns()}"
         self._times.mkdir(parents=True)
+        self.passed: list[str] = []  # the names of the groups that passed, at once or on their retry
 
     def all(self, groups: Sequence[Group]) -> bool:
         """Run the groups, then the retries one after the other. Return whether every test passed in the end."""
@@ -129,7 +130,8 @@ class Run:
             result = {0: "ok", TIMED_OUT: "timed out"}.get(ended.code, f"failed ({ended.code})")
             print(f"{ended.group.name:24}  {ended.wall_s / 60:7.1f}  {ended.cpu_s / 60:11.1f}  {result}")
         sys.stdout.flush()
-        return not any(retries.get(ended.group.name, ended).code for ended in first)
+        self.passed = [ended.group.name for ended in first if not retries.get(ended.group.name, ended).code]
+        return len(self.passed) == len(first)
 
     def times(self) -> list[dict[str, Any]]:
         """The wall and CPU seconds of every test so far."""

@@ -1,0 +1,72 @@
+"""The suites that need a heavy outside system, and which of them a CI run includes.
+
+A suite runs if its tests or its code differ from when it last passed. One more suite runs in rotation, because a
+change elsewhere can break it too. `suites.json` records when each one last passed.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from datetime import UTC, datetime
+from hashlib import sha256
+from pathlib import Path
+from typing import NamedTuple
+
+from support.runner.chaos_slices import commit_count
+
+__all__ = ["SUITES", "chosen_suites", "digest_of", "record_pass"]
+
+VARIABLE = "FINALITY_SUITES"
+RECORD = Path(__file__).with_name("suites.json")
+
+
+class Suite(NamedTuple):
+    """tests: files and folders. code: what they are mainly about, below `services/finality`."""
+
+    tests: tuple[str, ...]
+    code: tuple[str, ...]
+
+
+_STACK = tuple(f"tests/stack/test_stack{part}.py" for part in ("", "_failures", "_jars", "_servers"))
+_AIRFLOW = tuple(f"tests/producers/test_{name}.py" for name in ("airflow_actions", "airflow_sensor", "real_clients"))
+SUITES = {
+    "airflow": Suite(_AIRFLOW, ("executor/targets", "client/airflow.py", "sources/openlineage.py", "sources/dbt")),
+    "browser": Suite(
+        ("tests/monitoring/test_dashboard.py", "tests/monitoring/test_drill_page.py"), ("api/pages", "drills/page")
+    ),
+    "celery": Suite(("tests/systems/celery",), ("data/presets",)),
+    "registry": Suite(("tests/systems/registry",), ("topics",)),
+    "slurm": Suite(("tests/systems/slurm",), ("collectors", "sources/slurm", "executor/targets")),
+    "stack": Suite(_STACK, ("lab/stack", "cli/stack.py")),
+    "temporal": Suite(("tests/systems/temporal",), ("collectors", "sources/temporal.py")),
+}
+
+
+def digest_of(root: Path, name: str) -> str:
+    """A hash of the names and contents of a suite's files."""
+    suite, digest = SUITES[name], sha256()
+    for place in (*suite.tests, *(f"services/finality/{path}" for path in suite.code)):
+        for file in sorted([root / place, *(root / place).rglob("*")]):
+            if file.is_file() and "__pycache__" not in file.parts:
+                digest.update(f"{file.relative_to(root)}\0".encode() + sha256(file.read_bytes()).digest())
+    return digest.hexdigest()[:16]
+
+
+def chosen_suites(root: Path, record: Path = RECORD) -> dict[str, str]:
+    """The suites for this commit, each with the reason. Raises `SystemExit` if the environment names a wrong one."""
+    if wanted := os.environ.get(VARIABLE):
+        names = {"all": list(SUITES), "none": []}.get(wanted, wanted.split(","))
+        if unknown := set(names) - set(SUITES):
+            raise SystemExit(f"{VARIABLE}: {min(unknown)!r} is not a suite: use all, none or {','.join(SUITES)}")
+        return dict.fromkeys(names, "requested")
+    passed = json.loads(record.read_text("utf-8"))
+    due = {name: "changed" for name in SUITES if passed.get(name, {}).get("digest") != digest_of(root, name)}
+    return {list(SUITES)[commit_count(root) % len(SUITES)]: "in rotation"} | due
+
+
+def record_pass(name: str, digest: str, record: Path = RECORD) -> None:
+    """Note that a suite has passed today with these files."""
+    passed = json.loads(record.read_text("utf-8"))
+    passed[name] = {"digest": digest, "passed": f"{datetime.now(UTC):%Y-%m-%d}"}
+    record.write_text(json.dumps(passed, indent=1, sort_keys=True) + "\n", "utf-8")
