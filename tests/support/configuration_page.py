@@ -10,5 +10,7 @@ __all__ = ["EXAMPLE", "LOGIN", "SETTINGS"]
 
 _TEXT = (ROOT / "docs" / "CONFIGURATION.md").read_text("utf-8")
 EXAMPLE, LOGIN = re.findall(r"^```toml\n(.*?)^```$", _TEXT, re.M | re.S)
-_TABLES = _TEXT + (ROOT / "docs" / "sources" / "COLLECTORS.md").read_text("utf-8")
+_TABLES = _TEXT + "".join(
+    (ROOT / "docs" / "sources" / f"{page}.md").read_text("utf-8") for page in ("COLLECTORS", "TOPICS")
+)
 SETTINGS = re.findall(r"^\| `([\w.]+ = .+?)` \| (.+?) \| .+ \|$", _TABLES, re.M)  # (line of TOML, default)

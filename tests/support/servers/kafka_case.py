@@ -68,7 +68,9 @@ class KafkaCase:
         self.admin = open_admin(settings, "test")
         self.clock = SystemClock()
         # one for all cases, and not an idempotent one, which takes half a second to begin
-        self._producer = Producer({**settings.options, "acks": "all", "message.timeout.ms": int(PATIENCE_S * 1000)})
+        self._producer = Producer(
+            {**settings.options, "acks": "all", "message.timeout.ms": int(PATIENCE_S * 1000), "log_level": 0}
+        )
 
     def topic(self, partitions: int = 1, **config: str) -> str:
         """A new topic; options with `_` for `.`."""

@@ -23,6 +23,7 @@ FIELDS = [
     {"name": "ts", "type": {"type": "long", "logicalType": "timestamp-millis"}},
 ]
 ZONE = {"name": "zone", "type": ["null", "string"], "default": None}
+JSON = {"$schema": "http://json-schema.org/draft-07/schema#", "title": "Run", "type": "object"}
 PROTO = """syntax = "proto3"; package jobs; import "google/protobuf/timestamp.proto";
 message Other { string text = 1; }
 message Run {
@@ -53,7 +54,7 @@ FORMS = {
     "avro": lambda client: avro(client, FIELDS),
     "evolved-avro": lambda client: avro(client, [ZONE, *FIELDS]),
     "protobuf": protobuf,
-    "json-schema": lambda client: JSONSerializer('{"title": "Run", "type": "object"}', client, conf=NAMING),
+    "json-schema": lambda client: JSONSerializer(json.dumps(JSON), client, conf=NAMING),
 }
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 import signal
 import time
+from contextlib import contextmanager
 
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import end_offsets
@@ -17,6 +18,7 @@ from support.waiting import until
 
 SITE = ("ingest", "reconciler", "projector", "api", "validator")
 EACH = 1_500
+OUTCOMES = ("SATISFIED", "SATISFIED", "VIOLATED")
 
 
 def registry_table(port):
@@ -45,8 +47,7 @@ def test_each_format_is_read_and_a_registry_outage_pauses_only_its_topics(regist
         assert command(config, "dead-letters", "list", "--json").document["total"] == 0
 
         proxy.mode = Mode.CALM
-        wanted = {f"acme/{form}/default/job/r{number}": outcome for form in topics for number, outcome in
-                  enumerate(("SATISFIED", "SATISFIED", "VIOLATED"))}  # fmt: skip
+        wanted = {f"acme/{form}/default/job/r{number}": OUTCOMES[number] for form in topics for number in range(3)}
         until(lambda: all_jobs(site) == wanted, lambda: f"{all_jobs(site)}; {site.process}")
         assert site.metric("finality_topic_paused") == []
         letters = until(
@@ -62,6 +63,22 @@ def test_each_format_is_read_and_a_registry_outage_pauses_only_its_topics(regist
         suggested = command(config, "sources", "suggest", "--topic", topics["avro"]).out
         assert "format: avro" in suggested
         assert "id: job_id" in suggested
+
+
+@contextmanager
+def failed_over(serve, stack, config, primary):
+    """The second site after a forced failover, while the first one and its broker are down."""
+    made = command(config, "api", "token", "add", "--name", "me", "--role", "admin", "--tenant", "*", "--json")
+    primary.process.kill()
+    broker = stack.brokers("primary")[0]
+    broker.kill()
+    try:
+        dr = serve(config, site="dr")
+        dr.token = made.document["token"]
+        finality(config.with_name("takeover.log"), config, "site", "takeover", "--forced", "--accept-fork").ends(0)
+        yield dr
+    finally:
+        broker.start(deadline_s=120)
 
 
 def test_each_job_counts_once_despite_kills_new_versions_and_a_forced_failover(registry, serve, stack1, tmp_path):
@@ -112,25 +129,14 @@ def test_each_job_counts_once_despite_kills_new_versions_and_a_forced_failover(r
         ingest.ends(0)
     finally:
         ingest.kill()
-    primary.process.kill()
-    broker = stack1.brokers("primary")[0]
-    broker.kill()
-    try:
-        dr = serve(config, site="dr")
-        finality(tmp_path / "takeover.log", config, "site", "takeover", "--forced", "--accept-fork").ends(0)
+    with failed_over(serve, stack1, config, primary) as dr:
         send("evolved-avro")
-        wanted = {
-            f"acme/runs/default/{'one' if number < first else 'two'}/r{number}": "VIOLATED"
-            if number % 3 == 2
-            else "SATISFIED"
-            for number in range(sent)
-        }
+        kinds = ["one"] * first + ["two"] * (sent - first)
+        wanted = {f"acme/runs/default/{kind}/r{number}": OUTCOMES[number % 3] for number, kind in enumerate(kinds)}
         until(lambda: all_jobs(dr) == wanted, lambda: f"{len(all_jobs(dr))} of {sent} jobs; {dr.process}")
-        assert dr.get(f"jobs?label=zone=z{(sent - 1) % 2}&limit=1")["jobs"]
+        assert dr.get("jobs?label=zone=z1&limit=1")["jobs"]
         reread = sum(value for _, value in dr.metric("finality_topic_records_total"))
         assert 2 * EACH <= reread < 3 * EACH, "the new site resumes near the end of its own log"
-    finally:
-        broker.start(deadline_s=120)
     assert command(config, "dead-letters", "list", "--json").document["total"] == 0
     command(config, "verify", "--site", "dr")
     other.delete(topic)
