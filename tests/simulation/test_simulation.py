@@ -43,6 +43,7 @@ def run_all(cases: list[Case]) -> Summary:
 def test_no_seed_breaks_anything_and_every_named_step_is_taken() -> None:
     summary = run_all([Case(seed) for seed in range(SEEDS)])
     assert summary.missed == []
+    assert "rerun.started" in summary.steps
     assert [kind for kind in KINDS if f"fault.{kind}" not in summary.steps] == []
 
 

@@ -27,7 +27,7 @@ from finality.executor.service import actions_of
 from finality.executor.targets import Means, carry_out
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import SharedNotes
-from finality.site.promises.orders import APPROVAL, decide, order_row, orders_in
+from finality.site.promises.orders import APPROVAL, APPROVAL_KEPT_NS, decide, order_row, orders_in
 
 __all__ = ["app"]
 
@@ -39,7 +39,6 @@ _Request = Annotated[str, typer.Argument(help="ID of the request, as shown by 'f
 _Comment = Annotated[str, typer.Option(help="Reason for the decision. The first 500 characters are kept.")]
 _Owner = Annotated[str, typer.Option(help="Who decides. Default: the current user.")]
 _ACTIONS = "actions"
-_KEPT_NS = 31 * 86_400 * 10**9
 
 
 def _shared(ctx: typer.Context) -> SharedNotes:
@@ -181,7 +180,7 @@ def _decide(ctx: typer.Context, request: str, is_approved: bool, owner: str, com
     if done is None:
         raise UsageError(f"no action request has the ID {request[:60]!r}; run 'finality actions list --waiting'")
     decided = decide(done, is_approved, owner or getpass.getuser(), comment, now // 10**6)
-    shared.notes.say(note_key(APPROVAL, request), msgspec.to_builtins(decided), now, now + _KEPT_NS)
+    shared.notes.say(note_key(APPROVAL, request), msgspec.to_builtins(decided), now, now + APPROVAL_KEPT_NS)
     shared.write()
     note(plain(f"{done.action} for {done.job} is {decided.decision}"))
 

@@ -12,6 +12,7 @@ or counted twice; every job came to what it must |
 | MODEL_DIFFERS | the table of jobs says of each job what the log says last |
 | STATE_UNUSABLE | what was flushed is always good enough to begin from |
 | QUARANTINED | only who read damaged records differs from the chain (I8) |
+| RERUNS | a job has as many reruns as it needs, and never more than its budget |
 | STUCK | when faults stop, all marks meet (I11) |
 """
 
@@ -21,6 +22,9 @@ from collections import Counter
 from collections.abc import Iterator
 from hashlib import sha256
 
+from msgspec.structs import replace
+
+from finality.core.event import ORDER_LABEL, decode_event, encode_event
 from finality.core.log.read_entries import CertifiedEntry, LogView
 from finality.core.records import COPY, Coordinate, Record
 from finality.core.results.plain_record import INDEX
@@ -118,7 +122,7 @@ def judge(site: SimulatedSite, work: Work) -> list[Finding]:
     findings += missing
     for reason, number in dropped.items():
         site.world.steps[f"source.{reason}"] = number
-    findings += _check_jobs(site, work, said)
+    findings += _check_jobs(site, work, said) + [finding for check in work.checks for finding in check()]
     findings += [Finding("STOPPED", reason) for reason in site.stops]
     begun = {step.removeprefix("begin.") for step in site.world.steps if step.startswith("begin.")}
     findings += [Finding("STATE_UNUSABLE", reason) for reason in sorted(begun - {"STATE", "NO_FLUSH"})]
@@ -144,6 +148,10 @@ def _events(site: SimulatedSite, place: Partition) -> Iterator[tuple[Coordinate,
     for record in place.records:
         if record.offset not in lost:
             yield Coordinate(record.offset, 0), record.value or b""
+            if ORDER_LABEL.encode() in (record.value or b""):  # Every partition gets a copy of a rerun's event.
+                event = decode_event(record.value or b"")
+                copy = encode_event(replace(event, repairs=event.labels[ORDER_LABEL]))
+                yield from [(Coordinate(record.offset, 1), copy)] * PARTITIONS
 
 
 def _lost(site: SimulatedSite) -> Iterator[tuple[Partition, Record]]:

@@ -11,11 +11,12 @@ import msgspec
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.log.genesis import FOLD_VERSION, FOLD_VERSIONS
 from finality.core.records import COMMAND, KIND
-from finality.lab.simulation.failures.plan import KINDS, Fault, draw_faults, draw_takeover
+from finality.lab.simulation.failures.plan import KINDS, ON_DEMAND, Fault, draw_faults, draw_takeover
 from finality.lab.simulation.failures.striking import heal, strike
 from finality.lab.simulation.judge import Said, have_met, judge, judge_cut
 from finality.lab.simulation.long_stop import check_forgotten, stop_and_start
 from finality.lab.simulation.operator import command
+from finality.lab.simulation.reruns import CHAIN_CONTRACT, Chains
 from finality.lab.simulation.signers import can_sign
 from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.takeover import TAKEOVERS, control_of, has_all_commands
@@ -69,7 +70,8 @@ def run_seed(
         work = Work(world.dice("work"), jobs)
         for fault in [fault for fault in struck if fault.kind == "absurd-times"]:
             work.add_absurd(world.dice(f"absurd/{fault}"), fault.at / _LOAD)
-        findings = _play(world, site, work, struck)
+        has_chains = seed % 5 == 3 and fold >= 3 and not any(fault.kind in ON_DEMAND for fault in struck)
+        findings = _play(world, site, work, struck, has_chains)
         if not findings and site.second is None and any(fault.kind == "long-stop" for fault in struck):
             finished = stop_and_start(site, work)
             findings = _settle(world, site, work) or check_forgotten(site, finished)
@@ -92,13 +94,17 @@ def shrink(outcome: Outcome, fails: Callable[[Sequence[Fault]], bool]) -> list[F
     return kept
 
 
-def _play(world: World, site: SimulatedSite, work: Work, faults: Sequence[Fault]) -> list[Finding]:
-    for text in CONTRACTS:
+def _play(
+    world: World, site: SimulatedSite, work: Work, faults: Sequence[Fault], has_chains: bool = False
+) -> list[Finding]:
+    for text in (*CONTRACTS, CHAIN_CONTRACT) if has_chains else CONTRACTS:
         _command(site, text)
     for name in site.names:
         site.start(name)
     if not _until(world, lambda: _has_commands(site), _OPENING):
         return [Finding("STUCK", "the first command was not certified", "; ".join(site.stops))]
+    if has_chains:
+        work.checks.append(Chains(site, work, _LOAD * SECOND).findings)
     bursts = 20 if world.dice("bursts").random() < 0.5 else 10_000  # many at once come in packs
     for send in work.sends:
         at = int(send.at * bursts) * _LOAD * SECOND // bursts

@@ -40,7 +40,7 @@ from finality.lab.simulation.workload import RAW
 from finality.lab.simulation.world import MS, SECOND, World
 from finality.sources.base import Source, SourceSettings
 from finality.sources.canonical import Canonical
-from finality.sources.unrevised import as_folded
+from finality.sources.event_rules import RuleSettings, with_rules
 from finality.workers.ingest import Ingest, Roles
 from finality.workers.projector import Projector
 from finality.workers.read_model_writer import ReadModelWriter
@@ -264,12 +264,13 @@ class SimulatedSite:
 
     def _ingest(self, process: Process) -> Loop:
         source: Source = Canonical(SourceSettings())
+        ruled = {fold: with_rules(source, RuleSettings(), fold) for fold in (2, 3)}
         is_switched = self.fold >= 3
 
         def choose(topic: str, value: bytes, headers: Headers) -> Source | None:
             nonlocal is_switched
             is_switched = is_switched or (roles.log.fold >= 3 and all(tip.fold >= 3 for tip in self.tips(place)))
-            return as_folded(source, 3 if is_switched else 2) if source.looks_like(value, headers) else None
+            return ruled[3 if is_switched else 2] if source.looks_like(value, headers) else None
 
         place = self.place_of(process.name)
         link = process.kafka if place is self.places[0] else process.far

@@ -6,12 +6,14 @@ records are no events at all. `wanted` is what every undisturbed or disturbed ru
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from random import Random
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from finality.core.event import Event, encode_event
+from finality.verify import Finding
 
 __all__ = ["CONTRACTS", "LATE_CONTRACT", "RAW", "Send", "Work"]
 
@@ -42,12 +44,14 @@ class Send(NamedTuple):
 
 
 class Work:
-    """sends: in order of time. wanted: (phase, outcome) by job key. unsure: jobs whose outcome is left open."""
+    """sends: in order of time. wanted: (phase, outcome) by job key. unsure: jobs whose outcome is left open.
+    checks: further checks for the final judgement."""
 
     def __init__(self, dice: Random, jobs: int) -> None:
         self.sends: list[Send] = []
         self.wanted: dict[str, tuple[str, str]] = {}
         self.unsure: set[str] = set()
+        self.checks: list[Callable[[], list[Finding]]] = []
         for number in range(jobs):
             self._add_job(dice, number)
         for number in range(jobs // 8):

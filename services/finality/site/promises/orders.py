@@ -16,10 +16,22 @@ from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import read_notes
 from finality.settings import Context
 
-__all__ = ["APPROVAL", "ORDER", "Approval", "Done", "State", "decide", "order_row", "orders_in", "recorded_orders"]
+__all__ = [
+    "APPROVAL",
+    "APPROVAL_KEPT_NS",
+    "ORDER",
+    "Approval",
+    "Done",
+    "State",
+    "decide",
+    "order_row",
+    "orders_in",
+    "recorded_orders",
+]
 
 ORDER = "order"  # kind of note, by the order's id
 APPROVAL = "approval"  # kind of note: a person's decision, by the order's id
+APPROVAL_KEPT_NS = 30 * 86_400 * 10**9
 State = Literal["begun", "done", "failed", "expired", "in doubt", "awaiting approval"]
 
 
@@ -49,6 +61,11 @@ class Done(msgspec.Struct, frozen=True, omit_defaults=True):
     told: bool = False
     approval: Approval | None = None
     requested_by: str = ""
+
+    @property
+    def tenant(self) -> str:
+        """The tenant of its job."""
+        return self.job.partition("/")[0]
 
     def is_waiting(self, now: int) -> bool:
         """Whether a person can still approve or reject it. now: ms UTC."""

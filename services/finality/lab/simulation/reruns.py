@@ -1,0 +1,91 @@
+"""Internal. Chains of reruns in a simulated run: jobs that fail, and a model of the executor and its target.
+
+The model reads the action requests of both sites again and again, as executors do that crash or both believe that their
+site is active. Like the real targets, it starts one rerun for each request ID. The rerun's events carry only the mark,
+and are spread over the source partitions, so they can arrive in any order. The model never answers a request.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from finality.core.event import ORDER_LABEL, Event, encode_event
+from finality.lab.simulation.simulated_process import WALL
+from finality.lab.simulation.simulated_site import SimulatedSite
+from finality.lab.simulation.workload import RAW, Work
+from finality.lab.simulation.world import MS, SECOND
+from finality.verify import Finding
+
+__all__ = ["CHAIN_CONTRACT", "Chains"]
+
+_BUDGET = 2
+_CHAINS = 6
+CHAIN_CONTRACT = f"""
+apiVersion: finality.dev/v1alpha1
+kind: StatefulJob
+metadata: {{name: again, tenant: default}}
+spec:
+  selector: {{kind: again}}
+  settle: none
+  compensations: [{{on: VIOLATED, action: again, budget: {_BUDGET}, backoff: 100ms, expires: 1h}}]
+"""
+_ENDINGS = {True: ("FAILED", "VIOLATED"), False: ("SUCCEEDED", "SATISFIED")}
+
+
+class Chains:
+    """Adds its jobs to `work`. The contract selects the reruns too, so a rerun that requested an action would show."""
+
+    def __init__(self, site: SimulatedSite, work: Work, load: int) -> None:
+        self._site, self._work = site, work
+        self._dice = site.world.dice("reruns")
+        self._failures = {f"default/sim/x/again/{number}": number % (_BUDGET + 1) for number in range(_CHAINS)}
+        self._started: dict[str, set[str]] = {job: set() for job in self._failures}
+        for job, failures in self._failures.items():
+            work.wanted[job] = _ENDINGS[failures == _BUDGET]
+            self._report(int(self._dice.random() * load * 0.7), Event(job=job, attempt=1, phase="FAILED"))
+        self._poll()
+
+    def findings(self) -> list[Finding]:
+        """No job had more reruns than its budget, and none had more or fewer than it needed unless input was lost."""
+        found = []
+        for job, started in self._started.items():
+            allowed = _BUDGET if job in self._failures else 0
+            is_sure = allowed and not self._site.forgets and job not in self._work.unsure
+            if len(started) > allowed or (is_sure and len(started) != min(self._failures[job] + 1, _BUDGET)):
+                found.append(Finding("RERUNS", job, f"{len(started)} were started"))
+        return found
+
+    def _poll(self) -> None:
+        site = self._site
+        if site.takeover not in ("", "planned"):  # A rerun may report before the new site has repeated its request.
+            self._work.unsure |= self._failures.keys()
+        for partition in [one for place in site.places for one in place.cluster.topics["commands"]]:
+            for record in partition.records:
+                request = msgspec.json.decode(record.value or b"{}")
+                if request.get("kind") == "command":
+                    self._start(request["job"], request["id"], request["attempt"])
+        if not site.is_stopped:
+            site.world.after(250 * MS, self._poll)
+
+    def _start(self, job: str, ident: str, attempt: int) -> None:
+        started = self._started.setdefault(job, set())
+        if ident in started:
+            return
+        started.add(ident)
+        if job not in self._failures:
+            return
+        self._site.world.note("rerun.started", job)
+        rerun = f"default/sim/x/again/rerun-{ident}"
+        ending = self._work.wanted[rerun] = _ENDINGS[attempt <= self._failures[job]]
+        for phase in ("RUNNING", ending[0]):
+            event = Event(job=rerun, attempt=1, labels={ORDER_LABEL: ident}, phase=phase)
+            self._report(int(self._dice.random() * SECOND), event)
+
+    def _report(self, delay: int, event: Event) -> None:
+        world, topic = self._site.world, self._dice.choice(tuple(RAW))
+        partition = self._dice.randrange(RAW[topic])
+        value = encode_event(msgspec.structs.replace(event, at=str(WALL + world.now + delay)))
+        world.after(delay, lambda: self._append(topic, partition, value))
+
+    def _append(self, topic: str, partition: int, value: bytes) -> None:
+        self._site.cluster.append(topic, partition, None, value, ())
