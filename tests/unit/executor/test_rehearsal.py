@@ -11,10 +11,10 @@ from support.web.order_target import OrderTarget
 HEAD = "apiVersion: finality.dev/v1alpha1\nkind: Action\nmetadata: {name: rerun, tenant: acme}\n"
 
 
-def tried(target: OrderTarget, folder: Path) -> Ended:
+def tried(target: OrderTarget, folder: Path, *more: str, name: str = "${id}") -> Ended:
     """An action that asks its target before it changes anything. No broker is asked."""
     (folder / "actions").mkdir()
-    spec = f'spec: {{argo: {{url: "{target.url}", namespace: jobs, retry: "${{id}}"}}}}\n'
+    spec = f'spec: {{argo: {{url: "{target.url}", namespace: jobs, retry: "{name}"}}}}\n'
     (folder / "actions" / "rerun.yaml").write_text(HEAD + spec)
     place = target.url.removeprefix("http://")
     (folder / "finality.toml").write_text(
@@ -22,7 +22,7 @@ def tried(target: OrderTarget, folder: Path) -> Ended:
         f'[actions]\ntargets = ["{target.url}"]\n'
     )
     words = ("actions", "try", "rerun", "--job", "acme/canonical/prod/run/7", "--json")
-    return finality("--config", "finality.toml", *words, folder=folder)
+    return finality("--config", "finality.toml", *words, *more, folder=folder)
 
 
 def test_it_says_what_would_be_sent(tmp_path: Path) -> None:
@@ -31,6 +31,13 @@ def test_it_says_what_would_be_sent(tmp_path: Path) -> None:
     assert (done.code, faults_of("actions-try", done.document)) == (0, [])
     assert done.document["request"].startswith(f"PUT {target.url}/api/v1/workflows/jobs/7/retry")
     assert [seen.method for seen in target.seen] == ["GET"]
+
+
+def test_the_values_that_describe_a_job_can_be_given(tmp_path: Path) -> None:
+    values = ("--set", "name=nightly", "--set", "labels.n=7", "--set", "slot=2026-05-04")
+    with closing(OrderTarget(lambda seen: (200, {"status": {"phase": "Failed"}}))) as target:
+        done = tried(target, tmp_path, *values, name="${name}-${labels.n}-${slot}")
+    assert "/jobs/nightly-7-2026-05-04T00%3A00%3A00Z/retry" in done.document["request"]
 
 
 def test_a_target_that_is_away_gets_one_line(tmp_path: Path) -> None:
