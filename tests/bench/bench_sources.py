@@ -7,12 +7,19 @@ held against the truth tables first: a source that is quick because it is wrong 
 from __future__ import annotations
 
 import gc
+from datetime import UTC, datetime
+from functools import partial
+from statistics import median
+
+import orjson
 
 from bench.bench_parts import bare_cost
 from bench.bench_rows import Row, Table, cpu_us
 from finality.core.errors import Rejected
 from finality.core.event import check_event, encode_event
 from finality.sources.base import Headers, Reading, Source
+from finality.sources.declared.document import load_source_documents
+from finality.sources.declared.mapping import compile_source
 from finality.sources.registry import source_by_name
 from support.histories.borg_history import event_records, sample_events
 from support.records.mapped_files import map_file
@@ -22,6 +29,20 @@ from support.records.truth_tables import SETS, table_word, truth_of
 __all__ = ["sources"]
 
 _SOME = 20_000
+_ROUNDS, _GOAL = 15, 1.5
+_MAPPING = """
+apiVersion: finality.dev/v1alpha1
+kind: Source
+metadata: {name: payments, tenant: acme}
+spec:
+  id: job_id
+  name: job.name
+  at: ts
+  phase: {from: status, map: {STARTED: RUNNING, COMPLETED: SUCCEEDED, ERROR: FAILED}}
+  metrics: {latency_ms: latency_ms}
+  labels: {zone: zone}
+  message: error.text
+"""
 _ENVELOPE: Headers = (
     ("content-type", b"application/json"),
     ("ce_id", b"1"),
@@ -88,4 +109,33 @@ def sources() -> list[Table]:
         size = sum(len(reading.value) for reading in readings) / len(readings)
         note = f"{1e6 / cost:,.0f} records/CPU s of {size:,.0f} bytes, {events / len(readings):.2f} events/record"
         rows.append(Row(name, cost, "µs/record", cost / bare, note))
-    return [Table("Sources: map, check and encode, real records", rows)]
+    return [Table("Sources: map, check and encode, real records", rows), _declared()]
+
+
+def _declared() -> Table:
+    """A path-only mapping against `canonical`, on records that give the same events. The two take turns."""
+    mapping = compile_source(load_source_documents(_MAPPING, "bench")[0])
+    canonical, rows = source_by_name("canonical"), []
+    times = {
+        "milliseconds": lambda number: 1_796_075_725_532 + number,
+        "RFC 3339": lambda number: datetime.fromtimestamp(1_796_075_725.532 + number, UTC).isoformat(),
+    }
+    for spelling, time_of in times.items():
+        theirs = [Reading(orjson.dumps(_own_record(number, time_of(number)))) for number in range(_SOME // 4)]
+        events = [mapping.map(reading.value, ()).events[0] for reading in theirs]
+        ours = [Reading(encode_event(event)) for event in events]  # The form that canonical reads fastest.
+        assert [canonical.map(reading.value, ()).events[0] for reading in ours] == events
+        rounds = [
+            (cpu_us(partial(_map, mapping, theirs), 1), cpu_us(partial(_map, canonical, ours), 1))
+            for _ in range(_ROUNDS)
+        ]
+        cost, ratio = median(one for one, _ in rounds), median(one / other for one, other in rounds)
+        note = f"{ratio:.2f} times canonical (the goal is at most {_GOAL})"
+        rows.append(Row(f"path-only mapping, times in {spelling}", cost, "µs/record", None, note))
+    return Table("A declared source against canonical", rows)
+
+
+def _own_record(number: int, time: object) -> dict[str, object]:
+    status = ("STARTED", "COMPLETED", "STARTED", "ERROR")[number % 4]
+    record = {"job_id": f"a{number // 2}", "job": {"name": "settle"}, "status": status, "ts": time, "zone": "eu-1"}
+    return record | {"latency_ms": number} | ({"error": {"text": "timeout"}} if status == "ERROR" else {})

@@ -18,6 +18,7 @@ from finality.cli.output import plain, show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import first_line, rules_of, show_filled
 from finality.cli.site_option import chosen_site
+from finality.cli.source_documents import MappingFile, declared_source, show_mapping_notes
 from finality.cli.sources import Zone, source_names
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.errors import DependencyError, FinalityError, UsageError
@@ -313,6 +314,7 @@ def dry_run(
         int, typer.Option(help="Maximum number of jobs with unmet requirements to list; 0 = all.", min=0)
     ] = 50,
     as_json: AsJson = False,
+    mapping: MappingFile = None,
 ) -> None:
     """Evaluate recorded events against contracts and show the outcomes. Needs no Kafka.
 
@@ -320,7 +322,8 @@ def dry_run(
     """
     wanted = _outcomes(fail_on)
     contracts = load_all([contract_file])
-    rehearsal, records = Rehearsal(contracts), FileRecords(files, source, zone, rules=rules_of(ctx))
+    rehearsal = Rehearsal(contracts)
+    records = FileRecords(files, source, zone, rules=rules_of(ctx), mapping=declared_source(mapping, source))
     with Bar("folding") as bar:
         rehearsal.read(records, bar.show)
     results = rehearsal.results()
@@ -333,6 +336,7 @@ def dry_run(
         _print_results(contracts, results, rehearsal, rejected, limit)
     for line in rehearsal.schedules.notes:
         note(line)
+    show_mapping_notes(records, with_problems=True)
     if any(counts.get(outcome) for outcome in wanted):
         raise typer.Exit(1)
 

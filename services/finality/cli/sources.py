@@ -15,6 +15,7 @@ from finality.cli.output import plain, show_json
 from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import rules_of, show_filled
 from finality.cli.site_option import chosen_site
+from finality.cli.source_documents import MappingFile, declared_source, preset, show_mapping_notes, suggest
 from finality.core.errors import Rejected
 from finality.core.event import ENDED, Event, encode_event
 from finality.core.job_key import parse_job_key
@@ -66,18 +67,25 @@ def check(
     zone: Zone = "",
     limit: Annotated[int, typer.Option(help="Maximum number of jobs to show; 0 = all.", min=0)] = 20,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+    mapping: MappingFile = None,
 ) -> None:
     """Parse files and show how each job ended, with conflicts and unknown statuses. Needs no Kafka.
 
     Example: finality sources check events.ndjson
     """
-    records_read = FileRecords(files, source, zone, shows=True, rules=rules_of(ctx))
+    declared = declared_source(mapping, source)
+    records_read = FileRecords(files, source, zone, shows=True, rules=rules_of(ctx), mapping=declared)
     found = _check(records_read)
     if as_json:
         show_json(found)
     else:
         _show(found, limit)
+    show_mapping_notes(records_read)
     records_read.check_read()
+
+
+app.command()(suggest)
+app.command()(preset)
 
 
 def _show(found: dict[str, Any], limit: int) -> None:

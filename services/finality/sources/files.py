@@ -11,8 +11,13 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from finality.core.errors import Rejected, UsageError
 from finality.sources.base import Mapped, Reading, Source, SourceSettings
+from finality.sources.declared.mapping import Declared, compile_source
+from finality.sources.declared.paths import Getter, compile_path
+from finality.sources.declared.used_paths import used_paths
 from finality.sources.event_rules import RuleSettings, with_rules
 from finality.sources.reading.documents import read_json
 from finality.sources.reading.input_file import InputFile
@@ -24,6 +29,8 @@ __all__ = ["FileRecords"]
 
 _PROBE = 200  # readings that detection looks at
 _PROBE_BYTES = 16 << 20  # of them together
+_PATH_PROBE = 100_000  # records in which a mapping's paths are looked for
+_SUGGEST = "; or run 'finality sources suggest'"
 _HEAD = 65_536  # bytes by which a form that nobody reads is named
 
 
@@ -33,6 +40,8 @@ class FileRecords:
     source: "" = found by each record's shape. zone: of times that carry none. total: records read so far. refused: by
     code, how many; first: where the first one of a code lies, and what is wrong with it. shows: whoever iterates shows
     what was refused before `check_read`; else that is asked at the end. rules: the settings for redaction and URLs.
+    mapping: a declared source that reads every record. skipped: records for which it gave nothing. unknown: what it
+    could not interpret, and how often.
 
     Raises `UsageError` for a source or zone that does not exist, or, when iterated, a file whose shape no source knows
     or of which no record could be read.
@@ -45,13 +54,25 @@ class FileRecords:
         zone: str = "",
         shows: bool = False,
         rules: RuleSettings | None = None,
+        mapping: Declared | None = None,
     ) -> None:
         self._files = files
         self._shows = shows
         self._sources = build({kind.name: SourceSettings(zone=zone) for kind in SOURCES})
-        self._pinned = source_by_name(source, SourceSettings(zone=zone)) if source else None
         self._ruled = {name: with_rules(one, rules or RuleSettings()) for name, one in self._sources.items()}
-        self.total = 0
+        self._pinned: Source | None = None
+        self._mapping = mapping
+        self._unmatched: dict[str, list[Getter]] = {}
+        if mapping is not None:
+            if zone:
+                mapping = compile_source(replace(mapping.document, spec=replace(mapping.document.spec, zone=zone)))
+            self._pinned = self._ruled[mapping.name] = mapping.for_fold_version(3, rules)
+            for field, paths in used_paths(mapping.document.spec):
+                self._unmatched[f"{field} ({', '.join(paths)})"] = [compile_path(path) for path in paths]
+        elif source:
+            self._pinned = source_by_name(source, SourceSettings(zone=zone))
+        self.total = self.skipped = 0
+        self.unknown: Counter[str] = Counter()
         self.refused: Counter[str] = Counter()
         self.first: dict[str, str] = {}
         self._unread: list[str] = []  # what to say of each file in which no record could be read
@@ -60,7 +81,8 @@ class FileRecords:
         for path in self._files:
             file = InputFile(path)
             reader = self._pinned or self._reader_of(file)
-            file.settle()
+            if self._mapping is None or self._mapping.document.spec.builtin:
+                file.settle()  # A mapping first looks whether the file is JSON or CSV.
             before, read, first = self.total, 0, ""
             for reading in reader.read(file):
                 self.total += 1
@@ -71,6 +93,9 @@ class FileRecords:
                     first = first or f"{refusal.code} {_told(refusal, reading)}"
                 else:
                     read += 1
+                    if self._mapping is not None:
+                        self.skipped += not (mapped.events or mapped.unknown)
+                        self.unknown.update(mapped.unknown)
                     yield reading, mapped
             if not read and self.total > before:
                 self._unread.append(
@@ -89,9 +114,21 @@ class FileRecords:
         if self._unread:
             raise UsageError(self._unread[0])
 
+    def unmatched_paths(self) -> list[str]:
+        """The mapping's fields, with their paths, for which no record had a value. Empty for a large input."""
+        return list(self._unmatched) if self.total <= _PATH_PROBE else []
+
+    def _match_paths(self, mapping: Declared, reading: Reading) -> None:
+        for item, context in mapping.items_of(reading)[:_PATH_PROBE]:
+            for name, getters in list(self._unmatched.items()):
+                if any(get(item, context) is not None for get in getters):
+                    del self._unmatched[name]
+
     def _map(self, reading: Reading, reader: Source) -> Mapped:
         if reading.fault:
             raise Rejected("TOO_LARGE", reading.fault)
+        if self._mapping is not None and self._unmatched and self.total <= _PATH_PROBE:
+            self._match_paths(self._mapping, reading)
         chosen = self._pinned or detect(reading.value, reading.headers, self._sources.values()) or reader
         return self._ruled[chosen.name].map(reading.value, reading.headers)
 
@@ -110,7 +147,8 @@ class FileRecords:
             raise UsageError(f"{shown_path(file)}: the file is empty; specify a file with job events")
         forms = [form for kind in SOURCES for form in getattr(kind, "other_forms", ())]
         hint = remedy(head, forms) or _fault(head) or "specify one with --source (see 'finality sources list')"
-        raise UsageError(f"{shown_path(file)}: no source recognises these records; {hint}"[:300])
+        said = f"{shown_path(file)}: no source recognises these records; {hint}"
+        raise UsageError(said[: 300 - len(_SUGGEST)] + _SUGGEST)
 
     def _known(self, readings: Iterable[Reading]) -> tuple[int, Counter[str]]:
         """How many of the first readings were looked at, and how many of them each source knows."""

@@ -103,7 +103,9 @@ class GitLab:
         first = first_members(value)
         if "object_kind" in first:
             return any(name in first for name in ("object_attributes", "build_id", "project", "event_name"))
-        return any(first.has(*names) for names in (_JOB, *_PIPELINES, ("trigger", "request_data")))
+        if first.has(*_JOB):
+            return "id" in first.inner("pipeline")  # Other systems have these names too, but with a pipeline's name.
+        return any(first.has(*names) for names in (*_PIPELINES, ("trigger", "request_data")))
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """The events of one webhook, or of each entry of a page. Raises `Rejected`."""

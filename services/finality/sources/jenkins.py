@@ -60,6 +60,7 @@ _HINT = f"ask for them: api/json?tree={_TREE}"
 _CLASSES = ("hudson.", "jenkins.", "org.jenkinsci.", "com.cloudbees.", "org.jenkins")
 _LONGEST = 10**12  # milliseconds of a build
 _DEEPEST = 16  # folders in folders
+_OWN_RESULTS = ("", "SUCCESS", "UNSTABLE", "FAILURE", "NOT_BUILT", "ABORTED")
 
 
 class Jenkins:
@@ -83,7 +84,9 @@ class Jenkins:
         first = first_members(value)
         if first.text("_class").startswith(_CLASSES):
             return True
-        if any(first.has(*names) for names in (("number", "result"), ("startTimeMillis", "status", "stages"))):
+        if first.has("number", "result") and ("building" in first or first.text("result") in _OWN_RESULTS):
+            return True
+        if first.has("startTimeMillis", "status", "stages"):
             return True
         if "phase" in first.inner("build"):
             return "url" in first

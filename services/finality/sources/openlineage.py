@@ -131,7 +131,11 @@ class OpenLineage:
         ),
         OtherForm(r'.*"Event"\s*:\s*"SparkListener', "Spark's event log", _SPARK),
         OtherForm(r'.*"finalStatus"\s*:', "YARN's list of applications", _SPARK),
-        OtherForm(r'(?>.*?"runs"\s*:).*"state"\s*:', "Marquez' list of runs", "GET /api/v1/events/lineage"),
+        OtherForm(
+            r'(?>.*?"runs"\s*:)(?>.*?"state"\s*:\s*").*"(?:totalCount|nominalStartTime|jobVersion)"',
+            "Marquez' list of runs",
+            "GET /api/v1/events/lineage",
+        ),
         OtherForm(r'[^{]+\{.*"eventType"\s*:', "a log with OpenLineage events in it", "grep -o '{.*}' FILE"),
     )
     identity = "run: run.runId; task (Airflow): DAG run id/task id, [map index] behind it"
@@ -142,9 +146,13 @@ class OpenLineage:
         self._zone = zone_of(settings.zone)
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """An object with an eventTime and a run, job or dataset."""
+        """An object with an eventTime, and a run, job or dataset as OpenLineage identifies them."""
         found = members(value)
-        return "eventTime" in found and any(name in found for name in ("run", "job", "dataset"))
+        return "eventTime" in found and (
+            found.has("producer", "schemaURL")
+            or "runId" in found.inner("run")
+            or any("namespace" in found.inner(name) for name in ("job", "dataset"))
+        )
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """The run's event, and those of Airflow tasks. Raises `Rejected`."""

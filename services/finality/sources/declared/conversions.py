@@ -21,10 +21,11 @@ from finality.sources.reading.descriptions import url_of
 from finality.sources.reading.limits import MAX_ENTRIES
 from finality.sources.reading.payload import clip
 
-__all__ = ["Convert", "flag", "id_text", "link", "metric", "part_list", "reason_code", "text", "whole"]
+__all__ = ["NULLS", "Convert", "flag", "id_text", "link", "metric", "part_list", "reason_code", "text", "whole"]
 
 Convert = Callable[[Any, list[str]], Any]  # Gives the converted value or None, and notes what is unknown.
 
+NULLS = ("NULL", "null", "\\N", "None", "NaT", "NA", "N/A", "#N/A")  # How exports write a missing number or time.
 _NUMBER = re.compile(r"[-+]?(?:[0-9]{1,40}(?:\.[0-9]{0,40})?|\.[0-9]{1,40})(?:[eE][-+]?[0-9]{1,3})?", re.ASCII)
 _ROUNDED = re.compile(r"[0-9](?:[.,][0-9]+)?[eE]\+[0-9]{2}", re.ASCII)
 _NO_CODE = re.compile(r"[^A-Z0-9]+", re.ASCII)
@@ -118,7 +119,9 @@ def metric(take: Take, field: str, decimal: str) -> Convert:
         written = "" if number is None else f"{number:f}"
         if written and len(written) <= MAX_METRIC:
             return written
-        unknown.append(f"{field} is not a number of at most {MAX_METRIC} digits")
+        if value not in NULLS:
+            hint = "; for decimal commas, set csv.decimal" if type(value) is str and "," in value else ""
+            unknown.append(f"{field} is not a plain number of at most {MAX_METRIC} digits{hint}")
         return None
 
     return convert
@@ -131,6 +134,8 @@ def whole(take: Take, field: str, most: int, kind: type, decimal: str) -> Conver
     def convert(value: Any, unknown: list[str]) -> Any:
         if is_plain and type(value) is int and 0 <= value <= most:
             return kind(value)
+        if value in NULLS:
+            return None
         number = _number(id_text(value, field) if type(value) in (str, float) else value, take, decimal)
         if number is None or not 0 <= number <= most or number != int(number):
             raise Rejected("BAD_EVENT", field=field, found=shown(value), wanted=f"use a whole number from 0 to {most}")

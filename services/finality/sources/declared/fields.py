@@ -13,6 +13,7 @@ from typing import Any
 from finality.core.contracts.check import Place
 from finality.core.errors import Rejected
 from finality.core.event import (
+    ENDED,
     MAX_ATTEMPT,
     MAX_EVENT_BYTES,
     MAX_SERIES,
@@ -23,6 +24,7 @@ from finality.core.event import (
     Event,
     Lease,
     encode_event,
+    phase_rank,
 )
 from finality.sources.base import Keys
 from finality.sources.declared import conversions
@@ -60,6 +62,7 @@ _FLAGS = {"deleted": "deleted", "snapshot": "snapshot", "endsChildren": "ends_ch
 _BOXES = ("labels", "metrics", "conditions")
 _TIME_OPTIONS, _NUMBER_OPTIONS = ("format", "unit", "zone"), ("scale", "add")
 _TARGETS = (*PHASES[1:], IGNORE)
+_NO_STATUS = "status is missing"
 _MAX_COPIED = 64  # Entries that labelsFrom or metricsFrom copies.
 
 
@@ -67,7 +70,7 @@ class EventCompiler:
     """Compiles one record type. layers: the spec and then the type, each with its place; later fields win."""
 
     def __init__(self, spec: Spec, keys: Keys, problems: Problems, layers: list[tuple[Place, Fields]]) -> None:
-        self._zone, self._decimal = spec.zone or "", spec.csv.decimal
+        self._zone, self._decimal = spec.zone or "", spec.csv.decimal or "."
         self._keys, self._problems, self._place = keys, problems, layers[-1][0]
         self._given: dict[str, tuple[Place, Any]] = {}
         self._boxes: dict[str, dict[str, tuple[Place, Value]]] = {name: {} for name in _BOXES}
@@ -97,13 +100,17 @@ class EventCompiler:
             fields = phase_of(item, context, unknown)
             if fields is None:
                 return ()
-            fields["job"] = key_of(item, context)
+            fields["job"], word = key_of(item, context), fields.get("word")
             for name, get, convert in plain:
                 value = get(item, context)
                 if value is not None and value != "" and (value := convert(value, unknown)):
                     fields[name] = value
             for step in steps:
                 step(item, context, fields, unknown)
+            if "deleted" in fields:
+                _as_deletion(fields, unknown)
+            if fields.get("phase") == "UNKNOWN":
+                fields["word"] = word
             ends_children = fields.pop("ends_children", False)
             event = Event(**fields)
             if len(encode_event(event)) > MAX_EVENT_BYTES:
@@ -142,18 +149,20 @@ class EventCompiler:
 
     def _time(self, name: str, take: Take) -> None:
         get, read = _getter(take, name, _TIME_OPTIONS), time_reader(take, name, self._zone)
-        if name != "at":
-            self._plain.append((_TIMES.get(name, name), get, lambda value, unknown: read(value, unknown)[0]))
+        if name not in ("at", "revision"):
+            self._plain.append((_TIMES[name], get, lambda value, unknown: read(value, unknown)[0]))
             return
 
         def step(item: Any, context: Context, fields: dict[str, Any], unknown: list[str]) -> None:
             value = get(item, context)
             if value is None or value == "":
-                unknown.append("at is missing")
+                unknown.append(f"{name} is missing")
                 return
             stamp, precision = read(value, unknown)
-            if stamp:
+            if stamp and name == "at":
                 fields["at"], fields["precision"] = stamp, precision
+            elif stamp:  # Within one microsecond, the later phase of a job's life wins.
+                fields[name] = str(int(stamp) // 1000 * 16 + phase_rank(fields.get("phase", "")))
 
         self._steps.append(step)
 
@@ -204,7 +213,7 @@ class EventCompiler:
                 word = "" if word is None else _WORD(word, unknown)
             phase = find(word) if word else default
             if phase is None:
-                unknown.append(f"status {clip(word, 60)}" if word else "status is missing")
+                unknown.append(f"status {clip(word, 60)}" if word else _NO_STATUS)
                 phase = "UNKNOWN" if word else ""
             if len(word) > MAX_WORD or not word.isascii():
                 word = clip(word, MAX_WORD)
@@ -242,6 +251,17 @@ class EventCompiler:
 
 
 _WORD = conversions.text(MAX_WORD)
+
+
+def _as_deletion(fields: dict[str, Any], unknown: list[str]) -> None:
+    """Deleting an open job cancels it. A deletion without a status loses its revision, so it cannot undo an ending."""
+    phase = fields.get("phase", "")
+    if not phase:
+        fields["revision"] = fields["revision_epoch"] = ""
+        if _NO_STATUS in unknown:
+            unknown.remove(_NO_STATUS)
+    elif phase not in ENDED and phase != "UNKNOWN":
+        fields["phase"] = ""
 
 
 def _nothing(item: Any, context: Context) -> Any:

@@ -15,16 +15,20 @@ import orjson
 from finality.core.errors import Rejected
 from finality.sources.base import NOTHING, Headers, Mapped, Reading, Source, SourceSettings
 from finality.sources.declared.decoded import as_json
+from finality.sources.declared.exports import MAX_RECORD_BYTES, read_export
+from finality.sources.declared.paths import Context
 from finality.sources.declared.problems import Problems, SourceError
 from finality.sources.declared.records import RecordMapper
 from finality.sources.declared.shape import Csv, Fields, SourceDocument, Spec
+from finality.sources.declared.tables import TITLES_HEADER, Table
 from finality.sources.event_rules import EventRules, RuleSettings, with_rules
-from finality.sources.reading.payload import json_value, read_json
+from finality.sources.reading.limits import size_text
+from finality.sources.reading.payload import json_value
 from finality.sources.reading.times import iso, zone_of
 from finality.sources.registry import SOURCES, source_by_name
 from finality.sources.unrevised import before_version_3
 
-__all__ = ["Declared", "compile_source"]
+__all__ = ["Declared", "compile_source", "unframed"]
 
 _MAPPING_FIELDS = (*Fields.__struct_fields__, "csv", "unwrap", "each", "where", "types", "tombstones")
 
@@ -39,10 +43,13 @@ class Declared:
     order = "revision if it is mapped, otherwise attempt, time and phase"
     identity = "the mapped kind and id"
 
-    def __init__(self, document: SourceDocument, mapper: RecordMapper | None, builtin: Source | None) -> None:
+    def __init__(
+        self, document: SourceDocument, mapper: RecordMapper | None, builtin: Source | None, table: Table
+    ) -> None:
         self.document = document
         self.name = document.metadata.name
-        self._mapper = mapper
+        self._mapper, self._table = mapper, table
+        self._is_csv = document.spec.format == "csv"
         self._builtin = self._ruled_builtin = builtin
         self._rules: EventRules | None = None
         self._fold = 3
@@ -68,11 +75,10 @@ class Declared:
     def map_record(self, value: bytes | None, headers: Headers, key: bytes | None, timestamp_ms: int) -> Mapped:
         """The events of a record. value: None for a tombstone. timestamp_ms: -1 if unknown. Raises `Rejected`."""
         if value and value[0] == 0:
-            value = _unframed(value)
+            value = unframed(value)
         if self._mapper is None:
             return self._map_builtin(value, headers)
-        record = json_value(value) if value else None
-        found = self._mapper.map(record, headers, key, timestamp_ms)
+        found = self._mapper.map(self._parsed(value, headers) if value else None, headers, key, timestamp_ms)
         return found if self._rules is None else self._finished(found)
 
     def map_decoded(self, record: object, headers: Headers, key: object, timestamp_ms: int) -> Mapped:
@@ -85,8 +91,20 @@ class Declared:
         )
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """The records of a file."""
-        return read_json(path) if self._builtin is None else self._builtin.read(path)
+        """The records of a JSON or CSV file, whatever the document's format is."""
+        return read_export(path, self._table) if self._builtin is None else self._builtin.read(path)
+
+    def items_of(self, reading: Reading) -> list[tuple[Any, Context]]:
+        """What the paths start from in a file's record; nothing for a built-in source. Raises `Rejected`."""
+        record = self._parsed(reading.value, reading.headers) if self._mapper else None
+        return self._mapper.items_of(record, reading.headers) if self._mapper and record is not None else []
+
+    def _parsed(self, value: bytes, headers: Headers) -> Any:
+        if len(value) > MAX_RECORD_BYTES:
+            raise Rejected("TOO_LARGE", f"{size_text(len(value))}, at most {size_text(MAX_RECORD_BYTES)} a record")
+        if (headers and any(name == TITLES_HEADER for name, _ in headers)) or (self._is_csv and value[:2] != b'{"'):
+            return self._table.records(value, headers)
+        return json_value(value)
 
     def _map_builtin(self, value: bytes | None, headers: Headers) -> Mapped:
         """Finality's own events name their tenant, and a Source must not write the jobs of another one."""
@@ -112,8 +130,10 @@ class Declared:
         return found
 
 
-def _unframed(value: bytes) -> bytes:
-    """JSON without the five bytes that Confluent's serializers put before it."""
+def unframed(value: bytes) -> bytes:
+    """JSON without the five bytes that Confluent's serializers may have put before it. Raises `Rejected`."""
+    if value[:1] != b"\0":
+        return value
     if value[5:].lstrip()[:1] not in (b"{", b"["):
         raise Rejected(
             "BAD_JSON", "the record has a schema registry header but is not JSON; use format avro or protobuf"
@@ -150,9 +170,11 @@ def compile_source(document: SourceDocument) -> Declared:
     elif has_zone or not spec.zone:
         with problems.at(("spec",)):
             mapper = RecordMapper(document, problems)
+    with problems.at(("spec", "csv", "encoding")):
+        table = Table(spec)
     if problems.faults:
         raise SourceError(problems.faults)
-    return Declared(document, mapper, builtin)
+    return Declared(document, mapper, builtin, table)
 
 
 def _check_builtin(spec: Spec, problems: Problems) -> None:

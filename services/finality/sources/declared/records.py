@@ -84,6 +84,11 @@ class RecordMapper:
                 events += self._events(item, context, unknown)
         return Mapped(tuple(events), tuple(dict.fromkeys(unknown)))
 
+    def items_of(self, record: Any, headers: Headers) -> list[tuple[Any, Context]]:
+        """What the paths of a record start from. Raises `Rejected`."""
+        contexts = [(one, headers, None, -1) for one in self._unwrapped(record, (record, headers, None, -1))]
+        return [(item, context) for context in contexts for item in self._items(context[0], context, [])]
+
     def _unwrapped(self, record: Any, context: Context) -> list[Any]:
         found = []
         for one in (record if type(record) is list else [record])[: MAX_ITEMS + 1]:

@@ -65,7 +65,7 @@ class Take(Level, frozen=True):
     value: Scalar | None = None
     map: Annotated[dict[Text, Scalar], Meta(max_length=256)] = {}
     default: Scalar | None = None
-    format: Annotated[str, Meta(max_length=64, description="rfc3339, or a pattern such as %d.%m.%Y %H:%M.")] = ""
+    format: Annotated[str, Meta(max_length=64, description="auto, rfc3339, or a pattern such as %d.%m.%Y %H:%M.")] = ""
     unit: Literal["s", "ms", "us", "ns"] | None = None
     zone: Zone | None = None
     scale: int | float | None = None
@@ -150,12 +150,12 @@ class Tombstones(Level, frozen=True):
 
 
 class Csv(Level, frozen=True):
-    """How CSV is written. Finality detects the delimiter and Unicode encodings, and reads the titles from line 1."""
+    """How CSV is written. Finality detects the delimiter and Unicode encodings, and finds the title line."""
 
     delimiter: Annotated[str, Meta(pattern=r"^[,;|\t:]?$", extra={"hint": "one of , ; | : or a tab"})] = ""
     columns: Annotated[tuple[Text, ...], Meta(max_length=256)] = ()
     encoding: Setting = ""
-    decimal: Literal[".", ","] = "."
+    decimal: Literal[".", ","] | None = None
 
 
 class Spec(Fields, frozen=True):

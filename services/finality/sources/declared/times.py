@@ -10,10 +10,14 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from datetime import tzinfo
+from functools import lru_cache
 from typing import Any
+
+from msgspec.structs import replace
 
 from finality.core.errors import Rejected
 from finality.core.event import MAX_TIME
+from finality.sources.declared.conversions import NULLS
 from finality.sources.declared.paths import scalar_text
 from finality.sources.declared.shape import Take
 from finality.sources.own_events.key import shown
@@ -28,7 +32,8 @@ _POWERS = {"s": 9, "ms": 6, "us": 3, "ns": 0}
 _BY_LENGTH = {10: "s", 13: "ms", 16: "us", 19: "ns"}
 _FINER = ("s", "ms", "ms", "ms", "us", "us", "us", "ns", "ns", "ns")
 _COUNT = re.compile(r"([0-9]{1,19})(?:\.([0-9]{1,30}))?", re.ASCII)
-_UNSET = ("0", "-1", "0.0", "NaT", "0001-01-01T00:00:00Z", "0000-00-00 00:00:00")
+_USUAL = re.compile(r"(2[01]\d\d-\d\d-\d\dT\d\d):([0-5]\d):([0-5]\d)(?:\.(\d{1,9}))?(Z|[-+]\d\d:\d\d)", re.ASCII)
+_UNSET = (*NULLS, "0", "-1", "0.0", "0001-01-01T00:00:00Z", "0000-00-00 00:00:00")
 _MONTHS = [
     "january",
     "february",
@@ -100,6 +105,7 @@ def time_reader(take: Take, field: str, default_zone: str) -> TimeReader:
     if take.unit and take.format:
         raise ValueError("has both format and unit; use unit for numbers and format for text")
     zone, unit = zone_of(take.zone or default_zone), take.unit or ""
+    take = replace(take, format="") if take.format == "auto" else take
     rewritten = compile_pattern(take.format) if take.format not in ("", "rfc3339") else None
     wanted = f"it does not match the format {take.format}" if take.format else "set its format or unit in the mapping"
     wanted = f"it is not a valid number of {unit} since 1970; correct the unit in the mapping" if unit else wanted
@@ -107,6 +113,10 @@ def time_reader(take: Take, field: str, default_zone: str) -> TimeReader:
     def read(value: Any, unknown: list[str]) -> tuple[str, str]:
         if type(value) is int and 10**12 <= value < 9 * 10**12 and unit in ("", "ms") and not take.format:
             return f"{value}000000", "ms"
+        if type(value) is str and rewritten is None and (usual := _USUAL.fullmatch(value)):
+            hour, minutes, seconds, fraction, offset = usual.groups("")
+            if begin := _hour_in_seconds(hour, offset):
+                return f"{begin + int(minutes) * 60 + int(seconds)}{fraction.ljust(9, '0')}", _FINER[len(fraction)]
         text = (scalar_text(value) or "").strip()
         if type(value) is dict and value.keys() <= {"seconds", "nanos"}:  # Protobuf's Timestamp.
             found = _count(f"{value.get('seconds')}.{value.get('nanos', 0)!s:0>9}", "s")
@@ -123,6 +133,12 @@ def time_reader(take: Take, field: str, default_zone: str) -> TimeReader:
         return found
 
     return read
+
+
+@lru_cache(4_096)
+def _hour_in_seconds(hour: str, offset: str) -> int:
+    """The start of an hour, or 0 if it is invalid. Neighbouring records share it, which saves most of the parsing."""
+    return int(iso(f"{hour}:00:00{offset}")[0] or 0) // 10**9
 
 
 def _is_valid(written: str) -> bool:

@@ -93,10 +93,12 @@ class GitHub:
         if _event_header(headers):
             return True
         found = first_members(value)
-        if any(found.has(*names) for names in _OWN) or (found and any(mark in found for mark in MARKS)):
+        if any(found.has(*names) and (len(names) > 1 or not found.text(names[0])) for names in _OWN):
+            return True
+        if found and any(mark in found and (mark != "workflowName" or "conclusion" in found) for mark in MARKS):
             return True
         if found.is_list("jobs"):
-            return b'"run_id"' in value or b'"databaseId"' in value
+            return (b'"run_id"' in value and b'"conclusion"' in value) or b'"databaseId"' in value
         if _HEADER in found and "body" in found:
             return True
         event = found.text("event") if "payload" in found or "request" in found else ""

@@ -80,7 +80,9 @@ class Kubernetes:
         if "object" in found:
             return found.text("type") in _FRAMES if "type" in found else _is_object(found.inner("object"))
         if found.is_list("items"):
-            return any(name in found for name in ("kind", "apiVersion", "metadata"))  # Argo's server names no kind
+            if "apiVersion" in found or found.text("kind").endswith("List"):
+                return True
+            return "metadata" in found and (b'"resourceVersion"' in value or b'"uid"' in value)  # Argo names no kind.
         return _is_object(found)
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
@@ -223,7 +225,12 @@ def _described(event: Event, box: Box, kind: str) -> Event:
 
 
 def _is_object(found: Members) -> bool:
-    return found.has("kind", "apiVersion") or sum(part in found for part in ("metadata", "spec", "status")) > 1
+    """Many other records have metadata and a status, but there the status is a word."""
+    if found.has("kind", "apiVersion"):
+        return True
+    metadata = found.inner("metadata")
+    is_named = any(name in metadata for name in ("name", "uid", "resourceVersion")) or "metadata" not in found
+    return is_named and not found.text("status") and sum(part in found for part in ("metadata", "spec", "status")) > 1
 
 
 def _when(text: str) -> tuple[str, str]:

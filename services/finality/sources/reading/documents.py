@@ -30,7 +30,7 @@ from finality.sources.reading.limits import MAX_BYTES, MAX_FILE_BYTES, size_text
 from finality.sources.reading.other_forms import shown_path
 from finality.sources.reading.yaml_documents import is_yaml, read_yaml
 
-__all__ = ["read_json", "read_lines"]
+__all__ = ["read_documents", "read_json", "read_lines"]
 
 _BLANK = b" \t\r\n\x00\x1a\x1e"
 _OUTSIDE = _BLANK + b"[],"  # between the records of an array
@@ -67,6 +67,11 @@ def read_json(path: Path, pages: Sequence[str] = (), lists: Sequence[str] = ()) 
             yield from _entries(reading, pages, lists)
         else:
             yield reading
+
+
+def read_documents(path: Path, limit: int) -> Iterator[Reading]:
+    """Like `read_json`, with a lower limit on the bytes of one document."""
+    return _documents(_opened(path), limit)
 
 
 def _opened(path: Path) -> InputFile:
@@ -120,12 +125,13 @@ class _Open:
         return whole
 
 
-def _documents(file: InputFile) -> Iterator[Reading]:
+def _documents(file: InputFile, limit: int = 0) -> Iterator[Reading]:
     """The documents of a file, whatever lines they stand on."""
+    limit = limit or MAX_FILE_BYTES
     with file.content() as content:
         begun = False
         document = _Open()
-        for number, line, size in _lines(file, content, MAX_FILE_BYTES):
+        for number, line, size in _unframed(_lines(file, content, limit)):
             part = line.strip(_BLANK)
             if not part or (not begun and part[:1] == b"#"):
                 continue
@@ -147,8 +153,8 @@ def _documents(file: InputFile) -> Iterator[Reading]:
                 if not part:
                     continue
             document.add(part, number)
-            if document.size + size > MAX_FILE_BYTES:
-                raise UsageError(_no_end(file))
+            if document.size + size > limit:
+                raise UsageError(_no_end(file, limit))
             if document.depth <= 0:
                 number = document.number
                 yield from _split(document.take(), file.name, number)
@@ -156,9 +162,24 @@ def _documents(file: InputFile) -> Iterator[Reading]:
             yield from _broken(document, file.name)
 
 
-def _no_end(file: InputFile) -> str:
-    limit = size_text(MAX_FILE_BYTES)
-    size = size_text(file.plain_size) if file.plain_size > MAX_FILE_BYTES else f"more than {limit}"
+def _unframed(lines: Iterator[tuple[int, bytes, int]]) -> Iterator[tuple[int, bytes, int]]:
+    """Lines without the five bytes that Confluent's serializers put before JSON: a zero and the schema's id. One of the
+    id's bytes may be a line break."""
+    begun = b""
+    for number, line, size in lines:
+        if begun or line[0] == 0:
+            whole, begun = begun + line, b""
+            if whole.startswith(b"\0\0") and len(whole) <= 5:
+                begun = whole
+                continue
+            if whole.startswith(b"\0\0") and whole[5:6] in (b"{", b"["):
+                line = whole[5:]
+        yield number, line, size
+
+
+def _no_end(file: InputFile, most: int) -> str:
+    limit = size_text(most)
+    size = size_text(file.plain_size) if file.plain_size > most else f"more than {limit}"
     return (
         f"{shown_path(file)}: a single document of {size} exceeds the limit of {limit}; write one record per line, "
         "for example with jq -c '.items[]' FILE"

@@ -24,6 +24,7 @@ from pathlib import Path, PosixPath
 from typing import IO, Any, NamedTuple, cast
 
 from finality.core.errors import DependencyError, UsageError
+from finality.sources.reading.expansion import CountedReader, within_ratio
 from finality.sources.reading.other_forms import refuse_packed, shown_path
 
 __all__ = ["InputFile", "fetch", "open_input"]
@@ -42,6 +43,7 @@ _MARKS = (  # UTF-32 first: its mark begins with that of UTF-16
 class InputFile(PosixPath):
     """A path whose file is opened once. It stands wherever a path does; readers of this room see the difference."""
 
+    limits_expansion = False  # Whether a compression bomb is rejected; see `expansion.py`.
     _opening: _Opening | None = None
     _begun: _Begun | None = None
 
@@ -182,13 +184,16 @@ def fetch(path: Path, take: Callable[[], bytes]) -> bytes:
         raise DependencyError(f"{shown_path(path)}: cannot read it ({error.strerror or error})") from None
 
 
-def _as_utf8(path: Path, pieces: Iterator[bytes]) -> BufferedIOBase:
+def _as_utf8(path: InputFile, pieces: Iterator[bytes]) -> BufferedIOBase:
     head, pieces = _look(path, pieces)
-    if head.startswith(_GZIP):
-        unpacked = gzip.GzipFile(fileobj=BufferedReader(_Pieces(pieces), _CHUNK))
-        head, pieces = _look(path, iter(lambda: unpacked.read1(_CHUNK), b""))
-    elif head.startswith(_ZSTD):
-        head, pieces = _look(path, _from_zstd(path, pieces))
+    if head.startswith((_GZIP, _ZSTD)):
+        unpack = _from_gzip if head.startswith(_GZIP) else _from_zstd
+        if path.limits_expansion:
+            counted = CountedReader(_Pieces(pieces), _CHUNK)
+            pieces = within_ratio(path, counted, unpack(path, counted))
+        else:
+            pieces = unpack(path, BufferedReader(_Pieces(pieces), _CHUNK))
+        head, pieces = _look(path, pieces)
     refuse_packed(path, head)
     coding = next((name for mark, name in _MARKS if head.startswith(mark)), "") or _unmarked(head)
     if coding:
@@ -200,12 +205,17 @@ def _as_utf8(path: Path, pieces: Iterator[bytes]) -> BufferedIOBase:
     return BufferedReader(_Pieces(pieces), _CHUNK)
 
 
-def _from_zstd(path: Path, pieces: Iterator[bytes]) -> Iterator[bytes]:
+def _from_gzip(path: Path, packed: IO[bytes]) -> Iterator[bytes]:
+    unpacked = gzip.GzipFile(fileobj=packed)
+    return iter(lambda: unpacked.read1(_CHUNK), b"")
+
+
+def _from_zstd(path: Path, packed: IO[bytes]) -> Iterator[bytes]:
     if sys.version_info >= (3, 14):
         from compression import zstd
     else:
         from backports import zstd
-    unpacked = zstd.ZstdFile(BufferedReader(_Pieces(pieces), _CHUNK))
+    unpacked = zstd.ZstdFile(packed)
     try:
         while piece := unpacked.read1(_CHUNK):
             yield piece

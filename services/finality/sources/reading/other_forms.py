@@ -57,6 +57,7 @@ _SACCT = "sacct --parsable2 --allusers"
 _FORMS = tuple(
     OtherForm(*row)
     for row in (
+        (r"\x00\x00", "Avro or Protobuf behind a schema registry header", "a consumer that prints JSON"),
         (r"\s*(?:<!doctype html|<html)", "a web page", "the address of the API, and sign in first"),
         (
             r"(?:\x1b\[0m)?\d\d:\d\d:\d\d(?:\.\d+)?\s.*(?:dbt=|\d of \d+ )",
@@ -91,8 +92,12 @@ _FORMS = tuple(
             "a list of Temporal workflows",
             "temporal workflow show --workflow-id … --output json",
         ),
-        (r'.*"eventId"\s*:', "a list of Temporal events", "temporal workflow show --workflow-id … --output json"),
-        (r'.*"eventType"\s*:|.*"runId"\s*:', "OpenLineage inside something else", "jq -c '.events[]'"),
+        (
+            r'(?=.*"eventId"\s*:).*EventAttributes"',
+            "a list of Temporal events",
+            "temporal workflow show --workflow-id … --output json",
+        ),
+        (r'(?=.*"eventTime"\s*:).*"run"\s*:\s*\{', "OpenLineage inside something else", "jq -c '.events[]'"),
         (r"\s*<\?xml|\s*<testsuites?\b", "XML", "the JSON that the job system's API gives"),
         (
             r'.*"message"\s*:\s*"(?:Bad credentials|Not Found|API rate limit|40[134])',

@@ -46,7 +46,7 @@ from finality.sources.reading.other_forms import OtherForm
 from finality.sources.reading.payload import MAX_BYTES, clip, json_object, number_text, text_at
 from finality.sources.reading.times import UNKNOWN_TIME, epoch, iso, zone_of
 from finality.sources.slurm.messages import is_message, messages_of
-from finality.sources.slurm.rows import COLUMNS, COLUMNS_HEADER, cells_of, is_title, rows_of, titles_of
+from finality.sources.slurm.rows import COLUMNS, COLUMNS_HEADER, cells_of, doubts_of, is_title, rows_of, titles_of
 
 __all__ = ["COLUMNS", "Slurm"]
 
@@ -152,7 +152,8 @@ class Slurm:
         if is_title(value):
             return NOTHING
         line = text_of(value).rstrip("\r\n")
-        return self._account(cells_of(line, titles_of(headers)), self._zone)
+        found, doubts = self._account(cells_of(line, titles_of(headers)), self._zone), doubts_of(headers)
+        return Mapped(found.events, doubts + found.unknown) if doubts else found
 
     def read(self, path: Path) -> Iterator[Reading]:
         """The rows of a table, each with its column names; or messages, however they are laid out."""

@@ -24,7 +24,7 @@ from finality.core.errors import Rejected
 from finality.sources.base import Headers, Reading
 from finality.sources.reading.payload import MAX_BYTES
 
-__all__ = ["COLUMNS", "COLUMNS_HEADER", "Titles", "cells_of", "is_title", "rows_of", "titles_of"]
+__all__ = ["COLUMNS", "COLUMNS_HEADER", "Titles", "cells_of", "doubts_of", "is_title", "rows_of", "titles_of"]
 
 COLUMNS = [
     "JobID",
@@ -91,6 +91,12 @@ _SHAPES = {
     **dict.fromkeys(_TIMES, re.compile(r"(?:\d[^|]*\d|Unknown|None|)", re.ASCII)),
 }
 _WORD = re.compile(r"[A-Za-z][A-Za-z0-9_]*(?:\([A-Z]+\))?(?:%-?\d+)?")
+_INDEX = re.compile(r"Unnamed: \d+")  # how pandas titles an index that it read back from a file
+_FLOAT = re.compile(r"\d{1,15}\.0", re.ASCII)
+_COUNTS = ("NNodes", "NCPUS", "ElapsedRaw", "TimelimitRaw", "Restarts")
+_OF_JOBS = ("Partition", "User", "Timelimit", "TimelimitRaw")  # sacct leaves these empty for a step
+_DOUBT_HEADER = "sacct-doubt"
+_FLOAT_IDS = "ids such as 50101.0 are read as step 0, but pandas or a spreadsheet may have added .0: export ids as text"
 _DASHES = re.compile(rb"-+(?: +-+)+\s*")
 _FIRST_JOB = re.compile(_JOB.encode() + rb"\Z", re.ASCII)
 _MOST_SURPLUS = 1000  # separators in the free texts of one row
@@ -132,13 +138,15 @@ def _titles_or_bars(line: bytes) -> Titles:
 def _titles(line: bytes) -> Titles | None:
     """The titles of a line that has a job's id and state among them, with one text between all of them."""
     text = line.decode("utf-8", "replace").strip("\r\n").replace('"', "")
+    text = _INDEX.sub("Index", text)
     words = list(_WORD.finditer(text))
     gaps = {text[one.end() : other.start()] for one, other in pairwise(words)}
+    gaps = gaps if len(gaps) == 1 else {gap.strip(" ") for gap in gaps}
     separator = gaps.pop() if len(gaps) == 1 else ""
     if not separator.strip(" "):
         return None
-    if separator.strip(" ") == "|":
-        separator = "|"  # the titles alone were laid out with blanks
+    if separator.strip(" ") in ("|", ",", ";", "\t") and separator != ", ":
+        separator = separator.strip(" ")  # the titles alone were laid out with blanks
     cells = [name.strip(" ") for name in text.split(separator)]
     names = [_NAMES.get(name.partition("%")[0].lower(), name) for name in cells]
     if not names[-1]:
@@ -166,7 +174,23 @@ def cells_of(line: str, titles: Titles) -> dict[str, str]:
         )
     if separator != "|" or " |" in line or "| " in line:
         cells = [cell.strip() for cell in cells]
-    return dict(zip(names, cells, strict=True))
+    row = dict(zip(names, cells, strict=True))
+    return _without_fractions(row) if ".0" in line else row
+
+
+def _without_fractions(row: dict[str, str]) -> dict[str, str]:
+    """Pandas writes 50101 as 50101.0 in a column with a gap or a step. That is also the id of step 0, so the id loses
+    its fraction only in a row that cannot be a step's."""
+    is_job = any(row.get(name, "") not in ("", "nan", "NaN") for name in _OF_JOBS)
+    for name in (*_COUNTS, "JobID", "JobIDRaw") if is_job else _COUNTS:
+        if _FLOAT.fullmatch(row.get(name, "")):
+            row[name] = row[name][:-2]
+    return row
+
+
+def doubts_of(headers: Headers) -> tuple[str, ...]:
+    """What the reader of a file could not decide about a row."""
+    return (_FLOAT_IDS,) if len(headers) > 1 and any(name == _DOUBT_HEADER for name, _ in headers) else ()
 
 
 def _joined(cells: list[str], titles: Titles) -> list[str]:
@@ -220,6 +244,7 @@ class _Table:
         self._titles = _DEFAULT
         self._spans: list[slice] = []  # of columns of fixed width
         self._waiting: Reading | None = None
+        self._previous = b""
 
     def take(self, reading: Reading) -> Iterator[Reading]:
         """A line; the rows that are complete with it."""
@@ -242,7 +267,24 @@ class _Table:
             value = waiting.value
             if self._spans:
                 value = CUT.encode().join(value[span].strip() for span in self._spans)
-            yield waiting._replace(value=value, headers=self._headers)
+            doubt = ((_DOUBT_HEADER, b"id"),) if b".0" in value and self._is_lone_step(value) else ()
+            self._previous = value
+            yield waiting._replace(value=value, headers=self._headers + doubt)
+
+    def _is_lone_step(self, value: bytes) -> bool:
+        """True for step 0 in a table that does not show whether it is a job, unless it follows a row of its job."""
+        if any(name in self._titles.names for name in _OF_JOBS):
+            return False
+        ident = self._id_of(value)
+        previous = self._id_of(self._previous) if _FLOAT.fullmatch(ident) else ""
+        return bool(_FLOAT.fullmatch(ident)) and previous.partition(".")[0] != ident[:-2]
+
+    def _id_of(self, value: bytes) -> str:
+        try:
+            row = cells_of(value.decode("utf-8", "replace"), self._titles)
+        except Rejected:
+            return ""
+        return row.get("JobID") or row.get("JobIDRaw", "")
 
     def _name(self, line: bytes, spans: list[slice] | None = None) -> None:
         self._headers = ((COLUMNS_HEADER, line.strip(b"\r\n")),)

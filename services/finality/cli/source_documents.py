@@ -1,0 +1,84 @@
+"""Internal. `finality sources suggest` and `preset`, and the option `--mapping` of the offline commands."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from finality.cli.output import note, plain
+from finality.core.errors import UsageError
+from finality.sources.declared.document import SourceError, load_source_documents, read_source_documents
+from finality.sources.declared.mapping import Declared, compile_source
+from finality.sources.declared.presets import preset_names, preset_text
+from finality.sources.files import FileRecords
+from finality.sources.suggesting.suggest import suggest_for_file
+
+__all__ = ["MappingFile", "declared_source", "preset", "show_mapping_notes", "suggest"]
+
+MappingFile = Annotated[
+    Path | None,
+    typer.Option(help="Read the files through this Source document, or through the preset of this name."),
+]
+_SHOWN = 8
+
+
+def declared_source(mapping: Path | None, source: str) -> Declared | None:
+    """The source that `--mapping` names. `--source` chooses among several in one file. Raises `UsageError`."""
+    if mapping is None:
+        return None
+    if str(mapping) in preset_names() and not mapping.is_file():
+        documents = load_source_documents(preset_text(str(mapping)), str(mapping))
+    else:
+        try:
+            documents = read_source_documents(mapping)
+        except SourceError as error:
+            for fault in error.faults[:-1]:
+                note(plain(fault.render()))
+            raise SourceError(error.faults[-1:]) from None
+    chosen = [document for document in documents if source in ("", document.metadata.name)]
+    if len(chosen) != 1:
+        names = ", ".join(document.metadata.name for document in documents)
+        raise UsageError(f"{mapping} declares {names}; choose one of them with --source")
+    return compile_source(chosen[0])
+
+
+def show_mapping_notes(records: FileRecords, with_problems: bool = False) -> None:
+    """Say what a mapping skipped, and which of its paths found nothing, because a misspelt path is not an error."""
+    if with_problems:
+        for word, count in records.unknown.most_common(_SHOWN):
+            note(plain(f"unknown: {word} ({count})"))
+        for code, count in records.refused.most_common(_SHOWN):
+            note(plain(f"rejected: {code} ({count}), first {records.first[code]}"))
+    if records.skipped:
+        note(f"{records.skipped} of {records.total} records gave no event: they are tombstones, or are filtered out")
+    unmatched = records.unmatched_paths()
+    if unmatched:
+        more = f" and {len(unmatched) - _SHOWN} more" if len(unmatched) > _SHOWN else ""
+        note(plain(f"no record has a value for {', '.join(unmatched[:_SHOWN])}{more}"))
+
+
+def suggest(
+    file: Annotated[Path, typer.Argument(help="Sample records as JSON or CSV; - = standard input.")],
+    name: Annotated[str, typer.Option(help="Name of the source. Default: derived from the file name.")] = "",
+    tenant: Annotated[str, typer.Option(help="Tenant that owns the jobs.")] = "default",
+    encoding: Annotated[str, typer.Option(help="Encoding of a CSV file that is not Unicode, such as cp1252.")] = "",
+) -> None:
+    """Print a Source document inferred from sample records, with comments where it is unsure.
+
+    Example: finality sources suggest events.ndjson
+    """
+    typer.echo(suggest_for_file(file, name, tenant, encoding), nl=False)
+
+
+def preset(name: Annotated[str, typer.Argument(help="The preset to print. Default: list them all.")] = "") -> None:
+    """Print a ready-made Source document for Celery, Prefect, Debezium or AWS EventBridge.
+
+    Example: finality sources preset celery
+    """
+    if name:
+        typer.echo(preset_text(name), nl=False)
+        return
+    for one in preset_names():
+        typer.echo(f"{one}\n  {preset_text(one).splitlines()[0].removeprefix('# ')}")

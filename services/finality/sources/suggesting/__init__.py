@@ -1,0 +1,1 @@
+"""Infers a Source document from sample records, for `finality sources suggest`."""

@@ -1,0 +1,86 @@
+"""Internal. Finds the times among the columns, with their format and their role in a run."""
+
+from __future__ import annotations
+
+import re
+from typing import NamedTuple
+
+from finality.core.errors import Rejected
+from finality.sources.declared.shape import Take
+from finality.sources.declared.times import time_reader
+from finality.sources.suggesting.columns import Column, quoted
+
+__all__ = ["Clock", "find_clocks"]
+
+_DATES = ("%Y-%m-%d", "%Y/%m/%d", "%d.%m.%Y", "%d/%m/%Y", "%m/%d/%Y", "%d-%m-%Y", "%m-%d-%Y", "%d/%m/%y", "%m/%d/%y")
+_NAMED_DATES = ("%d.%m.%y", "%d %b %Y", "%d-%b-%Y", "%d-%b-%y", "%b %d, %Y", "%b %d %Y", "%a, %d %b %Y")
+_TIMES = (" %H:%M:%S", " %H:%M:%S.%f", " %H:%M", " %I:%M:%S %p", " %I:%M %p", " %H:%M:%S %z", "T%H:%M", "T%H:%M%z", "")
+_PATTERNS = (*(date + time for date in (*_DATES, *_NAMED_DATES) for time in _TIMES), "%Y%m%d%H%M%S", "%Y%m%dT%H%M%S%z")
+_ROLES = {
+    "startedAt": "start|began|begin",
+    "endedAt": "^end|end(ed)?(at|on|time|date|ts|ms)?$|finish|stop|complet",
+    "createdAt": "creat|submit|queued",
+    "scheduledAt": "schedul",
+}
+_TIME_NAME = re.compile("|".join((*_ROLES.values(), "time|date|when|occurred|updat|epoch|^t$|ts(ms|us|ns)?$|at$")))
+_DATE_LIKE = re.compile(r".*[0-9].*[-/.: ].*[0-9]|(?:19|20)[0-9]{6}T?[0-9]{6}Z?")
+_EVENT_TIMES = ("at", "ts", "timestamp", "time", "eventtime", "occurredat", "occurred", "updatedat")
+
+
+class Clock(NamedTuple):
+    """A column of times. formats: those that fit all samples; "" needs no format, and several are ambiguous."""
+
+    column: Column
+    formats: tuple[str, ...]
+    needs_zone: bool
+
+    def value(self, is_revision: bool = False) -> str:
+        """The value in the document, with a comment if the format is ambiguous."""
+        path = quoted(self.column.path)
+        if len(self.formats) > 1:
+            choices = " or ".join(f'{{from: {path}, format: "{one}"}}' for one in self.formats)
+            return f"{path}  # CHECK: day and month are ambiguous, so records are rejected until you write {choices}."
+        if self.formats[0] or is_revision:
+            return f"{{from: {path}, format: {quoted(self.formats[0] or 'auto')}}}"
+        return path
+
+    def times(self) -> dict[int, int]:
+        """Nanoseconds by sample, for putting the samples in order."""
+        read = time_reader(Take(format=self.formats[0]), "at", "UTC")
+        return {row: int(read(value, [])[0] or 0) for row, value in self.column.values.items()}
+
+
+def _fit(column: Column, pattern: str) -> tuple[bool, bool]:
+    """Whether all values are times in this format, and whether any lacks a zone."""
+    read, unknown = time_reader(Take(format=pattern), "at", ""), list[str]()
+    try:
+        stamps = [read(value, unknown)[0] for value in column.values.values()]
+    except Rejected:
+        return False, False
+    return any(stamps) or bool(unknown), bool(unknown)
+
+
+def _clock(column: Column) -> Clock | None:
+    is_text = any(
+        _DATE_LIKE.fullmatch(text[:40]) and not text.replace(".", "", 1)[:11].isdigit() for text in column.texts
+    )
+    if not is_text and not _TIME_NAME.search(column.name):
+        return None
+    fits, needs_zone = _fit(column, "")
+    if fits:
+        return Clock(column, ("",), needs_zone)
+    found = {pattern: zone for pattern in _PATTERNS for fits, zone in (_fit(column, pattern),) if fits}
+    return Clock(column, tuple(found), any(found.values())) if found else None
+
+
+def find_clocks(columns: list[Column]) -> tuple[dict[str, Clock], list[Clock]]:
+    """The clock for each field that has one, and all clocks."""
+    clocks = [clock for column in columns if (clock := _clock(column))]
+    ranked = sorted(clocks, key=lambda one: (one.column.name not in _EVENT_TIMES, -len(one.column.values)))
+    fields: dict[str, Clock] = {}
+    for clock in ranked:
+        role = next((role for role, words in _ROLES.items() if re.search(words, clock.column.name)), "at")
+        fields.setdefault(role, clock)
+    if list(fields) == ["createdAt"]:
+        fields = {"at": fields["createdAt"]}  # In a log of changes, this is when the record was created.
+    return fields, clocks

@@ -1,0 +1,73 @@
+"""Internal. Sample records as columns: every path that leads to a string, number or boolean, with its values."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+from finality.sources.declared.paths import scalar_text
+from finality.sources.declared.tables import plain_name
+
+__all__ = ["Column", "columns_of", "lists_in", "quoted"]
+
+_MAX_COLUMNS = 500
+_MAX_DEPTH = 5
+_PLAIN_STEP = re.compile(r"""[^.\[\]"'{}$][^.\[\]"'{}]*""")
+_PLAIN_YAML = re.compile(r"(?!(?:y|n|yes|no|on|off|true|false|null)$)[a-z_$][a-z0-9_./-]*", re.IGNORECASE | re.ASCII)
+
+
+class Column(NamedTuple):
+    """One path. name: its last step without case or separators. values: by the index of the sample."""
+
+    path: str
+    name: str
+    values: dict[int, Any]
+
+    @property
+    def texts(self) -> list[str]:
+        """The distinct values as text, in the order of their first appearance."""
+        return list(dict.fromkeys(scalar_text(value) or "" for value in self.values.values()))
+
+    def text(self, row: int) -> str:
+        """The value in one sample, or "" if it has none."""
+        return scalar_text(self.values.get(row)) or ""
+
+
+def quoted(text: str) -> str:
+    """A printable text as a YAML scalar."""
+    return text if _PLAIN_YAML.fullmatch(text) else json.dumps(text, ensure_ascii=False)
+
+
+def _members(box: dict[str, Any], prefix: str = "", depth: int = 0) -> Iterator[tuple[str, str, Any]]:
+    for name, value in box.items():
+        if not name.isprintable() or '"' in name or len(prefix) + len(name) > 200:
+            continue
+        path = f"{prefix}.{name}".removeprefix(".") if _PLAIN_STEP.fullmatch(name) else f'{prefix}["{name}"]'
+        if type(value) is not dict:
+            yield path, name, value
+        elif depth < _MAX_DEPTH:
+            yield from _members(value, path, depth + 1)
+
+
+def columns_of(samples: Sequence[dict[str, Any]]) -> list[Column]:
+    """The columns, in the order of their first appearance."""
+    found: dict[str, Column] = {}
+    for row, sample in enumerate(samples):
+        for path, name, value in _members(sample):
+            if scalar_text(value) and (path in found or len(found) < _MAX_COLUMNS):
+                if path not in found:
+                    found[path] = Column(path, plain_name(name.rpartition(".")[2]), {})
+                found[path].values[row] = value
+    return list(found.values())
+
+
+def lists_in(samples: Sequence[dict[str, Any]]) -> dict[str, list[dict[str, Any]]]:
+    """The objects in each list of the samples, by the list's path."""
+    found: dict[str, list[dict[str, Any]]] = {}
+    for sample in samples:
+        for path, _, value in _members(sample):
+            if type(value) is list and (path in found or len(found) < _MAX_COLUMNS):
+                found.setdefault(path, []).extend(item for item in value if type(item) is dict)
+    return {path: items for path, items in found.items() if items}

@@ -1,0 +1,166 @@
+"""Internal. Chooses a column for each field of an event, and writes the lines of the spec."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from itertools import pairwise
+from typing import Any
+
+from finality.core.event import ENDED
+from finality.sources.suggesting.clocks import Clock, find_clocks
+from finality.sources.suggesting.columns import Column, columns_of, quoted
+from finality.sources.suggesting.statuses import Status, find_status
+
+__all__ = ["Guess"]
+
+_IDS = ("runid", "jobrunid", "executionid", "runuuid", "buildid", "taskid", "jobid", "workflowid", "batchid", "id")
+_WEAK_IDS = ("uuid", "guid", "run", "job", "task", "key", "number", "name")
+_NOT_RUNS = re.compile("event|message|msg|user|tenant|account|customer|trace|span|parent|org|host|worker")
+_TEXTS = {
+    "name": ("jobname", "name", "taskname", "pipelinename", "workflowname", "runname", "pipeline", "workflow", "job"),
+    "message": ("errormessage", "error", "exception", "errortext", "failurereason", "message", "msg", "reason"),
+    "url": ("url", "link", "logurl", "weburl", "htmlurl", "runpageurl"),
+}
+_ATTEMPTS = {"attempt": 0, "attemptnumber": 0, "attempts": 0, "trynumber": 0, "try": 0, "retries": 1, "retrycount": 1}
+_PRIVATE = re.compile("secret|token|password|passwd|credential|auth|key|email")
+_NUMBER = re.compile(r"-?(?:0|[1-9][0-9]*)(?:[.,][0-9]+)?(?:[eE][-+]?[0-9]+)?")
+_MAX_METRICS, _MAX_LABELS = 16, 8
+
+
+class Guess:
+    """What some samples suggest. `id` and `status` are None if no column looks like them."""
+
+    def __init__(self, samples: Sequence[dict[str, Any]]) -> None:
+        self._count = len(samples)
+        self._free = columns_of(samples)
+        self.status: Status | None = find_status(self._free, self._count)
+        self._take(*(self.status.columns if self.status else ()))
+        self._clocks, clocks = find_clocks(self._free)
+        self._take(*(clock.column for clock in clocks))
+        self._ids = sorted((one for one in self._free if self._id_rank(one)), key=self._id_rank, reverse=True)
+        self.id = self._ids[0] if self._ids else None
+        self._take(*self._ids[:1])
+
+    def _take(self, *columns: Column) -> None:
+        taken = {column.path for column in columns}
+        self._free = [column for column in self._free if column.path not in taken]
+
+    def _id_rank(self, column: Column) -> float:
+        """A run's id is in most samples. One that appears several times, as its status changes, ranks higher."""
+        whole = re.sub(r"[^a-z]", "", column.path.lower())
+        name = next((name for name in _IDS[:-1] if whole.endswith(name)), column.name)
+        if name in _IDS and not (name == "id" and _NOT_RUNS.search(whole)):
+            rank = 30 - _IDS.index(name)
+        elif name.endswith(("id", "arn")) and not _NOT_RUNS.search(whole):
+            rank = 18
+        elif name in _WEAK_IDS:
+            rank = 10 - _WEAK_IDS.index(name)
+        else:
+            return 0
+        repeats = 1 < len(column.texts) < len(column.values)
+        return (rank + 4 * repeats * (name not in _IDS)) * len(column.values) / self._count
+
+    def lines(self, is_csv: bool) -> list[str]:
+        """The fields of the spec, as YAML without indentation. Requires `id`."""
+        assert self.id is not None
+        others = ", ".join(column.path for column in self._ids[1:4] if column.name not in _WEAK_IDS)
+        doubt = f"  # CHECK: this must identify one run. Other candidates: {others}." if others else ""
+        doubt = doubt or ("  # CHECK: this must identify one run." if self.id.name in _WEAK_IDS else "")
+        lines = [f"id: {quoted(self.id.path)}{doubt}", *self._texts(), *self._times()]
+        lines += self.status.lines if self.status else ["# CHECK: no field looks like a status. Add phase: PATH."]
+        attempt = self._attempt()
+        return lines + attempt + self._boxes(is_csv) + self._life(bool(attempt))
+
+    def _texts(self) -> list[str]:
+        lines = []
+        for field, names in _TEXTS.items():
+            found = [one for name in names for one in self._free if one.name == name and not _is_number(one)]
+            if field == "message":
+                found += [one for one in self._free if one.path.startswith("error.") and not _is_number(one)]
+            if found:
+                self._take(found[0])
+                lines.append(f"{field}: {quoted(found[0].path)}")
+                if field == "name":
+                    lines.append(
+                        f"series: {quoted(found[0].path)}  # CHECK: all runs of one job must share this value."
+                    )
+        return lines
+
+    def _times(self) -> list[str]:
+        clocks = self._clocks
+        lines = [f"{field}: {clock.value()}" for field, clock in clocks.items()]
+        if "at" not in clocks:
+            steps = [clocks[field] for field in ("endedAt", "startedAt", "createdAt") if field in clocks]
+            paths = ", ".join(quoted(clock.column.path) for clock in steps if clock.formats == steps[0].formats)
+            if not steps:
+                lines.append(
+                    "at: $timestamp  # CHECK: no field looks like a time. This is the Kafka record's timestamp."
+                )
+            elif len(steps[0].formats) == 1 and steps[0].formats[0]:
+                lines.insert(0, f"at: {{from: [{paths}], format: {quoted(steps[0].formats[0])}}}")
+            else:
+                lines.insert(0, f"at: [{paths}]")
+        if any(clock.needs_zone for clock in clocks.values()):
+            lines.append("zone: UTC  # CHECK: the times have no zone. Name the one they are in, such as Europe/Berlin.")
+        return lines
+
+    def _attempt(self) -> list[str]:
+        """Only a number that every record has is safe, because an attempt outranks all records without one."""
+        for column in self._free:
+            if column.name in _ATTEMPTS and all(re.fullmatch("[0-9]{1,5}", text) for text in column.texts):
+                if len(column.values) < self._count:
+                    continue
+                self._take(column)
+                path = quoted(column.path)
+                from_zero = _ATTEMPTS[column.name] or "0" in column.texts
+                return [f"attempt: {{from: {path}, add: 1}}" if from_zero else f"attempt: {path}"]
+        return []
+
+    def _boxes(self, is_csv: bool) -> list[str]:
+        free = [one for one in self._free if not one.name.endswith("id") and not _PRIVATE.search(one.name)]
+        numbers = [one for one in free if _is_number(one)][:_MAX_METRICS]
+        few = max(5, self._count // 10)
+        words = [one for one in free if not _is_number(one) and len(one.texts) <= few and max(map(len, one.texts)) < 64]
+        lines = []
+        for box, columns in (("metrics", numbers), ("labels", words[:_MAX_LABELS])):
+            entries: dict[str, str] = {}
+            for column in columns:
+                name = re.sub(r"[^A-Za-z0-9]+", "_", column.path).strip("_")[:60]
+                if name:
+                    entries.setdefault(name, f"  {quoted(name)}: {quoted(column.path)}")
+            lines += [f"{box}:", *entries.values()] if entries else []
+        if is_csv and any("," in text for column in numbers for text in column.texts):
+            lines.append(
+                '# csv: {decimal: ","}  # CHECK: uncomment this line if the commas in numbers are decimal commas.'
+            )
+        return lines
+
+    def _life(self, has_attempts: bool) -> list[str]:
+        """What the order of one run's statuses shows: that failed runs start again, and when an attempt starts."""
+        clock: Clock | None = self._clocks.get("at")
+        if clock is None or self.status is None or self.id is None or len(clock.formats) > 1:
+            return []
+        times, phases = clock.times(), self.status.phases
+        rows = sorted({(self.id.text(row), time, phases.get(row, "")) for row, time in times.items()})
+        steps = {(one[2], following[2]) for one, following in pairwise(rows) if one[0] == following[0]}
+        lines = []
+        if not has_attempts and any(one in ENDED and following not in ("", *ENDED) for one, following in steps):
+            lines.append("# Runs start again after they ended, so the latest record wins.")
+            lines.append(f"revision: {clock.value(is_revision=True)}")
+        column = self.status.columns[0]
+        words = dict.fromkeys(column.text(row) for row, phase in phases.items() if phase == "RUNNING")
+        starts_once = not steps & {("RUNNING", "RUNNING"), ("PAUSED", "RUNNING")}
+        if words and starts_once and "startedAt" not in self._clocks and all(map(str.isprintable, words)):
+            lines += [
+                "types:",
+                "  # CHECK: each of these records starts an attempt. Remove types if a running job repeats its status.",
+                f"  - where: {{{quoted(column.path)}: [{', '.join(map(quoted, words))}]}}",
+                f"    startedAt: {clock.value()}",
+                "  - {}",
+            ]
+        return lines
+
+
+def _is_number(column: Column) -> bool:
+    return all(_NUMBER.fullmatch(text) for text in column.texts)

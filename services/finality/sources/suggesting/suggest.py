@@ -1,0 +1,165 @@
+"""Internal. Writes a Source document for sample records. Every guess that could be wrong gets a `CHECK` comment."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from itertools import islice
+from pathlib import Path
+from typing import Any
+
+import orjson
+
+from finality.core.errors import Rejected, UsageError
+from finality.sources.base import Reading
+from finality.sources.declared.decoded import as_json
+from finality.sources.declared.document import load_source_documents
+from finality.sources.declared.exports import read_export
+from finality.sources.declared.mapping import compile_source, unframed
+from finality.sources.declared.presets import preset_names, preset_text
+from finality.sources.declared.shape import Csv, Spec
+from finality.sources.declared.tables import Table
+from finality.sources.reading.other_forms import shown_path
+from finality.sources.reading.payload import json_value
+from finality.sources.registry import SOURCES, build, detect
+from finality.sources.suggesting.columns import columns_of, lists_in, quoted
+from finality.sources.suggesting.fields import Guess
+
+__all__ = ["MAX_SAMPLES", "name_from", "suggest_for_file", "suggest_source"]
+
+MAX_SAMPLES = 1_000
+_MAX_BYTES = 16 << 20
+
+
+def name_from(text: str) -> str:
+    """A valid source name made from the name of a file or a topic."""
+    name = re.sub(r"[^a-z0-9]+", "-", text.lower())[:50].strip("-") or "my-jobs"
+    return f"my-{name}" if any(kind.name == name for kind in SOURCES) else name
+
+
+def suggest_for_file(path: Path, name: str = "", tenant: str = "default", encoding: str = "") -> str:
+    """The document for the first records of a JSON or CSV file. Raises `UsageError` or `DependencyError`."""
+    try:
+        table = Table(Spec(csv=Csv(encoding=encoding)))
+    except ValueError as error:
+        raise UsageError(f"--encoding {error}") from None
+    readings: list[Reading] = []
+    size = 0
+    for reading in islice(read_export(path, table), MAX_SAMPLES):
+        readings.append(reading)
+        size += len(reading.value)
+        if size > _MAX_BYTES:
+            break
+    is_csv = any(reading.headers for reading in readings)
+    records: list[object] = []
+    problem = ""
+    for reading in readings:
+        try:
+            records += table.records(reading.value, reading.headers) if is_csv else [json_value(reading.value)]
+        except Rejected as error:
+            if error.code == "NOT_UTF8" and is_csv:
+                raise UsageError(
+                    f"{shown_path(path)} is not UTF-8; name its encoding, such as --encoding cp1252"
+                ) from None
+            problem = problem or f" ({reading.where[-60:]}: {error.detail})"
+    name = name or name_from(path.name.partition(".")[0])
+    try:
+        text = suggest_source(records, name, tenant, record_format="csv" if is_csv else "json")
+    except NoSuggestion as error:
+        raise UsageError(f"{shown_path(path)}: {error}{problem}"[:300]) from None
+    if encoding and is_csv:
+        text = text.replace('# csv: {decimal: ","}  # CHECK: uncomment this line', '# CHECK: add decimal: "," to csv')
+        text += f"  csv: {{encoding: {quoted(encoding)}}}\n"
+    return text
+
+
+class NoSuggestion(UsageError):
+    """The samples do not look like job events."""
+
+
+def suggest_source(
+    records: Iterable[object],
+    name: str = "my-jobs",
+    tenant: str = "default",
+    topics: Sequence[str] = (),
+    record_format: str = "json",
+) -> str:
+    """A valid Source document as YAML. records: JSON bytes, or values that are already decoded; at most `MAX_SAMPLES`
+    are used, and tombstones and broken ones are skipped. Raises `UsageError` if they have no field like an id."""
+    samples = _objects(records)
+    if not samples:
+        raise NoSuggestion("no sample is a JSON object or a CSV row; provide records that describe job runs")
+    identity = f"metadata: {{name: {quoted(name)}, tenant: {quoted(tenant)}}}"
+    reading = [f"topics: [{', '.join(map(quoted, topics))}]" if topics else "topics: []  # Add the topics to read."]
+    reading.append(f"format: {record_format}")
+    if preset := _preset_for(samples):
+        text = re.sub(r"(?m)^metadata: .*$", lambda _: identity, preset_text(preset))
+        text = re.sub(r"(?m)^  topics: .*$", lambda _: "\n".join(f"  {line}" for line in reading), text)
+        text = f"# The samples match the preset {preset}.\n{text}"
+    else:
+        lines = reading + (_builtin_for(samples) or _inferred(samples, record_format == "csv"))
+        head = ["# Inferred from samples. Review the lines marked CHECK.", "apiVersion: finality.dev/v1alpha1"]
+        text = "\n".join([*head, "kind: Source", identity, "spec:", *(f"  {line}" for line in lines), ""])
+    load_source_documents(text, "the suggested document")
+    return text
+
+
+def _objects(records: Iterable[object]) -> list[dict[str, Any]]:
+    found: list[dict[str, Any]] = []
+    for record in islice(records, MAX_SAMPLES):
+        try:
+            value = json_value(unframed(record)) if isinstance(record, bytes) else as_json(record)
+        except Rejected:
+            continue
+        found += [one for one in (value if type(value) is list else [value]) if type(one) is dict]
+    return found[:MAX_SAMPLES]
+
+
+def _preset_for(samples: list[dict[str, Any]]) -> str:
+    """The preset that reads a known phase from some samples, and has no problem with most of the others."""
+    for name in preset_names():
+        source = compile_source(load_source_documents(preset_text(name), name)[0])
+        good = bad = 0
+        for sample in samples:
+            try:
+                mapped = source.map_decoded(sample, (), None, -1)
+            except Rejected:
+                bad += 1
+            else:
+                bad += bool(mapped.unknown)
+                good += bool(mapped.events and not mapped.unknown)
+        if good > bad:
+            return name
+    return ""
+
+
+def _builtin_for(samples: list[dict[str, Any]]) -> list[str]:
+    sources, known = build().values(), Counter[str]()
+    for sample in samples:
+        try:
+            source = detect(orjson.dumps(sample), (), sources)
+        except orjson.JSONEncodeError:
+            continue
+        known.update([source.name] if source else [])
+    return [f"builtin: {name}" for name, count in known.most_common(1) if count * 2 > len(samples)]
+
+
+def _inferred(samples: list[dict[str, Any]], is_csv: bool) -> list[str]:
+    lines = []
+    if all(one.keys() == {"schema", "payload"} for one in samples):
+        samples = [one["payload"] for one in samples if type(one["payload"]) is dict] or samples
+        lines.append("unwrap: payload")
+    if all(one.keys() >= {"op", "after", "source"} for one in samples):
+        samples = [{"after": one["after"], "ts_ms": one.get("ts_ms")} for one in samples if one["after"]] or samples
+        lines.append("where: {op: [c, u, r]}  # Debezium's inserts, updates and snapshot rows.")
+    guess = Guess(samples)
+    if guess.id is None or guess.status is None:
+        for path, items in lists_in(samples).items():
+            inner = Guess(items[:MAX_SAMPLES])
+            if inner.id is not None and inner.status is not None:
+                return [*lines, f"each: {quoted(path)}", *inner.lines(is_csv)]
+    if guess.id is None:
+        names = ", ".join(column.path[:30] for column in columns_of(samples)[:4]) or "none"
+        raise NoSuggestion(f"no field looks like a run's id (found: {names}); see docs/sources/MAPPING.md to write one")
+    return lines + guess.lines(is_csv)
