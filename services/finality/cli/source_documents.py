@@ -13,7 +13,7 @@ from finality.sources.declared.document import SourceError, load_source_document
 from finality.sources.declared.mapping import Declared, compile_source
 from finality.sources.declared.presets import preset_names, preset_text
 from finality.sources.files import FileRecords
-from finality.sources.suggesting.suggest import suggest_for_file
+from finality.sources.suggesting.suggest import name_from, suggest_for_file, suggest_source
 
 __all__ = ["MappingFile", "declared_source", "preset", "show_mapping_notes", "suggest"]
 
@@ -60,8 +60,12 @@ def show_mapping_notes(records: FileRecords, with_problems: bool = False) -> Non
 
 
 def suggest(
-    file: Annotated[Path, typer.Argument(help="Sample records as JSON or CSV; - = standard input.")],
-    name: Annotated[str, typer.Option(help="Name of the source. Default: derived from the file name.")] = "",
+    ctx: typer.Context,
+    file: Annotated[Path | None, typer.Argument(help="Sample records as JSON or CSV; - = standard input.")] = None,
+    topic: Annotated[str, typer.Option(help="Sample the newest records of this Kafka topic instead of a file.")] = "",
+    cluster: Annotated[str, typer.Option(help="The configured Kafka cluster that has the topic.")] = "",
+    registry: Annotated[str, typer.Option(help="The configured schema registry that decodes the topic.")] = "",
+    name: Annotated[str, typer.Option(help="Name of the source. Default: derived from the file or topic.")] = "",
     tenant: Annotated[str, typer.Option(help="Tenant that owns the jobs.")] = "default",
     encoding: Annotated[str, typer.Option(help="Encoding of a CSV file that is not Unicode, such as cp1252.")] = "",
 ) -> None:
@@ -69,7 +73,19 @@ def suggest(
 
     Example: finality sources suggest events.ndjson
     """
-    typer.echo(suggest_for_file(file, name, tenant, encoding), nl=False)
+    if (file is None) == (not topic):
+        raise UsageError("specify either a file of sample records or --topic")
+    if file is not None:
+        if cluster or registry:
+            raise UsageError("--cluster and --registry apply only to --topic; remove them to read a file")
+        typer.echo(suggest_for_file(file, name, tenant, encoding), nl=False)
+        return
+    from finality.cli.context import context_of
+    from finality.topics.samples import sample_topic
+
+    sample = sample_topic(context_of(ctx), topic, cluster, registry)
+    name = name or name_from(topic)
+    typer.echo(suggest_source(sample.records, name, tenant, [topic], sample.format, cluster, sample.registry), nl=False)
 
 
 def preset(name: Annotated[str, typer.Argument(help="The preset to print. Default: list them all.")] = "") -> None:

@@ -84,6 +84,8 @@ def suggest_source(
     tenant: str = "default",
     topics: Sequence[str] = (),
     record_format: str = "json",
+    cluster: str = "",
+    registry: str = "",
 ) -> str:
     """A valid Source document as YAML. records: JSON bytes, or values that are already decoded; at most `MAX_SAMPLES`
     are used, and tombstones and broken ones are skipped. Raises `UsageError` if they have no field like an id."""
@@ -93,6 +95,7 @@ def suggest_source(
     identity = f"metadata: {{name: {quoted(name)}, tenant: {quoted(tenant)}}}"
     reading = [f"topics: [{', '.join(map(quoted, topics))}]" if topics else "topics: []  # Add the topics to read."]
     reading.append(f"format: {record_format}")
+    reading += [f"{key}: {quoted(value)}" for key, value in (("cluster", cluster), ("registry", registry)) if value]
     if preset := _preset_for(samples):
         text = re.sub(r"(?m)^metadata: .*$", lambda _: identity, preset_text(preset))
         text = re.sub(r"(?m)^  topics: .*$", lambda _: "\n".join(f"  {line}" for line in reading), text)
