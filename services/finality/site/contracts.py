@@ -81,7 +81,7 @@ def read_all(paths: Sequence[Path]) -> list[FileContract]:
         if isinstance(text, Fault):
             found.append(FileContract(path, None, [text]))
             continue
-        for contract, faults in load_contracts(text, str(path)):
+        for contract, faults in load_contracts(text, str(path), skip_kind="Source"):
             if contract is not None:
                 faults = [*faults, *_misspelt(contract, text, path), *_placed(faults_alone(contract), text, path)]
                 name = (contract.tenant, contract.name)
@@ -95,6 +95,8 @@ def read_all(paths: Sequence[Path]) -> list[FileContract]:
                 first.setdefault(name, str(path))
             is_sound = all(fault.warning for fault in faults)
             found.append(FileContract(path, contract if is_sound else None, faults))
+    if paths and not found:
+        raise UsageError(f"{paths[0]} has only Source documents; use it with --mapping or 'finality sources apply'")
     return found
 
 

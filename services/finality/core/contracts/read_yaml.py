@@ -69,9 +69,12 @@ def load_contract(text: str, where: str, parser: Any = None) -> ReadContract:
     return found[0] if len(found) == 1 else (None, [fault for _, faults in found for fault in faults])
 
 
-def load_contracts(text: str, where: str, parser: Any = None) -> list[ReadContract]:
-    """The contracts in a YAML text of one or several documents; at least one row. Arguments as for `load_contract`."""
-    return _read(text, where, parser, single=False)
+def load_contracts(text: str, where: str, parser: Any = None, skip_kind: str = "") -> list[ReadContract]:
+    """The contracts in a YAML text of one or several documents; at least one row. Arguments as for `load_contract`.
+
+    skip_kind: documents of this kind are left out, so there may be no row.
+    """
+    return _read(text, where, parser, single=False, skip_kind=skip_kind)
 
 
 def load_other(text: str, where: str, kind: type[T]) -> tuple[T | None, list[Fault]]:
@@ -90,9 +93,10 @@ def load_other(text: str, where: str, kind: type[T]) -> tuple[T | None, list[Fau
     return None if faults else found, _placed(faults, where, reader.odd_space)
 
 
-def _read(text: str, where: str, parser: Any, single: bool) -> list[ReadContract]:
+def _read(text: str, where: str, parser: Any, single: bool, skip_kind: str = "") -> list[ReadContract]:
     reader = _Reader()
     found: list[ReadContract] = []
+    has_skipped = False
     try:
         events = reader.open(text, parser or fastest_parser(), MAX_DOCUMENT if single else MAX_FILE)
         while reader.begin():
@@ -101,10 +105,12 @@ def _read(text: str, where: str, parser: Any, single: bool) -> list[ReadContract
                 raise reader.refusal(
                     reader.first_line, "is followed by a second document", "use a file for each contract"
                 )
-            if tree is not None or not found:  # behind the last '---' there may be nothing
+            if skip_kind and isinstance(tree, dict) and tree.get("kind") == skip_kind:
+                has_skipped = True
+            elif tree is not None or not (found or has_skipped):  # behind the last '---' there may be nothing
                 found.append(_compiled(tree, reader, where))
             reader = _Reader(events, text)
-        if not found:
+        if not (found or has_skipped):
             raise reader.refusal(1, "is empty", "write a contract: apiVersion, kind, metadata, spec")
     except _Refused:
         found.append((None, _placed(reader.faults, where)))
