@@ -4,6 +4,7 @@ jobs at the real API."""
 from __future__ import annotations
 
 import re
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -17,6 +18,7 @@ from finality.runtime.telemetry.serve_pages import Address
 from support.api.api_case import ApiCase, model_events
 from support.api.gate_case import GateCase
 from support.api.recurring_jobs import served_series
+from support.api.rerun_chain import RerunChain
 from support.histories.borg_history import sample_events
 from support.web.dashboard_server import DashboardServer
 from support.web.visits import visited
@@ -35,6 +37,12 @@ def test_a_visit_finds_what_is_wrong() -> None:
         said = " ".join(visited("bad", server.address))
     words = ["request: https", "too wide", "sideways", "image-alt", "TrustedHTML", "violates"]
     assert [word for word in words if word not in said] == []
+
+
+def test_an_operator_follows_a_chain_reruns_a_job_and_approves_a_request(tmp_path: Path) -> None:
+    with DashboardServer() as server, closing(RerunChain(tmp_path)) as chain:
+        server.control({"answers": chain.answers() | {"/jobs": {"jobs": [], "next": None}}})
+        assert visited("reruns", server.address) == []
 
 
 def test_an_engineer_on_call_finds_and_handles_a_failure(tmp_path: Path) -> None:

@@ -257,9 +257,35 @@ def zones(browser: Browser, base: str) -> list[str]:
     return found
 
 
+def reruns(browser: Browser, base: str) -> list[str]:
+    """An operator sees a chain, reruns its job, and approves a request. The server has the answers of `RerunChain`."""
+    found = []
+    for width, scheme, _ in SCREENS:
+        visitor = Visitor(browser, base, width, scheme)
+        page = visitor.page
+        for job, word, sent in (("7f3c", "Rerun", "rerun-job"), ("91ab", "Approve", "approved")):
+            visitor.open(f"/jobs/acme/kubernetes/prod/job/{job}")
+            expect(page.locator("#reruns tbody tr")).to_have_count(2 if word == "Rerun" else 0)
+            visitor.look()
+            page.route("**/api/v1/{approvals/*,jobs/**/rerun}", lambda route: route.fulfill(status=204))
+            page.get_by_role("button", name=f"{word}…").click()
+            with page.expect_request(lambda asked: asked.method != "GET") as request:
+                page.locator("dialog").get_by_role("button", name=word).click()
+            assert sent in request.value.post_data_json.values()
+            expect(page.locator("dialog")).to_have_count(0)
+        visitor.open("/")
+        expect(page.locator("#approvals")).to_contain_text("rerun-job")
+        visitor.look()
+        found += visitor.wrong
+    return found
+
+
 VISITS: dict[str, Callable[[Browser, str], list[str]]] = {
     visit.__name__: visit
-    for visit in (usual, empty, doubtful, strange, bad, keyboard, live, trouble, filters, zones, crowd, on_call, whole)
+    for visit in (
+        *(usual, empty, doubtful, strange, bad, keyboard, live, trouble, filters, zones),
+        *(reruns, crowd, on_call, whole),
+    )
 }
 
 

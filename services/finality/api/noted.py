@@ -9,7 +9,8 @@ from finality.core.notes import Notes
 from finality.site.promises.acknowledgements import Acknowledgement, acknowledgements_in
 from finality.site.promises.decisions import DECISION, FLEET, Decision, FleetState, decisions_in
 from finality.site.promises.expected_runs import Decided, decided_in
-from finality.site.promises.orders import ORDER, Done, orders_in
+from finality.site.promises.known_actions import KnownActions, actions_in
+from finality.site.promises.orders import APPROVAL, ORDER, Done, orders_in
 from finality.topics.catalog import KIND, Catalog, catalog_of
 
 __all__ = ["Noted"]
@@ -20,6 +21,7 @@ class Noted:
 
     listing: alerts and silences. timetables: how far runs that are expected were decided. fleets: how those stand that
     are scaled, by SITE/NAME; decisions: of seven days, the newest first. sources: the applied Source documents.
+    approvals: the action requests that need or needed approval, by ID and newest first.
     """
 
     def __init__(self) -> None:
@@ -27,6 +29,8 @@ class Noted:
         self.acknowledgements: Mapping[str, Acknowledgement] = {}
         self.timetables: Mapping[str, Decided] = {}
         self._orders: Mapping[str, list[tuple[str, Done]]] = {}
+        self.approvals: Mapping[str, Done] = {}
+        self.actions: KnownActions | None = None
         self.fleets: Mapping[str, FleetState] = {}
         self.decisions: Sequence[tuple[str, int, Decision]] = ()
         self.sources = Catalog((), ())
@@ -40,13 +44,17 @@ class Noted:
         self.timetables = decided_in(notes, now)
         if notes.changes_of(KIND) != self._seen_sources:
             self.sources, self._seen_sources = catalog_of(notes, (), now), notes.changes_of(KIND)
-        orders, decisions = notes.changes_of(ORDER), notes.changes_of(DECISION)  # there may be many of them
+        self.actions = actions_in(notes, now)
+        orders = notes.changes_of(ORDER) + notes.changes_of(APPROVAL)
+        decisions = notes.changes_of(DECISION)  # There may be many of both.
         if decisions != self._seen[1]:
             self.fleets = notes.all(FLEET, FleetState, now)
             self.decisions = decisions_in(notes, now)
         if orders != self._seen[0]:
             found: dict[str, list[tuple[str, Done]]] = {}
-            for ident, done in orders_in(notes, now).items():
+            recorded = orders_in(notes, now)
+            self.approvals = {ident: done for ident, done in recorded.items() if done.approval is not None}
+            for ident, done in recorded.items():
                 found.setdefault(done.job, []).append((ident, done))
             self._orders = found
         self._seen = (orders, decisions)

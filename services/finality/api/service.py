@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from finality.api.change_feed import ChangeFeed
 from finality.api.http.app import build_app
-from finality.api.http.given import Given
+from finality.api.http.given import Given, Say, read_only
 from finality.api.http.limits import VERIFY_S
 from finality.api.http.serve import Server
 from finality.api.noted import Noted
@@ -40,6 +40,7 @@ from finality.site.fork import takeovers_of
 from finality.site.jobs import history_of
 from finality.site.lag import lag_of
 from finality.site.open_site import open_site
+from finality.site.promises.reruns import rerun_job
 from finality.site.roles import statuses_of
 from finality.sources.event_rules import RuleSettings
 from finality.topics.located import ExistingTopics
@@ -52,13 +53,14 @@ _TAKEOVERS_S = 60.0  # between two looks: each reads what both sites have behind
 _WINDOW_S = 120  # of the share of met contracts, as a metric
 _KINDS = 1_000  # of contracts that it names
 _SOON_S = 0.5  # A list of series does not wait longer for the schedules in the contracts.
+_RERUN_S = 20.0  # The dashboard waits 30 s for an answer.
 _PATIENCE_S = 2.0  # for brokers, when a request waits
 
 
 class ApiOptions(NamedTuple):
     """listen: where. noted: see `Given`. cert, key: PEM files for TLS, "" = none. file: of the index, None = a
     temporary one. drills: the reports of earlier drills. more: further routes. closed: called at the end.
-    figures: the metrics of the further routes."""
+    figures: the metrics of the further routes. say: see `Given`."""
 
     listen: Address
     noted: Noted
@@ -69,6 +71,7 @@ class ApiOptions(NamedTuple):
     more: Sequence[Any] = ()
     closed: Callable[[], None] = lambda: None
     figures: Callable[[], list[Figure]] = list
+    say: Say = read_only
 
 
 class ApiService:
@@ -105,6 +108,8 @@ class ApiService:
             ticks=self._ticks,
             fleets=context.fleets,
             rules=RuleSettings(context.redact, context.sources),
+            rerun=lambda command: rerun_job(self._index.opened(), command, _RERUN_S),
+            say=options.say,
             takeovers=KeptAnswer("takeovers", self._read_takeovers, self._pool, _TAKEOVERS_S),
             letters=KeptAnswer("dead letters", self._read_letters, self._pool, 10),
         )

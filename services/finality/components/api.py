@@ -44,7 +44,7 @@ def build(launch: Launch) -> ApiService:
         ]
         drills = partial(past_drills, launch.drills or REPORTS)
         options = ApiOptions(
-            address, gate.noted, launch.cert, launch.key, None, drills, more, gate.close, buckets.figures
+            address, gate.noted, launch.cert, launch.key, None, drills, more, gate.close, buckets.figures, gate.say
         )
         service = ApiService(context, shared.site, gate, options, shared)
     except BaseException:

@@ -261,6 +261,8 @@ def _by_path(jobs: list[Job], **other: Any) -> Mapping[str, Any]:
         return "/jobs/" + "/".join(part.replace(".", "%2E") if part in (".", "..") else part for part in key.split("/"))
 
     return {
+        "/actions": [],
+        "/approvals": [],
         "/session": {"name": "local", "role": "admin", "tenants": None},
         "/jobs": JobPage(jobs=jobs, next="older" if len(jobs) > 30 else None),
         "/silences": [],

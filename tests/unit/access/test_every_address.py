@@ -29,6 +29,7 @@ OPEN_TO_ALL = {("post", "/api/v1/session"), ("delete", "/api/v1/session")}
 FOR_OPERATORS = {("put", "/api/v1/contracts"), ("get", "/api/v1/dead-letters"), ("post", "/api/v1/events/{source}")}
 FOR_OPERATORS |= {("post", "/api/v1/silences"), ("delete", "/api/v1/silences/{ident}")}
 FOR_OPERATORS |= {(method, "/api/v1/job-alerts/{ident}/acknowledgement") for method in ("put", "delete")}
+FOR_OPERATORS |= {("post", "/api/v1/jobs/{key}/rerun"), ("put", "/api/v1/approvals/{ident}")}
 ENDLESS = "/api/v1/events/stream"
 JOB = "acme/canonical/nightly/training/churn-0309"
 
@@ -46,6 +47,7 @@ class Door(NamedTuple):
         place = path.replace("{key}", self.job.replace("%", "%25")).replace("{source}", "canonical")
         bodies = {"/api/v1/contracts": {"text": str(CONTRACT)}, "/api/v1/events/{source}": {"job": self.job}}
         bodies["/api/v1/silences"] = {"tenant": "acme", "contract": "c", "reason": "r", "minutes": 1}
+        bodies["/api/v1/approvals/{ident}"] = {"decision": "approved"}
         sent = {"authorization": f"Bearer {text}"} if text else {}
         body = None if method == "get" else bodies.get(path, {})
         return self.client.request(method, place, json=body, headers=sent | headers)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from contextlib import closing
 from types import SimpleNamespace
@@ -20,6 +21,7 @@ from finality.site.promises.known_actions import KnownAction, KnownActions, acti
 from finality.site.promises.orders import APPROVAL, Approval, Done, decide, orders_in
 from finality.site.promises.reruns import check_answers, rerun_command
 from support.api.order_case import OrderCase, action_of, order_of
+from support.command import faults_of
 from support.contract_documents import contract
 from support.web.order_target import OrderTarget
 
@@ -97,7 +99,8 @@ def test_the_command_line_lists_and_approves(desk: Desk, monkeypatch: pytest.Mon
     assert ask("approve", desk.ident, "--owner", "ann").exit_code == 0
     assert desk.ident not in ask("list", "--waiting").output
     desk.case.run(desk.executor, 1)
-    assert '"by":"ann"' in ask("list", "--json").output.replace(" ", "")
+    listed = json.loads(ask("list", "--json").stdout)
+    assert (listed["orders"][0]["approval"]["by"], faults_of("actions-list", listed)) == ("ann", [])
 
 
 def test_the_executor_publishes_its_actions(desk: Desk) -> None:

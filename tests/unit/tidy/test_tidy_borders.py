@@ -54,6 +54,7 @@ THREADS = {
     "services/finality/alerting/postman.py": "a receiver of alerts may take its time, and nothing else waits for it",
     "services/finality/api/routes/contracts.py": "a lock: one dry run at a time",
     "services/finality/api/routes/exports.py": "a semaphore: few exports at a time",
+    "services/finality/api/routes/actions.py": "a lock: of two decisions about one request, the second is rejected",
     "services/finality/api/routes/job.py": "a lock: one partition is computed again at a time",
     "services/finality/runtime/kept_answers.py": "a question to all sites takes seconds; requests get the last answer",
     "services/finality/api/http/live.py": "the server's own loop: streams wait for news there",

@@ -11,13 +11,21 @@ from litestar.openapi.plugins import JsonRenderPlugin
 from litestar.openapi.spec import Components
 
 from finality.api.access.session_routes import SignIn
-from finality.api.documents import AcknowledgementAsked, ContractText, RehearsalAsked, SilenceAsked
+from finality.api.documents import (
+    AcknowledgementAsked,
+    ApprovalAsked,
+    ContractText,
+    RehearsalAsked,
+    RerunAsked,
+    SilenceAsked,
+)
 from finality.api.http.given import Given
 from finality.api.http.key_paths import KeyPaths
 from finality.api.http.limits import BODY
 from finality.api.http.problems import HANDLERS
 from finality.api.http.visitors import doorkeeper
 from finality.api.http.ways_in import SCHEMES, VISITORS
+from finality.api.routes.actions import approval_routes, rerun_routes
 from finality.api.routes.contracts import contract_routes
 from finality.api.routes.drills import drill_routes
 from finality.api.routes.expected import expected_routes
@@ -41,7 +49,7 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = ()) -> KeyPath
     """The API. more: further route handlers or routers, such as the dashboard's."""
     about_jobs = (series_routes, jobs_routes, job_routes, export_routes, stream_routes, summary_routes)
     parts = (*about_jobs, site_routes, drill_routes, contract_routes, expected_routes, scaling_routes)
-    handlers = [handler for part in parts for handler in part(given)]
+    handlers = [handler for part in (*parts, rerun_routes, approval_routes) for handler in part(given)]
     app = KeyPaths(
         [Router(ROOT, route_handlers=handlers, guards=[doorkeeper(access)]), *page_routes(), *more],
         exception_handlers=HANDLERS,
@@ -62,7 +70,7 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = ()) -> KeyPath
     )
     schemas = app.openapi_schema.components.schemas
     # Litestar leaves out that these forbid unknown members.
-    for kind in (AcknowledgementAsked, ContractText, RehearsalAsked, SignIn, SilenceAsked):
+    for kind in (AcknowledgementAsked, ApprovalAsked, ContractText, RehearsalAsked, RerunAsked, SignIn, SilenceAsked):
         if kind.__name__ in schemas:
             schemas[kind.__name__].additional_properties = False
     return app

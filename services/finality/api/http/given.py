@@ -8,6 +8,8 @@ from typing import Any, NamedTuple
 from finality.api.http.live import Changes
 from finality.api.noted import Noted
 from finality.core.contracts.contract import Contract, Fault
+from finality.core.errors import UsageError
+from finality.core.log.commands import CommandRecord
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.dead_letter import Letter
 from finality.index.read_index import IndexReader
@@ -15,7 +17,14 @@ from finality.options import FleetOptions
 from finality.site.contracts import Applied
 from finality.sources.event_rules import RuleSettings
 
-__all__ = ["Given"]
+__all__ = ["Given", "Say", "read_only"]
+
+Say = Callable[[str, str, dict[str, Any] | None, int], None]
+
+
+def read_only(*_: object) -> None:
+    """The default for a function that changes something."""
+    raise UsageError("this API is read-only; use the command line")
 
 
 class Given(NamedTuple):
@@ -27,6 +36,7 @@ class Given(NamedTuple):
     `takeovers_of` has them. letters: the newest first, each with its source's topic. noted: what others say of jobs.
     ticks: the site's log time goes on by itself. fleets: of the configuration.
     contracts_soon: like `contracts`, but gives up quickly; None if `contracts` never waits. rules: for dry runs.
+    rerun: sends the command `rerun` and waits for its result. say: writes a note, as `Gate.say` does.
     """
 
     site: str
@@ -45,3 +55,5 @@ class Given(NamedTuple):
     fleets: Mapping[str, FleetOptions]
     contracts_soon: Callable[[], list[Applied]] | None = None
     rules: RuleSettings = RuleSettings()
+    rerun: Callable[[CommandRecord], None] = read_only
+    say: Say = read_only

@@ -1,9 +1,10 @@
 // One run: its name, error and link first, then its timeline and requirements, and the proof last.
 
-import { alertActions, alertList, isAbout, silencesPath } from './shared/alerts.js'
+import { alertActions, alertList, isAbout, isOperator, silencesPath } from './shared/alerts.js'
 import { ask, askAll, contractPath, keyIn, partsOf, pathOf, query, Refused, seriesPath } from './shared/api.js'
 import { element, facts, heading, notice, section, table, users } from './shared/elements.js'
 import { origin } from './shared/job_rows.js'
+import { approvalList, isWaiting, rerunActions, rerunButton, rerunTable } from './shared/reruns.js'
 import { actionList, result } from './shared/result.js'
 import { run } from './shared/run.js'
 import { badge, isProblem } from './shared/states.js'
@@ -19,6 +20,7 @@ let checked = null // the result of Verify, or that it is running
 
 heading(id, origin({ key, display_name: id }))
 
+const known = (part) => (part instanceof Refused ? [] : part)
 const entries = (number) => plural(number, 'entry', 'entries')
 const subject = (state) => ({ tenant, contract: state.contract[0], group: state.group })
 
@@ -111,13 +113,15 @@ async function verify() {
   page.redraw()
 }
 
-function draw({ state, history, orders, family, alerts, silences, session }) {
-  const known = (part) => (part instanceof Refused ? [] : part)
+function draw({ state, history, orders, family, alerts, silences, session, reruns, actions }) {
+  const waiting = known(orders).filter(isWaiting)
   const told = isProblem(state.state) ? alertList(known(alerts).filter((alert) => isAbout(alert, subject(state))), known(silences), session) : null
   heading(state.display_name, origin(state))
   return [
-    result(state), about(state),
+    result(state, rerunButton(key, known(actions).filter((action) => action.tenant === tenant))), about(state),
+    waiting.length ? section('approvals', 'Waiting for approval', approvalList(waiting, session)) : null,
     told ? section('alerts', 'Alerts', told) : null,
+    known(reruns).length ? section('reruns', 'Reruns', rerunTable(reruns)) : null,
     section('history', 'Timeline', history instanceof Refused ? notice('The full history is unavailable', history.detail) : null,
       timeline(state, known(history)), family.jobs?.length ? children(family) : null),
     known(orders).length ? section('orders', 'Actions', actionList(orders.map((order) => ({ order })))) : null,
@@ -129,8 +133,14 @@ async function load() {
   const [state, history, orders, family, alerts, session] = await askAll(...['contract-state', 'history', 'orders'].map((part) => `${path}/${part}`),
     `/jobs${query({ parent: key, order: 'time', limit: CHILDREN })}`, '/job-alerts', '/session')
   if (state instanceof Refused) throw state
-  const [silences] = isProblem(state.state) ? await askAll(silencesPath(subject(state))) : [[]]
-  return { state, history, orders, family, alerts, silences, session }
+  const askIf = async (isNeeded, part) => (isNeeded ? ask(part).catch((error) => (error instanceof Refused && error.status !== 401 ? [] : Promise.reject(error))) : [])
+  const [silences, reruns, actions] = await Promise.all([
+    askIf(isProblem(state.state), silencesPath(subject(state))),
+    askIf(state.reruns.length || known(orders).some((order) => order.requested_by), `${path}/reruns`),
+    askIf(state.final && isOperator(session) && !state.marks.includes('RERUN'), '/actions'),
+  ])
+  return { state, history, orders, family, alerts, silences, session, reruns, actions }
 }
 
-const page = run({ load, draw, concerns: (job) => job.key === key || job.parent === key, actions: { verify, ...alertActions(() => page.reload()) } })
+const reload = () => page.reload()
+const page = run({ load, draw, concerns: (job) => job.key === key || job.parent === key || job.marks?.includes('RERUN'), actions: { verify, ...alertActions(reload), ...rerunActions(reload) } })

@@ -5,6 +5,7 @@ import { ask, askAll, pathOf, query, Refused, seriesPath } from './shared/api.js
 import { strip, trend } from './shared/charts.js'
 import { element, notice, section, table, users } from './shared/elements.js'
 import { cause, jobTable } from './shared/job_rows.js'
+import { approvalList, rerunActions } from './shared/reruns.js'
 import { run } from './shared/run.js'
 import { badge, isProblem, legend, seriesBadge, STATUSES } from './shared/states.js'
 import { count, duration, none, percent, plural, relative, seconds } from './shared/words.js'
@@ -106,6 +107,10 @@ const alertPart = ({ alerts, silences, session }) => (alerts.length || silences.
       : null)
   : null)
 
+const approvalPart = ({ approvals, session }) => (approvals.length
+  ? section('approvals', `${plural(approvals.length, 'action')} waiting for approval`, approvalList(approvals.slice(0, ALERTS), session, true))
+  : null)
+
 function otherPart({ others, list }) {
   if (!others.length || filters.text || filters.status || filters.tenant) return null
   const isBad = others.every((job) => isProblem(job.state) && isRecent(job))
@@ -139,17 +144,17 @@ function draw(data) {
     const [system, words] = health(data)
     return [system === 'failed' ? notice(words, element('a', { href: '/sites' }, 'see the sites')) : null, welcome(data)]
   }
-  return [head(data), notices, hasSeries ? [toolbar(data), seriesPart(data)] : null, alertPart(data), otherPart(data)]
+  return [head(data), notices, approvalPart(data), hasSeries ? [toolbar(data), seriesPart(data)] : null, alertPart(data), otherPart(data)]
 }
 
 async function load() {
-  const [list, summary, alerts, silences, session, unmet] =
-    await askAll(`/series${query({ ...filters, cursor })}`, '/summary', '/job-alerts', '/silences', '/session', `${OTHERS}&unmet=true`)
+  const [list, summary, alerts, silences, session, unmet, approvals] =
+    await askAll(`/series${query({ ...filters, cursor })}`, '/summary', '/job-alerts', '/silences', '/session', `${OTHERS}&unmet=true`, '/approvals')
   for (const part of [list, unmet]) if (part instanceof Refused) throw part
   const recent = unmet.jobs.filter(isRecent)
   const others = recent.length ? recent : (await ask(OTHERS)).jobs
   const trouble = alerts instanceof Refused ? alerts : null
-  return { list, summary, session, others, trouble, alerts: trouble ? [] : alerts, silences: silences instanceof Refused ? [] : silences }
+  return { list, summary, session, others, trouble, approvals: approvals instanceof Refused ? [] : approvals, alerts: trouble ? [] : alerts, silences: silences instanceof Refused ? [] : silences }
 }
 
-const page = run({ load, draw, actions: alertActions(() => page.reload()) })
+const page = run({ load, draw, actions: { ...alertActions(() => page.reload()), ...rerunActions(() => page.reload()) } })

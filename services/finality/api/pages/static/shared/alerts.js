@@ -21,8 +21,9 @@ export const isAbout = (alert, { tenant, contract, group }) =>
 /** Whether the visitor may acknowledge and silence. */
 export const isOperator = (session) => ['operator', 'admin'].includes(session.role)
 
-const button = (action, label, data) => element('button', { type: 'button', class: 'quiet', 'data-do': action, 'data-with': encodeURIComponent(JSON.stringify(data)) }, label)
-const dataOf = (pressed) => JSON.parse(decodeURIComponent(pressed.dataset.with))
+/** A button for one of the page's actions. `dataOf` gives its data back. */
+export const button = (action, label, data) => element('button', { type: 'button', class: 'quiet', 'data-do': action, 'data-with': encodeURIComponent(JSON.stringify(data)) }, label)
+export const dataOf = (pressed) => JSON.parse(decodeURIComponent(pressed.dataset.with))
 
 /** The button that silences a series, or a whole contract if `series` is empty. */
 export const silenceButton = ({ tenant, contract, series }) => button('silence', 'Silence…', series ? { tenant, series } : { tenant, contract })
@@ -57,7 +58,7 @@ export const alertList = (alerts, silences, session) => (alerts.length || silenc
 export const silencesPath = ({ tenant, contract, group }) => `/silences${query({ tenant, contract, series: group })}`
 
 /** A modal dialog. `send` gets the form's values; the dialog shows its error, or closes. */
-function dialog(title, fields, submit, send, done) {
+export function dialog(title, fields, submit, send, done) {
   const said = element('p', { class: 'said', role: 'alert' })
   const [confirm, cancel] = [element('button', { type: 'submit' }, submit), element('button', { type: 'button', class: 'quiet' }, 'Cancel')]
   const form = element('form', {}, element('h2', { id: 'dialog-title' }, title), fields, said, element('div', { class: 'buttons' }, confirm, cancel))
@@ -82,7 +83,7 @@ function dialog(title, fields, submit, send, done) {
   made.showModal()
 }
 
-const field = (name, label, control, attributes, ...parts) =>
+export const field = (name, label, control, attributes, ...parts) =>
   element('p', {}, element('label', { for: name }, label), element(control, { id: name, name, ...attributes }, parts))
 const acknowledgement = (pressed) => `/job-alerts/${encodeURIComponent(dataOf(pressed))}/acknowledgement`
 

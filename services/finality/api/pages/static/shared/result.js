@@ -11,6 +11,7 @@ const ACTION_STATES = {
   failed: 'failed',
   expired: 'expired before it could start',
   'in doubt': 'may or may not have run',
+  'awaiting approval': 'has not started',
 }
 
 /** A link to the run in its own system. Anything but a plain HTTP or HTTPS URL is shown as text. */
@@ -42,11 +43,15 @@ export function result(job, ...more) {
     buttons.length ? element('div', { class: 'buttons' }, buttons) : null)
 }
 
+const decision = ({ decision: word, by, at, comment }) => (word === 'pending' ? 'Not approved'
+  : [word === 'approved' ? 'Approved by ' : 'Rejected by ', users(by), ', ', time(at), comment ? [': ', users(comment)] : null])
+
 /** Action requests. rows: each with an `order`, and with the key of its `job` if that should be linked. */
 export const actionList = (rows) => element('ol', { class: 'timeline card' }, rows.map(({ job, order }) =>
-  element('li', { 'data-key': `order ${order.id}`, class: { done: 'succeeded', begun: 'running', 'in doubt': 'unproven' }[order.state] ?? 'failed' },
+  element('li', { 'data-key': `order ${order.id}`, class: { done: 'succeeded', begun: 'running', 'in doubt': 'unproven', 'awaiting approval': 'overdue' }[order.state] ?? 'failed' },
     element('div', { class: 'when' }, time(order.begun)),
     element('div', {}, element('strong', {}, element('code', {}, users(order.action)), ` ${ACTION_STATES[order.state]}`),
       order.tries > 1 ? ` after ${count(order.tries)} tries` : '', job ? [' · ', element('a', { href: pathOf(job) }, 'View the run')] : null,
+      order.approval ? element('span', { class: 'place' }, decision(order.approval)) : null,
       element('dl', { class: 'pairs' }, [['Request', order.request], ['Response', order.answer]].filter(([, text]) => text)
         .map(([term, text]) => [element('dt', {}, term), element('dd', {}, element('code', {}, users(text)))]))))))

@@ -23,7 +23,7 @@ function unmetList(entry, omitsPhase = false) {
 }
 
 /** What one entry adds, as {state, title, more, at}. Without `at`, only the time at which it was recorded is known. */
-function stepOf({ kind, entry }, phaseBefore, isRetried) {
+function stepOf({ kind, entry }, phaseBefore, isRetried, isNewAttempt) {
   const [state, title] = entry.reason === 'NEVER_BEGAN' ? ['missed', 'Declared missed'] : ENDINGS[entry.outcome] ?? ['running', entry.outcome]
   const hasFailed = entry.phase === 'FAILED' && state !== 'missed'
   const failure = isRetried && entry.attempts ? `Attempt ${entry.attempts} failed` : 'Failed'
@@ -33,17 +33,18 @@ function stepOf({ kind, entry }, phaseBefore, isRetried) {
     case 'outcome':
       return ending
     case 'amendment':
-      if (entry.class === 'evidence') return { title: 'Later events added details' }
+      if (entry.class === 'evidence' && !isNewAttempt) return { title: 'Later events added details' }
       if (entry.phase === 'RUNNING') return null // The step for the new attempt says enough.
       return { ...ending, title: [ending.title, element('span', { class: 'tag' }, 'Amends the earlier outcome')] }
     case 'command':
-      return { title: ['Action ', element('code', {}, users(entry.action)), ` requested (${entry.attempt} of ${entry.budget})`] }
+      return { title: ['Action ', element('code', {}, users(entry.action)), entry.requested_by ? [' requested by ', users(entry.requested_by)] : ` requested (${entry.attempt} of ${entry.budget})`] }
     case 'control':
+      if (entry.op === 'rerun') return null // Its action request says who asked.
       return { title: ['An operator ran ', element('code', {}, users(entry.op))] }
     case 'beyond-memory':
       return { title: 'An event arrived too late to change the outcome' }
     case 'delta':
-      if (hasFailed) return phaseBefore === 'FAILED' ? null : { state: 'failed', title: failure, at: iso(entry.end), more: message }
+      if (hasFailed) return phaseBefore === 'FAILED' && !isNewAttempt ? null : { state: 'failed', title: failure, at: iso(entry.end), more: message }
       if (entry.class === 'due') return { state: 'overdue', title: 'Requirements became overdue', more: unmetList(entry) }
       return entry.phase === phaseBefore || (entry.phase === 'RUNNING' && entry.start) ? null : { title: `Reported ${entry.phase || 'no phase'}` }
     default:
@@ -57,16 +58,17 @@ export function timeline(state, history) {
   if (state.slot) steps.push({ title: 'Scheduled', at: state.slot })
   const starts = [state.slot, state.started, ...history.map((row) => iso(row.entry.start))].map(Date.parse)
   if (state.created && !starts.some((at) => Math.abs(at - Date.parse(state.created)) < 1000)) steps.push({ title: 'Created', at: state.created })
-  let [start, phase] = ['', '']
+  let [start, phase, reruns] = ['', '', 0]
   for (const row of history) {
     const { entry } = row
     if (entry.start && entry.start !== start) {
       start = entry.start
       steps.push({ state: 'running', title: state.attempts > 1 && entry.attempts ? `Attempt ${entry.attempts} started` : 'Started', at: iso(start) })
     }
-    const step = stepOf(row, phase, state.attempts > 1)
+    const step = stepOf(row, phase, state.attempts > 1, entry.reruns?.length > reruns)
     if (step) steps.push({ ...step, recorded: row.time })
     phase = entry.phase ?? phase
+    reruns = entry.reruns?.length ?? reruns
   }
   if (!history.length) steps.push(...[['Started', state.started], ['Ended', state.ended]].filter(([, at]) => at).map(([title, at]) => ({ title, at })))
   return element('ol', { class: 'timeline card' }, steps.map((step) => element('li', { class: step.state },

@@ -70,6 +70,7 @@ const MARKS = {
   BOUND_MET: 'The job reported more data than Finality keeps for one job.',
   QUARANTINED: 'The job is quarantined, and gets no outcome until it is released.',
   CLOSED: 'An operator closed this job before its result was known.',
+  RERUN: 'This job is a rerun. It counts as an attempt of the original job, and has no contract of its own.',
   STALE: 'The job was closed because it sent no event for too long.',
 }
 

@@ -1,0 +1,114 @@
+"""Internal. The routes for reruns and approvals. A caller sees and changes only those of its own tenants."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from threading import Lock
+from typing import Annotated, Any
+
+import msgspec
+from litestar import Request, get, post, put
+from litestar.exceptions import NotFoundException
+from litestar.handlers import HTTPRouteHandler
+from litestar.params import JSONBody, Parameter
+
+from finality.api.documents import ActionRow, ApprovalAsked, Job, OrderRow, RerunAsked
+from finality.api.http.given import Given
+from finality.api.http.problems import may_answer
+from finality.api.http.show_jobs import job_of, order_of
+from finality.api.http.visitors import must_be, visitor_of
+from finality.api.routes.job import Key, visible_job
+from finality.core.event import ORDER_LABEL
+from finality.index.job_query import JobQuery
+from finality.index.read_index import Row
+from finality.site.promises.orders import APPROVAL, APPROVAL_KEPT_NS, decide
+from finality.site.promises.reruns import rerun_command
+
+__all__ = ["approval_routes", "rerun_routes"]
+
+_APPROVALS = 500
+_RECENT = 3  # requests whose rerun is searched for by label
+Ask = Request[Any, Any, Any]
+
+
+def rerun_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+    """`/api/v1/actions`, and the reruns of a job."""
+
+    @get("/actions", summary="List actions", responses=may_answer(), sync_to_thread=False)
+    def actions(request: Ask) -> list[ActionRow]:
+        """Lists the actions that the executor has loaded."""
+        known, visitor = given.noted.actions, visitor_of(request)
+        return [
+            ActionRow(tenant=tenant, name=name, needs_approval=bool(action.approval_s))
+            for tenant, own in sorted(known.tenants.items() if known else ())
+            if visitor.sees(tenant)
+            for name, action in sorted(own.items())
+        ]
+
+    @get("/jobs/{key:str}/reruns", summary="List a job's reruns", responses=may_answer(404), sync_to_thread=True)
+    def reruns(request: Ask, key: Key) -> list[Job]:
+        """Lists the jobs that count as later attempts of this one, oldest first."""
+        job, row = visible_job(given, visitor_of(request), key)
+        return [job_of(found) for found in _reruns(given, job, row)]
+
+    @post(
+        "/jobs/{key:str}/rerun",
+        summary="Rerun a job",
+        responses=may_answer(403, 404, 413),
+        status_code=204,
+        sync_to_thread=True,
+    )
+    def rerun(request: Ask, key: Key, data: JSONBody[RerunAsked]) -> None:
+        """Requests an action for a finished job, and returns when that is certified. Requires the operator role."""
+        visitor = visitor_of(request)
+        must_be(visitor, "operator")
+        job, _ = visible_job(given, visitor, key)
+        given.rerun(rerun_command(job, data.action, visitor.name, given.noted.actions))
+
+    return [actions, reruns, rerun]
+
+
+def approval_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+    """`/api/v1/approvals`."""
+    deciding = Lock()
+
+    @get("/approvals", summary="List requests that wait for approval", responses=may_answer(), sync_to_thread=False)
+    def approvals(request: Ask) -> list[OrderRow]:
+        """Lists the newest 500 action requests that a person can still approve or reject."""
+        visitor, now = visitor_of(request), time.time_ns() // 10**6
+        waiting = [(ident, done) for ident, done in given.noted.approvals.items() if done.is_waiting(now)]
+        return [order_of(ident, done) for ident, done in waiting if visitor.sees(done.tenant)][:_APPROVALS]
+
+    @put(
+        "/approvals/{ident:str}",
+        summary="Approve or reject an action request",
+        responses=may_answer(403, 404, 413),
+        sync_to_thread=True,
+    )
+    def decide_request(
+        request: Ask, ident: Annotated[str, Parameter(max_length=200)], data: JSONBody[ApprovalAsked]
+    ) -> OrderRow:
+        """Records the caller's decision, on which the executor then acts. Requires the operator role."""
+        visitor = visitor_of(request)
+        must_be(visitor, "operator")
+        with deciding:
+            done, now = given.noted.approvals.get(ident), time.time_ns()
+            if done is None or not visitor.sees(done.tenant):
+                raise NotFoundException("no action request with this ID needs approval")
+            decided = decide(done, data.decision == "approved", visitor.name, data.comment, now // 10**6)
+            given.say(APPROVAL, ident, msgspec.to_builtins(decided), now + APPROVAL_KEPT_NS)
+        return order_of(ident, msgspec.structs.replace(done, approval=decided))
+
+    return [approvals, decide_request]
+
+
+def _reruns(given: Given, job: str, row: Row) -> list[Row]:
+    """The entries of a finished job name a rerun only once it has ended, so a running one is found by its label."""
+    found = {key: known for key in row.said.reruns if (known := given.jobs.job(key)) is not None}
+    for ident, done in reversed(given.noted.orders(job)[:_RECENT]):
+        query = JobQuery(tenant=done.tenant, labels=(f"{ORDER_LABEL}={ident}",), outcome="OPEN")
+        for known in given.jobs.page(query, 100)[0]:
+            if not known.said.parent:
+                found.setdefault(known.said.job, known)
+    return list(found.values())
