@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from finality.alerting.http_post import Answer, http_post, receiver_route
 from finality.alerting.news import News
+from finality.alerting.receivers.alertmanager import Alertmanager
 from finality.alerting.receivers.chosen import kind_of
 from finality.alerting.receivers.kind import Verdict
 from finality.alerting.standing import BrokenJob
@@ -18,6 +19,7 @@ from finality.settings import AlertOptions
 __all__ = ["Tried", "try_receivers"]
 
 _TIMEOUT_S = 20.0
+_LASTS_MS = 120_000
 _MARK = "TEST, nothing is wrong: "
 
 
@@ -55,6 +57,12 @@ def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
             options.link,
             _MARK,
         )
+        if isinstance(kind, Alertmanager):  # It notifies nobody of an alert that ends within its `group_wait`.
+            answer = http_post(kind.post(news, opened, _LASTS_MS), _TIMEOUT_S, route)
+            is_taken = kind.verdict(answer) is Verdict.TAKEN
+            yield Tried(known, "opened", is_taken, _shown(answer))
+            yield Tried(known, "resolved", is_taken, "the alert ends in 2 minutes" if is_taken else _shown(answer))
+            continue
         for message in ("opened", "resolved"):
             now = time.time_ns() // 10**6
             if message == "resolved":

@@ -41,7 +41,8 @@ def test_each_receiver_takes_a_test_and_its_end(servers: dict[str, Receiver], tm
     answers = [(row["receiver"], row["message"], row["is_taken"]) for row in done.document["answers"]]
     assert answers == [(f"my-{kind}", message, True) for kind in KINDS for message in ("opened", "resolved")]
     for kind, server in servers.items():
-        assert [word for word, _ in server.told] == ["opened", "resolved"], kind
+        wanted = ["opened"] if kind == "alertmanager" else ["opened", "resolved"]  # Its alert ends by `endsAt`.
+        assert [word for word, _ in server.told] == wanted, kind
         assert "TEST, nothing is wrong: 1 job" in str(server.bodies[0]), kind
 
 

@@ -28,8 +28,8 @@ class Alertmanager:
     def __init__(self, url: str) -> None:
         self.url = url.rstrip("/").removesuffix(_PATH) + _PATH
 
-    def post(self, news: News, now: int) -> Post:
-        """See `Kind`."""
+    def post(self, news: News, now: int, lasts: int = 5 * _MINUTE) -> Post:
+        """See `Kind`. lasts: how long an open alert stays unless it is sent again, in ms."""
         lines = [f"{job.job}: {text_of(job)}" for job in news.jobs]
         labels = {
             "alertname": news.name,
@@ -44,7 +44,7 @@ class Alertmanager:
             "labels": labels,
             "annotations": {"summary": news.title, "description": "\n".join(lines)},
             "startsAt": iso(news.opened),
-            "endsAt": iso(now + 5 * _MINUTE if news.is_open else news.ended),
+            "endsAt": iso(now + lasts if news.is_open else news.ended),
         }
         return Post(self.url, encode([alert | ({"generatorURL": news.link} if news.link else {})]))
 
