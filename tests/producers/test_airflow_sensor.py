@@ -31,7 +31,7 @@ CONTRACT = {
 class Airflow(AirflowHome):
     """With an API that knows no job until `tell`."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, lock: str = "airflow") -> None:
         (folder / "empty").mkdir()
         shutil.copytree(DAGS, folder / "dags")
         manual = (ROOT / "docs" / "CLIENT.md").read_text("utf-8")
@@ -40,7 +40,7 @@ class Airflow(AirflowHome):
         self.api = ServedApi(folder / "empty", (), contract=CONTRACT)
         connection = {"conn_type": "http", "host": self.api.url, "password": TOKEN}
         transport = {"type": "file", "log_file_path": str(folder / "events.ndjson"), "append": True}
-        super().__init__(folder, transport, AIRFLOW_CONN_FINALITY_DEFAULT=json.dumps(connection))
+        super().__init__(folder, transport, lock=lock, AIRFLOW_CONN_FINALITY_DEFAULT=json.dumps(connection))
 
     def waits(self) -> None:
         """Wait until both tasks have told their end, and a sensor asks in vain."""

@@ -15,8 +15,7 @@ from functools import lru_cache
 from typing import Any
 
 import msgspec
-from airflow.sdk import BaseHook, BaseSensorOperator
-from airflow.sdk.exceptions import AirflowException, AirflowFailException
+from airflow.sdk import BaseSensorOperator
 from airflow.triggers.base import BaseTrigger, TriggerEvent
 
 from finality.api.documents import ContractState
@@ -24,6 +23,15 @@ from finality.client.errors import Refused, Unavailable
 from finality.client.finality import Finality
 from finality.core.errors import UsageError
 from finality.core.job_key import job_key
+
+try:
+    from airflow.sdk import BaseHook
+except ImportError:  # Airflow 3.0
+    from airflow.hooks.base import BaseHook
+try:
+    from airflow.sdk.exceptions import AirflowException, AirflowFailException
+except ImportError:  # Airflow 3.0 and 3.1
+    from airflow.exceptions import AirflowException, AirflowFailException
 
 __all__ = ["ContractSensor", "ContractTrigger", "lineage_key"]
 
@@ -102,7 +110,7 @@ class ContractTrigger(BaseTrigger):  # type: ignore[misc]
     async def run(self) -> AsyncIterator[Any]:
         """One event: the state that the job ended in, or why the API does not say it."""
         try:
-            client = _client(self.url, None if self.url else await BaseHook.aget_connection(self.conn_id))
+            client = _client(self.url, None if self.url else await _connection(self.conn_id))
             while True:
                 pause = self.every
                 try:
@@ -137,6 +145,14 @@ def lineage_key(
         return job_key(tenant, "openlineage", instance, "run", run)
     place = f"[{map_index}]" if map_index >= 0 else ""
     return job_key(tenant, "openlineage", instance, "task", f"{run}/{task_id}{place}")
+
+
+async def _connection(conn_id: str) -> Any:
+    if hasattr(BaseHook, "aget_connection"):
+        return await BaseHook.aget_connection(conn_id)
+    from asgiref.sync import sync_to_async  # Airflow 3.0 reaches its supervisor only from such a thread.
+
+    return await sync_to_async(BaseHook.get_connection)(conn_id)
 
 
 def _client(url: str, connection: Any) -> Finality:

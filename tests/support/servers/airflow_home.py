@@ -22,16 +22,19 @@ PATIENCE_S = 600.0
 
 
 class AirflowHome:
-    """Its DAGs are files in `folder/dags`. transport: where its OpenLineage events go. port: of its API, 0 = any."""
+    """Its DAGs are files in `folder/dags`. transport: where its OpenLineage events go. port: of its API, 0 = any.
+    lock: the name of its environment."""
 
-    def __init__(self, folder: Path, transport: Mapping[str, object], port: int = 0, **more: str) -> None:
+    def __init__(
+        self, folder: Path, transport: Mapping[str, object], port: int = 0, lock: str = "airflow", **more: str
+    ) -> None:
         self.folder = folder
         self.running: list[Running] = []
         port = port or choose_ports(1)[0]
         self.url = f"http://127.0.0.1:{port}"
         self._variables = {
             **clean_variables(),
-            "PATH": f"{programs_of('airflow')}{os.pathsep}{os.environ['PATH']}",
+            "PATH": f"{programs_of(lock)}{os.pathsep}{os.environ['PATH']}",
             "PYTHONPATH": str(PACKAGE.parent),
             "AIRFLOW_HOME": str(folder),
             "AIRFLOW__API__BASE_URL": self.url,
