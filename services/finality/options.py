@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from typing import Annotated, Any, Literal
+from urllib.parse import urlsplit
 
 import msgspec
 
 __all__ = [
+    "CALLBACK_PATH",
     "GITHUB_URL",
     "PAGERDUTY_URL",
     "ActionOptions",
@@ -15,6 +17,7 @@ __all__ = [
     "ArchiveOptions",
     "CollectorOptions",
     "FleetOptions",
+    "GroupOptions",
     "IndexOptions",
     "IssuerOptions",
     "ReceiverOptions",
@@ -27,6 +30,7 @@ __all__ = [
 ]
 
 GITHUB_URL = "https://api.github.com"  # for a collector that specifies no url
+CALLBACK_PATH = "/api/v1/sign-in/callback"
 PAGERDUTY_URL = "https://events.pagerduty.com/v2/enqueue"  # for a receiver that specifies no url
 
 
@@ -130,11 +134,19 @@ class CollectorOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     ca_file: str = ""
 
 
+class GroupOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What the members of a group at the issuer may do. The tenant "*" stands for all tenants."""
+
+    role: Literal["reader", "operator", "admin"]
+    tenants: tuple[str, ...]
+
+
 class IssuerOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """An OpenID Connect issuer. issuer: as its tokens name it, "" = there is none. audience: whom they must be for.
     role_claim, tenants_claim: what in them says who may do what. client_id, client_secret, callback: of this API at the
     issuer, where people sign in there; callback: our address, ending in /api/v1/sign-in/callback. proxy, ca_file: see
-    `outbound/route.py`. targets: URL prefixes that may be requested; () allows every endpoint that the issuer lists."""
+    `outbound/route.py`. targets: URL prefixes that may be requested; () allows every endpoint that the issuer lists.
+    The names of claims may be dotted paths. session: how long a sign-in at the issuer lasts."""
 
     issuer: str = ""
     audience: str = ""
@@ -146,13 +158,25 @@ class IssuerOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     proxy: str = "environment"
     ca_file: str = ""
     targets: tuple[str, ...] = ()
+    groups_claim: str = "groups"
+    groups: dict[str, GroupOptions] = {}
+    name_claim: str = "sub"
+    scopes: Annotated[tuple[str, ...], msgspec.Meta(max_length=32)] = ("openid", "profile")
+    session: str = "12h"
 
 
 class ApiOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Options of the HTTP API. webhooks: secrets by source, or by raw topic."""
+    """Options of the HTTP API. webhooks: secrets by source, or by raw topic.
+    path_prefix: where a proxy publishes the API."""
 
     webhooks: dict[str, tuple[str, ...]] = {}
     oidc: IssuerOptions = IssuerOptions()
+    path_prefix: str = ""
+
+    @property
+    def prefix(self) -> str:
+        """The path prefix without a final slash. By default it is the one in the sign-in callback."""
+        return (self.path_prefix or urlsplit(self.oidc.callback).path.removesuffix(CALLBACK_PATH)).rstrip("/")
 
 
 class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -19,6 +19,7 @@ from finality.api.change_feed import ChangeFeed
 from finality.api.http.app import build_app
 from finality.api.http.given import Given, Say, read_only
 from finality.api.http.limits import VERIFY_S
+from finality.api.http.path_prefix import BelowPrefix
 from finality.api.http.serve import Server
 from finality.api.noted import Noted
 from finality.api.verify_beside import VerifyBeside
@@ -113,7 +114,9 @@ class ApiService:
             takeovers=KeptAnswer("takeovers", self._read_takeovers, self._pool, _TAKEOVERS_S),
             letters=KeptAnswer("dead letters", self._read_letters, self._pool, 10),
         )
-        self._server = Server(build_app(given, access, options.more), options.listen, options.cert, options.key)
+        prefix = context.api.prefix
+        app = build_app(given, access, options.more, prefix)
+        self._server = Server(BelowPrefix(app, prefix) if prefix else app, options.listen, options.cert, options.key)
         scheme = "https" if options.cert else "http"
         self.url = f"{scheme}://{self._server.address}"
         self._index.subscribe(self._feed)

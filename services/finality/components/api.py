@@ -38,7 +38,7 @@ def build(launch: Launch) -> ApiService:
         buckets = RateBuckets(context.tenants)
         more = [
             session_routes(gate),
-            issuer_routes(gate, gate.issuer, context.api.oidc.callback),
+            issuer_routes(gate, gate.issuer, context.api.oidc.callback, context.api.oidc.session),
             intake_routes(context, gate, outbox, buckets),
             alert_routes(gate, gate.noted.listing, gate),
         ]

@@ -10,6 +10,7 @@ from finality.core.contracts.quantity import parse_duration
 from finality.core.errors import UsageError
 from finality.core.names import is_namespace
 from finality.options import (
+    CALLBACK_PATH,
     PAGERDUTY_URL,
     ReceiverOptions,
 )
@@ -27,7 +28,9 @@ _PRIVATE = (".svc", ".local", ".internal", ".lan", ".home.arpa")  # Kubernetes: 
 _SMTP = re.compile(r"smtps?://([\w.%+-]+@)?(?:[\w.-]+|\[[0-9a-f:]+\])(?::([0-9]{1,5}))?/?", re.ASCII)
 _EMAIL = re.compile(r"[\w.%+'-]{1,64}@[\w.-]{1,255}", re.ASCII)
 _MOST_RECIPIENTS = 50
-_CALLBACK = "/api/v1/sign-in/callback"
+_PREFIX = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]{0,62}){0,8}")
+_OWN_PATHS = ("api", "assets", "contracts", "drills", "fleets", "jobs", "series", "sites")
+_LONGEST_SESSION_NS = 30 * 86_400 * 10**9
 _LEAST_SECRET = 16  # characters; a shorter one can be guessed from a delivery that somebody saw
 _LEAST_LAG_S = 2.0  # ingest commits a few times a second, and the watch asks as often
 
@@ -93,8 +96,31 @@ def _check_api(context: Context) -> None:
         raise UsageError(f"{context.path}: api.oidc.audience is missing; set it to this API's identifier at the issuer")
     if oidc.issuer and not is_protected(oidc.issuer):
         raise UsageError(f"{context.path}: api.oidc.issuer must start with https://")
-    if oidc.client_id and not (is_protected(oidc.callback) and oidc.callback.endswith(_CALLBACK)):
-        raise UsageError(f"{context.path}: api.oidc.callback must be this API's URL, https://…{_CALLBACK}")
+    if oidc.client_id and not (is_protected(oidc.callback) and oidc.callback.endswith(CALLBACK_PATH)):
+        raise UsageError(f"{context.path}: api.oidc.callback must be this API's URL, https://…{CALLBACK_PATH}")
+    _check_sign_in(context)
+
+
+def _check_sign_in(context: Context) -> None:
+    oidc, prefix = context.api.oidc, context.api.prefix
+    if "openid" not in oidc.scopes or not all(re.fullmatch(r"[!#-\[\]-~]+", scope) for scope in oidc.scopes):
+        raise UsageError(
+            f'{context.path}: api.oidc.scopes must list single words and "openid", as in ["openid", "groups"]'
+        )
+    try:
+        if not 60 * 10**9 <= parse_duration(oidc.session) <= _LONGEST_SESSION_NS:
+            raise ValueError("is out of range; use 1m to 30d")
+    except ValueError as error:
+        raise UsageError(f"{context.path}: api.oidc.session {oidc.session!r} {error}") from None
+    if not (context.api.path_prefix or oidc.client_id):
+        return
+    if not _PREFIX.fullmatch(prefix) or prefix[1:].partition("/")[0] in _OWN_PATHS:
+        raise UsageError(
+            f"{context.path}: the path prefix {prefix[:80]!r} cannot be used; choose one like /finality that does not "
+            f"start with /{', /'.join(_OWN_PATHS)}"
+        )
+    if oidc.client_id and urlsplit(oidc.callback).path != prefix + CALLBACK_PATH:
+        raise UsageError(f"{context.path}: the path of api.oidc.callback must be {prefix}{CALLBACK_PATH}")
 
 
 def _check_alerts(context: Context) -> None:

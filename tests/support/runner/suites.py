@@ -32,10 +32,13 @@ _STACK = tuple(f"tests/stack/test_stack{part}.py" for part in ("", "_failures", 
 _AIRFLOW = tuple(f"tests/producers/test_{name}.py" for name in ("airflow_actions", "airflow_sensor", "real_clients"))
 SUITES = {
     "airflow": Suite(_AIRFLOW, ("executor/targets", "client/airflow.py", "sources/openlineage.py", "sources/dbt")),
+    "alertmanager": Suite(("tests/systems/alertmanager",), ("alerting/receivers", "alerting/try_receivers.py")),
     "browser": Suite(
         ("tests/monitoring/test_dashboard.py", "tests/monitoring/test_drill_page.py"), ("api/pages", "drills/page")
     ),
     "celery": Suite(("tests/systems/celery",), ("data/presets",)),
+    "keycloak": Suite(("tests/systems/keycloak",), ("api/access", "api/http/path_prefix.py", "api/pages")),
+    "old-airflow": Suite(("tests/systems/old_airflow",), ("client/airflow.py",)),
     "registry": Suite(("tests/systems/registry",), ("topics",)),
     "slurm": Suite(("tests/systems/slurm",), ("collectors", "sources/slurm", "executor/targets")),
     "stack": Suite(_STACK, ("lab/stack", "cli/stack.py")),

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from support.waiting import until
+from support.waiting import PATIENCE_S, until
 
 __all__ = ["Daemons", "free_ports"]
 
@@ -30,7 +30,13 @@ class Daemons:
         self._environment = environment
         self._running: dict[str, subprocess.Popen[bytes]] = {}
 
-    def start(self, name: str, command: Sequence[str | Path], is_ready: Callable[[], object] = lambda: True) -> None:
+    def start(
+        self,
+        name: str,
+        command: Sequence[str | Path],
+        is_ready: Callable[[], object] = lambda: True,
+        patience_s: float = PATIENCE_S,
+    ) -> None:
         """Start a process and wait until it is ready. Fails with its log if it exits first."""
         with (self._folder / f"{name}.out").open("ab") as output:
             process = self._running[name] = subprocess.Popen(
@@ -47,7 +53,7 @@ class Daemons:
             assert process.poll() is None, f"{name} exited with {process.returncode}: {self.log(name)}"
             return is_ready()
 
-        until(has_started, lambda: f"{name} to start: {self.log(name)}")
+        until(has_started, lambda: f"{name} to start: {self.log(name)}", patience_s=patience_s)
 
     def log(self, name: str) -> str:
         """The end of what a process has printed."""

@@ -58,7 +58,7 @@ class LoopbackIssuer:
         asked, token = self._codes.pop(form.get("code", ""), ({}, ""))
         digest = urlsafe_b64encode(sha256(form.get("code_verifier", "").encode()).digest()).rstrip(b"=").decode()
         same = (form.get("client_id"), form.get("redirect_uri"), digest, form.get("grant_type"), login) == (
-            asked.get("client_id"),
+            None,  # Like Okta, it rejects a client that is named both in the header and in the form.
             asked.get("redirect_uri"),
             asked.get("code_challenge"),
             "authorization_code",

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import time
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -14,6 +16,7 @@ from finality.api.access.issuer import Issuer
 from finality.api.access.issuer_routes import ATTEMPT, issuer_routes
 from finality.api.access.session_routes import session_routes
 from finality.api.http.problems import HANDLERS
+from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import IssuerOptions
 from support.api.gate_case import GateCase
 from support.web.issuer import LoopbackIssuer, loopback_issuer
@@ -26,6 +29,7 @@ CLAIMS = {"finality_role": "reader", "finality_tenants": "acme"}
 class Case(NamedTuple):
     there: LoopbackIssuer
     browser: TestClient[Litestar]
+    gate: GateCase
 
 
 @pytest.fixture
@@ -43,7 +47,7 @@ def case() -> Iterator[Case]:
         known = GateCase(issuer)
         app = Litestar([session_routes(known.gate), issuer_routes(known.gate, issuer)], exception_handlers=HANDLERS)
         with TestClient(app, base_url=API) as browser:
-            yield Case(there, browser)
+            yield Case(there, browser, known)
         known.gate.close()
 
 
@@ -95,3 +99,24 @@ def test_markup_in_the_page_asked_for_stays_text(case: Case) -> None:
     answer = case.browser.get(f"{PLACE}/callback", params={"code": code, "state": state})
     assert "<script>" not in answer.text
     assert "&lt;script&gt;alert(1)&lt;/script&gt;; é" in answer.text
+
+
+def test_a_session_outlasts_the_id_token_but_not_a_token_that_was_pasted(case: Case) -> None:
+    soon = int(time.time()) + 300
+    code, state = case.there.let_in(sent_to(case), exp=soon, **CLAIMS)
+    answer = case.browser.get(f"{PLACE}/callback", params={"code": code, "state": state})
+    assert "Max-Age=43200" in answer.headers.get_list("set-cookie")[0]
+    case.gate.now = time.time_ns()
+    pasted = case.browser.post("/api/v1/session", json={"token": case.there.token(exp=soon, **CLAIMS)})
+    assert int(re.findall(r"Max-Age=(\d+)", pasted.headers["set-cookie"])[0]) <= 300
+
+
+def test_the_issuers_error_is_logged_and_not_reported_as_a_missing_role(case: Case, monkeypatch) -> None:
+    logged = []
+    monkeypatch.setattr(SERVICE_LOG, "event", lambda event, text, level: logged.append(text))
+    _, state = case.there.let_in(sent_to(case), **CLAIMS)
+    for given in ({"code": "never-issued"}, {"error": "invalid_scope", "error_description": "no scope groups"}):
+        answer = case.browser.get(f"{PLACE}/callback", params={**given, "state": state})
+        assert "did not complete the sign-in" in answer.json()["detail"]
+    assert "invalid_grant" in logged[0]
+    assert "'invalid_scope': 'no scope groups'" in logged[1]

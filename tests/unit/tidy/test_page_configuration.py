@@ -59,8 +59,8 @@ def shown(default: Any) -> str:
 def path_of(line: str) -> str:
     """The setting that a line of TOML sets."""
     steps = line.partition(" = ")[0].split(".")
-    for table in ("sites", "sources", "receivers", "fleets", "tenants", "collectors", "registries"):
-        if table in steps[:2]:
+    for table in ("sites", "sources", "receivers", "fleets", "tenants", "collectors", "registries", "groups"):
+        if table in steps[: min(3, len(steps) - 2)]:
             place = steps.index(table)
             steps[place + 1] = name_in(table)
     return ".".join(steps)

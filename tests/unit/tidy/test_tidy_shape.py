@@ -11,7 +11,7 @@ from support.tree import PACKAGE, ROOT, files, functions, name_of, python_files,
 MOST_LINES = 400
 MOST_FUNCTION_LINES = 60
 MOST_FILES = 20
-OF_ONE_KIND = {"services/finality/cli", "schemas/cli", "deploy/locks", "docs", "tests/bench"}
+OF_ONE_KIND = {"services/finality/cli", "schemas/cli", "deploy/locks", "docs", "docs/adr", "docs/cli", "tests/bench"}
 EMPTY_NAMES = {"utils", "util", "common", "helpers", "helper", "manager", "managers", "misc", "base_classes"}
 TOP_LEVEL = {"pyproject.toml", "README.md", "LICENSE", "Makefile", "compose.yaml"}
 TOP_FOLDERS = {"services", "schemas", "deploy", "tests", "docs"}

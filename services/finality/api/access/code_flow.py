@@ -21,9 +21,10 @@ from finality.core.errors import DependencyError, Retry
 from finality.outbound.messages import Request, RequestFailed
 from finality.outbound.request import send
 from finality.outbound.route import Route
+from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import IssuerOptions, is_protected
 
-__all__ = ["Attempt", "Endpoints", "People", "exchanged", "is_own_place", "issuer_route", "way_there"]
+__all__ = ["Attempt", "Endpoints", "People", "exchanged", "is_own_place", "issuer_route", "log_refusal", "way_there"]
 
 _TIMEOUT_S = 10.0
 _LARGEST = 1_000_000
@@ -34,6 +35,7 @@ class Endpoints(NamedTuple):
 
     authorization: str
     token: str
+    posts_secret: bool = False  # The token endpoint takes the client secret only in the form.
 
 
 class Attempt(NamedTuple):
@@ -91,7 +93,7 @@ def way_there(options: IssuerOptions, there: Endpoints, attempt: Attempt) -> str
         "response_type": "code",
         "client_id": options.client_id,
         "redirect_uri": options.callback,
-        "scope": "openid profile",
+        "scope": " ".join(options.scopes),
         "state": attempt.state,
         "nonce": attempt.nonce,
         "code_challenge": digest,
@@ -120,14 +122,18 @@ def exchanged(options: IssuerOptions, there: Endpoints, attempt: Attempt, code: 
     if not route.allows(there.token):
         raise DependencyError(f"{there.token} is not on the allow-list; add it to api.oidc.targets")
     headers = {"Accept": "application/json", "Content-Type": "application/x-www-form-urlencoded"}
-    if options.client_secret:
+    if options.client_secret and there.posts_secret:
+        asked["client_secret"] = options.client_secret
+    elif options.client_secret:
+        del asked["client_id"]  # Okta rejects a request that names its client twice.
         pair = f"{quote_plus(options.client_id)}:{quote_plus(options.client_secret)}"
         headers["Authorization"] = f"Basic {b64encode(pair.encode()).decode()}"
     try:
         response = send(Request("POST", there.token, headers, urlencode(asked).encode()), route, _TIMEOUT_S, _LARGEST)
     except RequestFailed as error:
         raise DependencyError(f"the issuer is unreachable: {error}") from None
-    if response.status in (400, 401):
+    if response.status in (400, 401, 403):
+        log_refusal(f"the issuer's token endpoint answered {response.status}: {_error_in(response.body)}")
         return ""
     if not response.is_success:
         raise DependencyError(f"the issuer responded with {response.status}; retry in a moment")
@@ -136,4 +142,20 @@ def exchanged(options: IssuerOptions, there: Endpoints, attempt: Attempt, code: 
     except (ValueError, msgspec.MsgspecError) as error:
         reason = response.body_error or type(error).__name__
         raise DependencyError(f"the issuer's response cannot be read: {reason}") from None
+    if not document.get("id_token"):
+        log_refusal("the issuer sent no ID token; allow the scope openid for this client")
     return str(document.get("id_token", ""))
+
+
+def log_refusal(reason: str) -> None:
+    """Tell the administrator why a sign-in failed. The user sees only a short message."""
+    SERVICE_LOG.event("sign_in_refused", f"a sign-in failed: {reason[:500]}", "warning")
+
+
+def _error_in(body: bytes) -> str:
+    """The error code and description of RFC 6749, section 5.2. Nothing else in the body is logged."""
+    try:
+        document = msgspec.json.decode(body, type=dict[str, object])
+    except (ValueError, RecursionError, msgspec.MsgspecError):
+        return "no error code"
+    return ", ".join(str(document[name]) for name in ("error", "error_description") if name in document)

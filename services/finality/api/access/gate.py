@@ -106,9 +106,10 @@ class Gate:
         visitor = self._by_text(text.strip())
         return visitor if visitor is not None and visitor.may("operator") else None
 
-    def sign_in(self, text: str) -> SignedIn | None:
+    def sign_in(self, text: str, lasts_ns: int = 0) -> SignedIn | None:
         """Begin a session with a token of ours or of the issuer. It ends with the token, or after twelve hours.
 
+        lasts_ns: the session's own length instead, for an ID token that we have just fetched from the issuer.
         Raises `DependencyError` where it cannot be kept.
         """
         now = self._clock.wall_ns()
@@ -124,7 +125,7 @@ class Gate:
                 return None
             visitor = guest.visitor
             tenants = None if visitor.tenants is None else tuple(sorted(visitor.tenants))
-            ends = min(ends, guest.ends)
+            ends = now + lasts_ns if lasts_ns else min(ends, guest.ends)
             session = Session(made.hash, "", str(ends), visitor.name, visitor.role, tenants)
         if visitor is None:
             return None

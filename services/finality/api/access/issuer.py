@@ -9,17 +9,16 @@ Source: OpenID Connect Discovery 1.0, section 4; RFC 7517 (keys); RFC 8725 (what
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from time import monotonic
-from typing import Any, cast, get_args
+from typing import Any
 from urllib.parse import urlsplit
 
 import jwt
 import msgspec
 
-from finality.api.access.code_flow import Attempt, Endpoints, exchanged, issuer_route, way_there
+from finality.api.access.claims import claim_at, visitor_in
+from finality.api.access.code_flow import Attempt, Endpoints, exchanged, issuer_route, log_refusal, way_there
 from finality.api.access.register import Guest
-from finality.api.visitor import Role, Visitor
 from finality.core.errors import DependencyError, Retry
 from finality.outbound.messages import Request, RequestFailed
 from finality.outbound.request import send
@@ -34,7 +33,6 @@ _RENEWED_S = 600.0
 _PAUSE_S = 30.0
 _LEEWAY_S = 30  # between two machines' clocks
 _PUBLIC = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA")
-_ROLES = get_args(Role)  # the least first
 
 
 class Issuer:
@@ -65,25 +63,11 @@ class Issuer:
         """Who comes with this token. None where it is not to be believed: of another issuer, for somebody else, over,
         or without a role. Raises `Retry` where its key is still to be fetched."""
         try:
-            name = str(jwt.get_unverified_header(text).get("kid", ""))
-            key = self._keys.get(name) or (
-                next(iter(self._keys.values())) if not name and len(self._keys) == 1 else None
-            )
-            if key is None:
-                self._ask_again()
-                return None
-            claims = jwt.decode(
-                text,
-                key,
-                algorithms=[key.algorithm_name],
-                audience=[name for name in (self._options.audience, self._options.client_id) if name],
-                issuer=self._options.issuer,
-                leeway=_LEEWAY_S,
-                options={"require": ["exp", "iss", "aud", "sub"]},
-            )
+            claims = self._verified(text)
         except jwt.PyJWTError:
             return None
-        return self._of(claims)
+        visitor = visitor_in(claims, self._options)
+        return None if visitor is None else Guest(visitor, int(claims["exp"]) * 10**9)
 
     @property
     def place(self) -> str:
@@ -96,26 +80,45 @@ class Issuer:
 
     def exchanged(self, attempt: Attempt, code: str) -> str:
         """See `People`. A token of another attempt is refused."""
-        text = exchanged(self._options, self._there, attempt, code)
+        options = self._options
+        text = exchanged(options, self._there, attempt, code)
         try:
-            said = jwt.decode(text, options={"verify_signature": False}).get("nonce")  # `guest` looks at the rest
-        except jwt.PyJWTError:
+            claims = self._verified(text) if text else None
+        except jwt.PyJWTError as error:
+            log_refusal(f"the ID token is not valid ({error}); check api.oidc.issuer, client_id and the clocks")
             return ""
-        return text if said == attempt.nonce else ""
+        if claims is not None and claims.get("nonce") != attempt.nonce:
+            log_refusal("the ID token belongs to another sign-in attempt")
+            return ""
+        if claims is not None and visitor_in(claims, options) is None:
+            log_refusal(
+                f"user {claims['sub']} has no role: {options.role_claim} is {claim_at(claims, options.role_claim)!r}, "
+                f"{options.groups_claim} is {claim_at(claims, options.groups_claim)!r}, and the token has the claims "
+                f"{', '.join(sorted(claims))}"
+            )
+        return text
+
+    def _verified(self, text: str) -> dict[str, Any]:
+        name = str(jwt.get_unverified_header(text).get("kid", ""))
+        key = self._keys.get(name) or (next(iter(self._keys.values())) if not name and len(self._keys) == 1 else None)
+        if key is None:
+            self._ask_again()
+            raise jwt.InvalidTokenError("the issuer does not list its signing key")
+        return jwt.decode(
+            text,
+            key,
+            algorithms=[key.algorithm_name],
+            audience=[name for name in (self._options.audience, self._options.client_id) if name],
+            issuer=self._options.issuer,
+            leeway=_LEEWAY_S,
+            options={"require": ["exp", "iss", "aud", "sub"]},
+        )
 
     def _ask_again(self) -> None:
         """Have the keys fetched, unless they were just now: nobody may have the issuer asked at will."""
         if monotonic() - self._asked_at >= _PAUSE_S or not self._keys:
             self._is_wanted = True
             raise Retry("the issuer's keys are being fetched; retry in a few seconds")
-
-    def _of(self, claims: Mapping[str, Any]) -> Guest | None:
-        roles = [role for role in _ROLES if role in _words(claims.get(self._options.role_claim))]
-        tenants = _words(claims.get(self._options.tenants_claim))
-        if not roles:
-            return None
-        seen = None if "*" in tenants else frozenset(tenants)
-        return Guest(Visitor(str(claims["sub"]), cast(Role, roles[-1]), seen), int(claims["exp"]) * 10**9)
 
     def _fetched(self) -> dict[str, jwt.PyJWK]:
         issuer = self._options.issuer
@@ -124,14 +127,14 @@ class Issuer:
             raise DependencyError(
                 f"the issuer identifies itself as {description.get('issuer')!r}; set api.oidc.issuer to that value"
             )
-        self._there = Endpoints(*(str(description.get(f"{name}_endpoint", "")) for name in Endpoints._fields))
+        methods = description.get("token_endpoint_auth_methods_supported")
+        self._there = Endpoints(
+            str(description.get("authorization_endpoint", "")),
+            str(description.get("token_endpoint", "")),
+            isinstance(methods, list) and "client_secret_post" in methods and "client_secret_basic" not in methods,
+        )
         keys = jwt.PyJWKSet.from_dict(_document(str(description.get("jwks_uri")), self._route))
         return {key.key_id or "": key for key in keys if key.algorithm_name in _PUBLIC and key.public_key_use != "enc"}
-
-
-def _words(claim: Any) -> frozenset[str]:
-    """A claim that holds one word or a list of them."""
-    return frozenset([claim] if isinstance(claim, str) else map(str, claim) if isinstance(claim, list) else ())
 
 
 def _document(address: str, route: Route) -> dict[str, Any]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hmac
 from html import escape
 from typing import Annotated, Any
+from urllib.parse import urlsplit
 
 import msgspec
 from litestar import MediaType, Request, Response, Router, get
@@ -12,11 +13,13 @@ from litestar.datastructures import Cookie
 from litestar.exceptions import PermissionDeniedException
 from litestar.params import FromQuery, QueryParameter
 
-from finality.api.access.code_flow import Attempt, People
+from finality.api.access.code_flow import Attempt, People, is_own_place, log_refusal
 from finality.api.access.gate import Gate
 from finality.api.access.session_routes import cookies_of, is_local
 from finality.api.http.problems import may_answer
 from finality.api.http.ways_in import ANYBODY
+from finality.core.contracts.quantity import parse_duration
+from finality.options import CALLBACK_PATH
 
 __all__ = ["ATTEMPT", "WaysIn", "issuer_routes"]
 
@@ -24,7 +27,7 @@ ATTEMPT = "finality_sign_in"
 _LASTS_S = 600
 _ROOT = "/api/v1/sign-in"
 _PAGE = """<!doctype html><html lang="en"><meta charset="utf-8"><meta http-equiv="refresh" content="0;url={to}">
-<title>Finality</title><p>You are signed in. <a href="{to}">Go on</a></html>"""
+<title>Finality</title><p>You are signed in. <a href="{to}">Continue</a></html>"""
 
 
 class WaysIn(msgspec.Struct):
@@ -33,9 +36,11 @@ class WaysIn(msgspec.Struct):
     issuer: str
 
 
-def issuer_routes(gate: Gate, people: People | None, callback_url: str = "") -> Router:
-    """`/api/v1/sign-in`. callback_url: as configured; if it uses HTTPS, all cookies are `Secure`."""
-    secure = callback_url.startswith("https:")
+def issuer_routes(gate: Gate, people: People | None, callback_url: str = "", session: str = "12h") -> Router:
+    """`/api/v1/sign-in`. callback_url: as configured; if it uses HTTPS, all cookies are `Secure`. session: how
+    long a sign-in lasts."""
+    secure, lasts_ns = callback_url.startswith("https:"), parse_duration(session)
+    home = urlsplit(callback_url).path.removesuffix(CALLBACK_PATH) + "/"
 
     @get("/ways", summary="List sign-in methods", sync_to_thread=False, responses=may_answer(), security=ANYBODY)
     def ways() -> WaysIn:
@@ -43,9 +48,9 @@ def issuer_routes(gate: Gate, people: People | None, callback_url: str = "") -> 
         return WaysIn(people.place if people is not None else "")
 
     @get("/begin", include_in_schema=False, sync_to_thread=False)
-    def begin(request: Request[Any, Any, Any], to: FromQuery[str] = "/") -> Response[None]:
+    def begin(request: Request[Any, Any, Any], to: FromQuery[str] = "") -> Response[None]:
         """Send the browser to the issuer."""
-        attempt = Attempt.new(to)
+        attempt = Attempt.new(to if is_own_place(to) else home)
         place = _known(people).way_there(attempt)
         cookie = _cookie(request, attempt.cookie, _LASTS_S, secure)
         return Response(None, status_code=302, headers={"Location": place}, cookies=[cookie])
@@ -56,12 +61,21 @@ def issuer_routes(gate: Gate, people: People | None, callback_url: str = "") -> 
         code: FromQuery[str] = "",
         returned: Annotated[str, QueryParameter(name="state")] = "",
         error: FromQuery[str] = "",
+        error_description: FromQuery[str] = "",
     ) -> Response[str]:
         """Begin a session for who comes back. The page that follows is ours, so the browser sends the new cookie."""
         attempt = Attempt.of(request.cookies.get(ATTEMPT, ""))
         if attempt is None or not hmac.compare_digest(attempt.state.encode(), returned.encode()):
             raise PermissionDeniedException("this sign-in has expired or was not started here; sign in again")
-        found = None if error or not code else gate.sign_in(_known(people).exchanged(attempt, code))
+        if error or not code:
+            log_refusal(f"the issuer returned the error {error[:100]!r}: {error_description[:300]!r}")
+        token = "" if error or not code else _known(people).exchanged(attempt, code)
+        if not token:
+            raise PermissionDeniedException(
+                "the identity provider did not complete the sign-in; try again, or ask an administrator to look for "
+                "sign_in_refused in the API's log"
+            )
+        found = gate.sign_in(token, lasts_ns)
         if found is None:
             raise PermissionDeniedException(
                 "you are authenticated but have no role in Finality; ask an administrator for one"

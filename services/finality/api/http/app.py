@@ -8,7 +8,7 @@ from typing import Any
 from litestar import Router
 from litestar.openapi import OpenAPIConfig
 from litestar.openapi.plugins import JsonRenderPlugin
-from litestar.openapi.spec import Components
+from litestar.openapi.spec import Components, Server
 
 from finality.api.access.session_routes import SignIn
 from finality.api.documents import (
@@ -45,13 +45,13 @@ __all__ = ["ROOT", "build_app"]
 ROOT = "/api/v1"
 
 
-def build_app(given: Given, access: Access, more: Sequence[Any] = ()) -> KeyPaths:
-    """The API. more: further route handlers or routers, such as the dashboard's."""
+def build_app(given: Given, access: Access, more: Sequence[Any] = (), prefix: str = "") -> KeyPaths:
+    """The API. more: further route handlers or routers, such as the dashboard's. prefix: see `BelowPrefix`."""
     about_jobs = (series_routes, jobs_routes, job_routes, export_routes, stream_routes, summary_routes)
     parts = (*about_jobs, site_routes, drill_routes, contract_routes, expected_routes, scaling_routes)
     handlers = [handler for part in (*parts, rerun_routes, approval_routes) for handler in part(given)]
     app = KeyPaths(
-        [Router(ROOT, route_handlers=handlers, guards=[doorkeeper(access)]), *page_routes(), *more],
+        [Router(ROOT, route_handlers=handlers, guards=[doorkeeper(access)]), *page_routes(prefix), *more],
         exception_handlers=HANDLERS,
         on_startup=[given.changes.attach],
         openapi_config=OpenAPIConfig(
@@ -59,6 +59,7 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = ()) -> KeyPath
             version="1",
             description="Job outcomes, unmet requirements and their proofs.",
             path=ROOT,
+            servers=[Server(url=prefix or "/")],
             components=Components(security_schemes=SCHEMES),
             security=VISITORS,
             render_plugins=[JsonRenderPlugin(path="/openapi.json")],

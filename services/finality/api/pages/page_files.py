@@ -60,13 +60,15 @@ class PageFile(NamedTuple):
     headers: Mapping[str, str]
 
 
-def page_files() -> Mapping[str, PageFile]:
-    """Every file by its path. They are the same for everybody, and hold no data: a visitor needs no token for them."""
+def page_files(prefix: str = "") -> Mapping[str, PageFile]:
+    """Every file by its path. They are the same for everybody, and hold no data: a visitor needs no token for them.
+
+    prefix: what the pages put in front of their links."""
     static = dict(_files_in(files("finality.api.pages").joinpath("static")))
     document = Template(static.pop("page.html").decode())
     digest = sha256(b"\0".join(part for name in sorted(static) for part in (name.encode(), static[name])))
     folder = f"/assets/{digest.hexdigest()[:16]}"
-    made = [_page(path, title, document, folder) for path, title in _TITLES.items()]
+    made = [_page(path, title, document, prefix, folder) for path, title in _TITLES.items()]
     made += [_asset(f"{folder}/{name}", content) for name, content in static.items()]
     return {file.path: file for file in made}
 
@@ -79,10 +81,10 @@ def _files_in(folder: Traversable, prefix: str = "") -> Iterator[tuple[str, byte
             yield prefix + item.name, item.read_bytes()
 
 
-def _page(path: str, title: str, document: Template, folder: str) -> PageFile:
+def _page(path: str, title: str, document: Template, prefix: str, folder: str) -> PageFile:
     links = {f"at_{name.lower()}": "" for name in _TITLES.values()}
     links |= {f"at_{_WITHIN.get(title, title).lower()}": f' aria-current="{"true" if title in _WITHIN else "page"}"'}
-    content = document.substitute(links, title=title, module=title.lower(), assets=folder)
+    content = document.substitute(links, title=title, module=title.lower(), base=prefix, assets=prefix + folder)
     return PageFile(path, content.encode(), "text/html; charset=utf-8", _HEADERS | {"cache-control": "no-cache"})
 
 

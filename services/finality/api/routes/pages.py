@@ -12,9 +12,9 @@ from finality.api.pages.page_files import PageFile, page_files
 __all__ = ["page_routes"]
 
 
-def page_routes() -> Sequence[HTTPRouteHandler]:
+def page_routes(prefix: str = "") -> Sequence[HTTPRouteHandler]:
     """One address for each file."""
-    return [_route(file) for file in page_files().values()]
+    return [_route(file) for file in page_files(prefix).values()]
 
 
 def _route(file: PageFile) -> HTTPRouteHandler:

@@ -3,6 +3,7 @@
 import { ask, query } from './shared/api.js'
 import { element } from './shared/elements.js'
 import { jobTable } from './shared/job_rows.js'
+import { prefixed } from './shared/prefix.js'
 import { run } from './shared/run.js'
 import { plural } from './shared/words.js'
 
@@ -57,7 +58,7 @@ function form() {
     event.preventDefault()
     const said = Object.fromEntries([...new FormData(made)].map(([name, value]) => [name, value.trim()]))
     for (const name of TIMES) if (said[name]) said[name] = new Date(said[name]).toISOString().replace('.000', '')
-    location.assign(`/jobs${query(said)}`)
+    location.assign(prefixed(`/jobs${query(said)}`))
   })
   return made
 }

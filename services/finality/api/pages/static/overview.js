@@ -6,6 +6,7 @@ import { strip, trend } from './shared/charts.js'
 import { element, notice, section, table, users } from './shared/elements.js'
 import { cause, jobTable } from './shared/job_rows.js'
 import { approvalList, rerunActions } from './shared/reruns.js'
+import { prefixed } from './shared/prefix.js'
 import { run } from './shared/run.js'
 import { badge, isProblem, legend, seriesBadge, STATUSES } from './shared/states.js'
 import { count, duration, none, percent, plural, relative, seconds } from './shared/words.js'
@@ -122,7 +123,7 @@ function otherPart({ others, list }) {
 
 function welcome({ session }) {
   const event = { job: `${encodeURIComponent(session.tenants?.[0] ?? 'default')}/canonical/demo/backup/1`, name: 'nightly-backup', phase: 'SUCCEEDED' }
-  const command = [`curl ${location.origin}/api/v1/events/canonical`, ...(session.name === 'local' ? [] : ['-H "Authorization: Bearer $TOKEN"']),
+  const command = [`curl ${location.origin}${prefixed('/api/v1/events/canonical')}`, ...(session.name === 'local' ? [] : ['-H "Authorization: Bearer $TOKEN"']),
     "-H 'Content-Type: application/json'", `-d '${JSON.stringify(event).replaceAll("'", "'\\''")}'`].join(' \\\n  ')
   const code = (text) => element('code', {}, text)
   return element('div', { class: 'welcome card' }, element('h2', {}, 'Send your first event'),

@@ -5,6 +5,7 @@ import { askAll, contractPath, pathOf, query, Refused } from './shared/api.js'
 import { calendar, chart, strip } from './shared/charts.js'
 import { element, facts, heading, notice, section, users } from './shared/elements.js'
 import { runTable } from './shared/job_rows.js'
+import { prefixed } from './shared/prefix.js'
 import { actionList, result } from './shared/result.js'
 import { run } from './shared/run.js'
 import { isProblem, legend, seriesBadge } from './shared/states.js'
@@ -17,7 +18,7 @@ const METRICS = 8 // charts
 const asked = new URLSearchParams(location.search)
 const [tenant, name] = [asked.get('tenant') || 'default', asked.get('name') ?? '']
 const zone = Intl.DateTimeFormat().resolvedOptions().timeZone
-if (!name) location.replace('/')
+if (!name) location.replace(prefixed('/'))
 heading(name, ['Series', tenant === 'default' ? null : [' of tenant ', users(tenant)]])
 
 const note = (...parts) => element('span', { class: 'place' }, parts)

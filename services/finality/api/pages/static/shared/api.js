@@ -1,5 +1,7 @@
 // Asks the HTTP API, as any other program would.
 
+import { prefixed, unprefixed } from './prefix.js'
+
 const PATIENCE = 30_000 // milliseconds for an answer that should take a few
 
 /** An answer that is none. status: 0 when nobody answered. detail: what, where, what to do. */
@@ -18,7 +20,7 @@ export async function ask(path, { method = 'GET', body, patience = PATIENCE } = 
   let answer
   let text
   try {
-    answer = await fetch(`/api/v1${path}`, { method, headers, signal, body: body && JSON.stringify(body) })
+    answer = await fetch(prefixed(`/api/v1${path}`), { method, headers, signal, body: body && JSON.stringify(body) })
     text = await answer.text()
   } catch (error) {
     if (error.name === 'TimeoutError') throw new Refused(0, 'The request timed out', `The server did not respond within ${patience / 1000} seconds.`)
@@ -58,7 +60,7 @@ export const contractPath = (name) => `/contracts#${encodeURIComponent(name)}`
 
 /** The key in the address of a job. */
 export const keyIn = (path) => {
-  const parts = path.slice('/jobs/'.length).replaceAll('%25', '%').split('/')
+  const parts = unprefixed(path).slice('/jobs/'.length).replaceAll('%25', '%').split('/')
   return parts.map((part) => (/^(%2E){1,2}$/i.test(part) ? decodeURIComponent(part) : part)).join('/')
 }
 

@@ -1,6 +1,9 @@
 // Elements of a page, and the one way by which text gets into them: as text. No markup is ever parsed.
 // Characters that nobody sees, or that turn the direction of what stands around them, are shown as codes.
 
+import { prefixed } from './prefix.js'
+
+const ADDRESSES = new Set(['href', 'action'])
 const DRAWN = new Set(['svg', 'rect', 'line', 'path', 'text', 'g', 'circle'])
 const HIDDEN = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u00ad\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\uffff]|\p{Cs}/gu
 
@@ -14,7 +17,8 @@ export function element(name, attributes = {}, ...parts) {
     ? document.createElementNS('http://www.w3.org/2000/svg', name.replace('svg:', ''))
     : document.createElement(name)
   for (const [key, value] of Object.entries(attributes)) {
-    if (value !== null && value !== undefined && value !== false) made.setAttribute(key, value === true ? '' : plain(value))
+    if (value === null || value === undefined || value === false) continue
+    made.setAttribute(key, value === true ? '' : plain(ADDRESSES.has(key) ? prefixed(value) : value))
   }
   made.append(...parts.flat(Infinity).filter((part) => part !== null && part !== undefined && part !== false)
     .map((part) => (part instanceof Node ? part : plain(part))))

@@ -1,6 +1,8 @@
 // The stream of changed jobs. It is closed while nobody looks: a browser has few connections to one server, and
 // forgotten tabs would use them up.
 
+import { prefixed } from './prefix.js'
+
 const FIRST_WAIT = 1000
 const LONGEST_WAIT = 30_000
 
@@ -22,7 +24,7 @@ export function follow(changed, state) {
   const open = () => {
     close()
     if (ended) return
-    stream = new EventSource('/api/v1/events/stream')
+    stream = new EventSource(prefixed('/api/v1/events/stream'))
     stream.addEventListener('open', () => {
       wait = FIRST_WAIT
       state(true)

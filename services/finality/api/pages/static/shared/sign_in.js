@@ -2,6 +2,7 @@
 
 import { ask, Refused } from './api.js'
 import { element } from './elements.js'
+import { prefixed } from './prefix.js'
 
 const out = document.getElementById('sign-out')
 
@@ -53,5 +54,5 @@ export function offerSignOut() {
 
 out.addEventListener('click', async () => {
   await ask('/session', { method: 'DELETE' })
-  location.assign('/')
+  location.assign(prefixed('/'))
 })

@@ -1,0 +1,41 @@
+"""Internal. Serves the API below a path prefix, whether or not the proxy in front removes that prefix."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+__all__ = ["BelowPrefix"]
+
+_COOKIE_PATH = re.compile(rb"(?i)(;\s*path=)(/[^;]*)")
+
+
+class BelowPrefix:
+    """ASGI middleware. It removes the prefix from requests, and confines cookies to it."""
+
+    def __init__(self, app: Any, prefix: str) -> None:
+        self._app = app
+        self._prefix = prefix
+
+    async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
+        """Pass the request on."""
+        if scope["type"] != "http":
+            await self._app(scope, receive, send)
+            return
+        prefix, raw = self._prefix.encode(), scope.get("raw_path") or b""
+        if raw == prefix or raw.startswith(prefix + b"/"):
+            scope = {**scope, "path": scope["path"][len(prefix) :] or "/", "raw_path": raw[len(prefix) :] or b"/"}
+
+        def confined(found: re.Match[bytes]) -> bytes:
+            return found[1] + prefix + found[2].rstrip(b"/")
+
+        async def send_confined(message: Any) -> None:
+            if message["type"] == "http.response.start":
+                headers = [
+                    (name, _COOKIE_PATH.sub(confined, value) if name.lower() == b"set-cookie" else value)
+                    for name, value in message["headers"]
+                ]
+                message = {**message, "headers": headers}
+            await send(message)
+
+        await self._app(scope, receive, send_confined)
