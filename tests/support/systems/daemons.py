@@ -59,6 +59,10 @@ class Daemons:
         """The end of what a process has printed."""
         return (self._folder / f"{name}.out").read_text("utf-8", "replace")[-3000:]
 
+    def logs(self) -> str:
+        """The same for all running processes."""
+        return "".join(f"\n{name}: {self.log(name)}" for name in self._running)
+
     def stop(self, name: str, number: signal.Signals = signal.SIGTERM) -> None:
         """Send the signal and wait. Whatever is left of the process group after 20 seconds is killed."""
         process = self._running.pop(name)

@@ -13,8 +13,12 @@ from finality.core.contracts.contract import Contract
 from finality.core.errors import IntegrityFault
 from finality.core.names import Names
 from finality.core.records import EVENT, GENESIS, KIND, TICK, Record
+from finality.options import CollectorOptions
+from finality.settings import Context
 from finality.site.promises import schedule, timetable
+from finality.site.promises.collector_positions import Position, save_position
 from finality.site.promises.expected_runs import decided_in, outlook
+from finality.validator.collector_lag import CollectorLag
 from finality.validator.expected import minder
 from finality.validator.expected.timetable import Run, Timetable
 from support.api.kept_notes import KeptNotes
@@ -172,3 +176,48 @@ def test_no_far_date_makes_a_timetable_list_every_slot(monkeypatch: pytest.Monke
     assert table.began(Run("ancient", 1)) is None
     missed = table.decide(YEAR_2099) + table.decide(YEAR_2099)
     assert missed == list(range(START + 5 * MINUTE, START + 2_001 * 5 * MINUTE, 5 * MINUTE))
+
+
+def collector_lag(site: Site, **options: str) -> CollectorLag:
+    return CollectorLag(Context({}, collectors={"hpc": CollectorOptions("slurm", **options)}), site.notes.notes)
+
+
+def test_no_run_is_missed_until_its_collector_has_read_past_it_and_the_records_were_ingested(site: Site) -> None:
+    lag, some = collector_lag(site), site
+    running = minder.Minder(some, site.notes, some, lag.known_until)
+    running.watch([expecting()])
+
+    def missed_after(minutes: int, collected_in_epoch: int = 0) -> list[int]:
+        if collected_in_epoch:
+            position = Position(site.now // 10**6, site.now // 10**6, collected_in_epoch)
+            save_position(site.notes.notes, "hpc", position, site.now)
+        site.pass_time(minutes)
+        lag.follow(2, site.now)
+        running.step()
+        return site.missed()
+
+    assert missed_after(5) == []
+    assert missed_after(180) == [], "the collector has never run"
+    assert [figure.value for figure in lag.figures()] == [1]
+    assert missed_after(5, collected_in_epoch=1) == [], "the failover may have lost those records"
+    assert missed_after(0, collected_in_epoch=2) == [], "its records may still be in the source topic"
+    site.run(at=START + HOUR)
+    site.run(at=START + 3 * HOUR)
+    assert missed_after(5) == [2]
+    assert [figure.value for figure in lag.figures()] == [0]
+
+
+@pytest.mark.parametrize(
+    ("tenant", "source", "is_held"), [("", "slurm", True), ("", "dbt", False), ("acme", "slurm", False)]
+)
+def test_a_collector_holds_back_only_its_own_tenant_and_source(site: Site, tenant: str, source: str, is_held) -> None:
+    selected = contract({"selector": {"source": source}}, "any")
+    assert collector_lag(site, tenant=tenant).known_until(selected, START) == (0 if is_held else START)
+
+
+def test_a_run_that_ended_during_an_outage_of_its_collector_is_no_history(site: Site) -> None:
+    lag, hour, job = collector_lag(site), HOUR // 10**6, "default/slurm/c/job/1"
+    save_position(site.notes.notes, "hpc", Position(20 * hour, 20 * hour, 1, (), ((5 * hour, 9 * hour),)), 30 * HOUR)
+    lag.follow(1, 30 * HOUR)
+    assert [lag.delayed_until(job, ended * hour) // hour for ended in (1, 6, 12, 21)] == [1, 9, 12, 30]
+    assert lag.delayed_until("default/dbt/c/run/1", 6 * hour) == 6 * hour

@@ -2,11 +2,16 @@
 
 A history can hold 50 MB of inputs and results. The record keeps only the fields that the source reads, so users' data
 stays in Temporal and the record fits into Kafka.
+
+The HTTP API cannot address a workflow whose ID contains a slash, and retention deletes histories. The record of such a
+run is built from its entry in the listing, and marked as partial so that the source counts no events.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Any, TypeVar
 from urllib.parse import quote
@@ -17,7 +22,6 @@ from finality.collectors.api import MAX_PAGES, Api, NotFound
 from finality.collectors.systems.base import Box, RawRecord, Run, Window, iso_time, json_record
 from finality.core.errors import DependencyError
 from finality.options import CollectorOptions
-from finality.runtime.service_log import SERVICE_LOG
 from finality.sources.reading.payload import object_at, text_at
 
 __all__ = ["Temporal"]
@@ -31,8 +35,9 @@ _READ = frozenset(
 )
 _SLOT = "TemporalScheduledStartTime"
 _STATES = ("STARTED", "COMPLETED", "FAILED", "TIMED_OUT", "CANCELED", "TERMINATED", "CONTINUED_AS_NEW", "PAUSED")
-_DETAILED = frozenset(f"EVENT_TYPE_WORKFLOW_EXECUTION_{state}" for state in (*_STATES, "UNPAUSED", "CANCEL_REQUESTED"))
-_PROBLEMS = ("_FAILED", "_TIMED_OUT", "_CANCELED")
+_EXECUTION = "EVENT_TYPE_WORKFLOW_EXECUTION_"
+_DETAILED = frozenset(_EXECUTION + state for state in (*_STATES, "UNPAUSED", "CANCEL_REQUESTED"))
+_UNADDRESSABLE = re.compile(r"/|(?:^|\\)\.\.?(?:\\|$)")  # also dot segments, which the allow-list refuses
 _MAX_RECORD = 900_000
 _MAX_TEXT = 2_000
 
@@ -46,9 +51,17 @@ class _Execution(msgspec.Struct, rename="camel"):
     run_id: str
 
 
-class _Listed(msgspec.Struct):
+class _Listed(msgspec.Struct, rename="camel"):
     execution: _Execution
     status: str
+    type: Box = {}
+    start_time: str = ""
+    close_time: str = ""
+    history_length: str = "2"
+    task_queue: str = ""
+    parent_execution: Box = {}
+    root_execution: Box = {}
+    search_attributes: Box = {}
 
 
 class _Listing(_Paged):
@@ -84,18 +97,16 @@ class Temporal:
             for query in (f'StartTime {between} AND ExecutionStatus = "Running"', f"CloseTime {between}"):
                 for page in self._pages(path, {"query": query, "pageSize": 500}, _Listing):
                     for row in page.executions:
-                        yield Run(row.execution.run_id, row.status, partial(self._history, path, row.execution))
+                        yield Run(row.execution.run_id, row.status, partial(self._history, path, row))
 
-    def _history(self, workflows: str, run: _Execution) -> list[RawRecord]:
-        # The server decodes the path before it routes the request, and then decodes the workflow ID again.
-        path = f"{workflows}/{quote(quote(run.workflow_id, safe='').replace('.', '%2E'), safe='')}/history"
-        pages = self._pages(path, {"execution.runId": run.run_id, "maximumPageSize": 256}, _History)
-        try:
-            events = [_reduced(event) for page in pages for event in page.history.events]
-        except NotFound:
-            SERVICE_LOG.event("run_deleted", f"Temporal no longer has the history of run {run.run_id}", "warning")
-            return []
-        return [_fitted(events)]
+    def _history(self, workflows: str, row: _Listed) -> list[RawRecord]:
+        run = row.execution
+        if not _UNADDRESSABLE.search(run.workflow_id):
+            path = f"{workflows}/{quote(run.workflow_id, safe='')}/history"
+            pages = self._pages(path, {"execution.runId": run.run_id, "maximumPageSize": 256}, _History)
+            with suppress(NotFound):
+                return [_fitted([_reduced(event) for page in pages for event in page.history.events])]
+        return [_summary(row)]
 
     def _pages(self, path: str, query: Mapping[str, object], shape: type[_P]) -> Iterator[_P]:
         token: dict[str, str] = {}
@@ -126,10 +137,28 @@ def _reduced(event: Box) -> Box:
 
 
 def _fitted(events: list[Box]) -> RawRecord:
-    """The history as one record. A very long one loses its routine events, and then its counted failures."""
+    """The history as one record. Of a very long one, only the changes of state and the last event remain."""
     record = json_record({"events": events})
-    for counted in (_PROBLEMS, ()):
-        if len(record.value) > _MAX_RECORD:
-            kept = [row for row in events[:-1] if len(row) > 3 or text_at(row, "eventType").endswith(counted)]
-            record = json_record({"events": [*kept[:5_000], events[-1]]})
-    return record
+    if len(record.value) <= _MAX_RECORD:
+        return record
+    return json_record({"events": [*(row for row in events[:-1] if len(row) > 3), events[-1]], "partial": True})
+
+
+def _summary(row: _Listed) -> RawRecord:
+    """The first and the last event of a run, as far as the listing tells them."""
+    run, word = row.execution, row.status.removeprefix("WORKFLOW_EXECUTION_STATUS_")
+    is_child = bool(row.parent_execution)
+    started = {
+        "originalExecutionRunId": run.run_id,
+        "workflowId": run.workflow_id,
+        "workflowType": row.type,
+        "taskQueue": {"name": row.task_queue},
+        "parentWorkflowExecution": row.parent_execution,
+        "rootWorkflowExecution": row.root_execution if is_child else {},
+        "searchAttributes": row.search_attributes,
+    }
+    first = {"eventId": 1, "eventType": f"{_EXECUTION}STARTED", "eventTime": row.start_time}
+    events = [_reduced(first | {"workflowExecutionStartedEventAttributes": started})]
+    if row.close_time:
+        events.append({"eventId": row.history_length, "eventType": _EXECUTION + word, "eventTime": row.close_time})
+    return json_record({"events": events, "partial": True})

@@ -1,0 +1,111 @@
+"""Stand-ins for the APIs of GitHub, GitLab and Jenkins, written from their documentation.
+
+Each is a `RawServer.reply`.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import Any
+from urllib.parse import parse_qsl, unquote, urlencode, urlsplit
+
+from support.web.raw_servers import Received, response
+
+__all__ = ["GitHubApi", "GitLabApi", "JenkinsApi"]
+
+Box = dict[str, Any]
+
+
+def _json(document: object, *headers: str) -> list[bytes]:
+    return response(404, b"{}") if document is None else response(200, json.dumps(document).encode(), *headers)
+
+
+def _asked(request: Received) -> tuple[str, dict[str, str]]:
+    parts = urlsplit(request.target)
+    return parts.path, dict(parse_qsl(parts.query))
+
+
+def _page(request: Received, rows: list[Box]) -> tuple[list[Box], list[str]]:
+    """The requested page and its Link header."""
+    path, query = _asked(request)
+    size, page = min(int(query.get("per_page", 20)), 100), int(query.get("page", 1))
+    url = f"http://{request.headers['host']}{path}?"
+    link = f'Link: <{url}page=1>; rel="first", <{url}{urlencode(query | {"page": page + 1})}>; rel="next"'
+    return rows[(page - 1) * size : page * size], [link] if page * size < len(rows) else []
+
+
+class GitHubApi:
+    """The repository acme/shop."""
+
+    def __init__(self) -> None:
+        self.runs: dict[int, Box] = {}
+        self.jobs: list[Box] = []
+
+    def __call__(self, request: Received) -> list[bytes]:
+        path, query = _asked(request)
+        match = re.fullmatch(r"/repos/acme/shop/actions/runs(?:/(\d+)(/jobs)?)?", path)
+        if match is None:
+            return _json(None)
+        if match[2]:
+            rows, link = _page(request, [job for job in self.jobs if job["run_id"] == int(match[1])])
+            return _json({"jobs": rows}, *link)
+        if match[1]:
+            return _json(self.runs.get(int(match[1])))
+        first, last = query["created"].split("..")
+        found = [run for run in reversed(self.runs.values()) if first <= run["created_at"] <= last]
+        rows, link = _page(request, found[:1000])
+        return _json({"total_count": len(found), "workflow_runs": rows}, *link)
+
+
+class GitLabApi:
+    """The project acme/data/etl. jobs: by pipeline."""
+
+    def __init__(self) -> None:
+        self.pipelines: dict[int, Box] = {}
+        self.jobs: dict[int, list[Box]] = {}
+
+    def __call__(self, request: Received) -> list[bytes]:
+        path, query = _asked(request)
+        match = re.fullmatch(r"/api/v4/projects/acme%2Fdata%2Fetl/pipelines(?:/(\d+)(/jobs)?)?", path)
+        if match is None:
+            return _json(None)
+        if match[1] and not match[2]:
+            return _json(self.pipelines.get(int(match[1])))
+        if match[2]:
+            found = self.jobs.get(int(match[1]), [])[::-1]
+        else:
+            found = [
+                {name: row[name] for name in ("id", "status", "updated_at")}
+                for row in self.pipelines.values()
+                if row["updated_at"] > query["updated_after"]
+                and (row["source"] == "parent_pipeline") == (query.get("source") == "parent_pipeline")
+            ]
+        rows, link = _page(request, found)
+        return _json(rows, *link)
+
+
+class JenkinsApi:
+    """builds: by the full name of their job, the oldest first."""
+
+    def __init__(self) -> None:
+        self.builds: dict[str, list[Box]] = {}
+
+    def __call__(self, request: Received) -> list[bytes]:
+        path, query = _asked(request)
+        match = re.fullmatch(r"/((?:job/[^/]+/)*)(?:(\d+)/)?api/json", path)
+        assert match is not None
+        name = "/".join(map(unquote, match[1].split("/")[1::2]))
+        if match[2]:
+            return _json(next((row for row in self.builds.get(name, []) if row["number"] == int(match[2])), None))
+        if span := re.fullmatch(r"allBuilds\[.*\]\{(\d+),(\d+)\}", query["tree"]):
+            return _json({"allBuilds": self.builds[name][::-1][int(span[1]) : int(span[2])]})
+        return _json(self._item(name))
+
+    def _item(self, name: str) -> Box | None:
+        own = {"name": name.rpartition("/")[2]}
+        if name in self.builds:
+            return own | {"lastBuild": self.builds[name][-1] if self.builds[name] else None}
+        prefix = f"{name}/".lstrip("/")
+        inner = {job.removeprefix(prefix).partition("/")[0] for job in self.builds if job.startswith(prefix)}
+        return own | {"jobs": [self._item(prefix + part) for part in sorted(inner)]} if inner else None
