@@ -18,7 +18,7 @@ from pathlib import Path
 from support.machine_lock import machine_lock
 from support.tree import ROOT
 
-__all__ = ["clean_variables", "install", "programs_of"]
+__all__ = ["clean_variables", "conda_programs", "install", "programs_of"]
 
 HOME = Path(sys.prefix) / "producers"
 LOCKS = ROOT / "deploy" / "locks"
@@ -73,3 +73,18 @@ def _run(command: list[str]) -> str:
     except (OSError, subprocess.TimeoutExpired) as error:
         return repr(error)
     return "" if done.returncode == 0 else f"exit {done.returncode}: {done.stderr}"
+
+
+def conda_programs(package: str, version: str) -> Path:
+    """The folder of programs of one conda-forge package, which micromamba installs when it is not there."""
+    home = HOME / f"{package}-{version}"
+    ready = home / ".ready"
+    with machine_lock(f"environment-{package}"):
+        if not ready.exists():
+            assert shutil.which("micromamba"), f"these tests install {package} from conda-forge: install micromamba"
+            shutil.rmtree(home, ignore_errors=True)
+            create = ["micromamba", "create", "-q", "-y", "-p", str(home), "-c", "conda-forge", f"{package}={version}"]
+            said = _run(create) and _run(create)
+            assert not said, f"{package} could not be installed: {said[-2000:]}"
+            ready.touch()
+    return home / "bin"
