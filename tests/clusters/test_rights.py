@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -15,7 +16,9 @@ from finality.api.http.problems import HANDLERS
 from finality.api.intake.routes import intake_routes
 from finality.core.names import Names
 from finality.core.records import CAUSE, KIND, REJECTED
+from finality.kafka.alerts_topic import read_alerts
 from finality.kafka.client.connection import KafkaSettings
+from finality.kafka.client.read_to_end import end_offsets, read_to_end
 from finality.kafka.setup.acls import add_missing, grants_of
 from finality.kafka.setup.rights import services
 from finality.settings import load_context
@@ -23,7 +26,9 @@ from support.api.gate_case import signed_in
 from support.cases.site_case import SiteCase
 from support.cases.workload import SOURCE, Workload, borg_rows
 from support.command import finality
+from support.systems.ci_stand_ins import JenkinsApi
 from support.waiting import until
+from support.web.raw_servers import RawServer
 
 PRINCIPALS = {service: f"User:{service.removesuffix('-from')}" for service in services()}
 CONTRACT = """\
@@ -50,7 +55,7 @@ def _written(path: Path, namespace: str, secured: Secured, user: str) -> Path:
 
 def test_every_service_does_all_its_work_with_its_rights(secured: Secured, sites: Callable[..., SiteCase]) -> None:
     """Also what happens once in a while: a state is flushed, and an empty site begins from it."""
-    here = sites(digest_every=50)
+    here = sites(digest_every=50, sources=("google-borg", "canonical"))
     for site in (here.site, here.dr):
         assert add_missing(site.kafka, grants_of(here.site.names, PRINCIPALS))
     here.finality("setup", "check", "--acls", *OPTIONS).ends(0)
@@ -90,6 +95,7 @@ def test_every_service_does_all_its_work_with_its_rights(secured: Secured, sites
     )
     running.append(validator)
     _fleets_are_scaled(here, configs["scaler"])
+    _a_collector_writes(here, configs["collector"])
     assert [service.code for service in running] == [None] * len(running), running
 
 
@@ -104,6 +110,29 @@ def _fleets_are_scaled(here: SiteCase, config: Path) -> None:
 
     until(lambda: sizes() == {"primary/jobs": 10, "primary/own": 1}, lambda: f"{sizes()} of {scaler}")
     scaler.stop()
+
+
+def _a_collector_writes(here: SiteCase, config: Path) -> None:
+    """A record, its position, and the system alert of a second collector whose polls fail."""
+    server = RawServer()
+    server.reply = jenkins = JenkinsApi()
+    jenkins.builds["etl"] = [{"number": 1, "url": "job/etl/1/", "building": True, "timestamp": time.time_ns() // 10**6}]
+    table = f'kind = "jenkins"\nurl = "{server.url}"\ntenant = "acme"\ninterval = "1s"\nmax_lag = "2s"\n'
+    config.write_text(f'{config.read_text()}[collectors.ci]\n{table}[collectors.gone]\n{table}watch = ["gone"]\n')
+    collector = here.finality("run", "collector", config=config)
+
+    def has_written() -> bool:
+        kafka, names = here.site.kafka, here.site.names
+        notes = [record.key for record in read_to_end(kafka, names.notes, 0)]
+        alerts = "".join(read_alerts(kafka, names))
+        records = any(end_offsets(kafka, names.raw("canonical")).values())
+        return records and b"collector/ci" in notes and "collector:gone" in alerts
+
+    try:
+        until(has_written, lambda: str(collector))
+    finally:
+        collector.stop()
+        server.close()
 
 
 def _people_ask(here: SiteCase, config: Path) -> None:

@@ -36,13 +36,13 @@ SUITES = {
     "browser": Suite(
         ("tests/monitoring/test_dashboard.py", "tests/monitoring/test_drill_page.py"), ("api/pages", "drills/page")
     ),
-    "celery": Suite(("tests/systems/celery",), ("data/presets",)),
+    "celery": Suite(("tests/systems/celery",), ("data/presets", "client/celery_relay.py")),
     "keycloak": Suite(("tests/systems/keycloak",), ("api/access", "api/http/path_prefix.py", "api/pages")),
     "old-airflow": Suite(("tests/systems/old_airflow",), ("client/airflow.py",)),
     "registry": Suite(("tests/systems/registry",), ("topics",)),
     "slurm": Suite(("tests/systems/slurm",), ("collectors", "sources/slurm", "executor/targets")),
     "stack": Suite(_STACK, ("lab/stack", "cli/stack.py")),
-    "temporal": Suite(("tests/systems/temporal",), ("collectors", "sources/temporal.py")),
+    "temporal": Suite(("tests/systems/temporal",), ("collectors", "sources/temporal.py", "validator/collector_lag.py")),
 }
 
 

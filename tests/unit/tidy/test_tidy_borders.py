@@ -89,6 +89,7 @@ THREADS = {
     "tests/unit/api/test_api_stream.py": "the loop in which streams run",
     "tests/unit/runtime/test_service_log.py": "many threads say the same",
     "tests/unit/validator/test_probes.py": "the server that is probed",
+    "tests/systems/temporal/temporal_worker.py": "Temporal's SDK is asynchronous",
     "tests/bench/bench_api.py": "many ask at once",
     "tests/unit/tidy/test_tidy_borders.py": "names them",
 }
