@@ -29,6 +29,8 @@ spec:
       labels:
         dag: after.dag_id
         trigger: {from: after.run_type, map: {scheduled: scheduled, backfill: backfill, "*": manual}}
+        # A DAG run that Finality started carries the ID of its request.
+        finality_order: {cel: "record.after.run_id.startsWith('finality__') ? record.after.run_id : null"}
     - where: {source.table: task_instance}
       kind: task
       id:

@@ -31,6 +31,6 @@ def read_export(path: Path, table: Table) -> Iterator[Reading]:
         return read_documents(file, MAX_RECORD_BYTES)
     if not head.strip():
         raise UsageError(f"{shown_path(file)}: the file is empty; specify a file with job events")
-    if b"\0" in head:
+    if b"\0" in head.partition(b"\n")[0]:
         raise UsageError(f"{shown_path(file)}: the file is binary; export Avro or Protobuf records as JSON first")
     return table.read(file)

@@ -24,6 +24,7 @@ from finality.sources.declared.tables import TITLES_HEADER, Table
 from finality.sources.event_rules import EventRules, RuleSettings, with_rules
 from finality.sources.reading.limits import size_text
 from finality.sources.reading.payload import json_value
+from finality.sources.reading.rerun_marks import has_mark, with_repairs
 from finality.sources.reading.times import iso, zone_of
 from finality.sources.registry import SOURCES, source_by_name
 from finality.sources.unrevised import before_version_3
@@ -124,6 +125,8 @@ class Declared:
             return found
         if self._fold < 3 and self._builtin is None:
             found = before_version_3(found)
+        elif self._builtin is None and any(map(has_mark, found.events)):
+            found = Mapped(tuple(with_repairs(found.events, self.name)), found.unknown)
         for event in found.events:
             if rules.is_configured or event.message or event.url:
                 return Mapped(tuple(map(rules.apply, found.events)), found.unknown)

@@ -60,7 +60,6 @@ class Table:
     def read(self, path: Path) -> Iterator[Reading]:
         """The rows of a file. Raises `UsageError` if it has no title line or a line that is too long."""
         lines = (_bounded(reading, path) for reading in read_lines(path, skip_blank=False))
-        headers: tuple[tuple[str, bytes | None], ...] = ()
         titles, delimiter = b"", self._options.delimiter or ","
         if not self._options.columns:
             head = list(islice(lines, _PREAMBLE))
@@ -68,20 +67,20 @@ class Table:
             if at < 0:
                 raise UsageError(f"{shown_path(path)}: it is neither JSON nor CSV with a title line; add the titles")
             titles, lines = head[at].value, (reading for reading in chain(head[at + 1 :], lines))
-            headers, delimiter = ((TITLES_HEADER, titles),), self._delimiter(titles.decode("latin-1"))
+            delimiter = self._delimiter(titles.decode("latin-1"))
         for parts in _rows(lines, delimiter):
             row = b"\n".join(part.value for part in parts)
             if row.strip(b' \t\x1a"' + delimiter.encode()) and row.removeprefix(b"\xef\xbb\xbf") != titles:
-                yield Reading(row, headers, parts[0].where)
+                yield Reading(row, ((TITLES_HEADER, titles),), parts[0].where)
 
     def records(self, value: bytes, headers: Headers) -> list[dict[str, str]]:
-        """The rows of a record, by column. Raises `Rejected`."""
+        """The rows of a record, by column. An empty header stands for `csv.columns`. Raises `Rejected`."""
         titles = next((content for name, content in headers if name == TITLES_HEADER), None)
         if titles is None and not self._options.columns:
             titles, _, value = value.partition(b"\n")
             if not value.strip():
                 raise Rejected("BAD_COLUMNS", "the record has no title line above its row; set csv.columns")
-        names, delimiter = self._titles(titles and titles[:_MAX_LINE])
+        names, delimiter = self._titles((titles or b"")[:_MAX_LINE])
         try:
             reader = csv.reader(
                 io.StringIO(self._text(value), newline=""), delimiter=delimiter, skipinitialspace=True, strict=True
@@ -118,9 +117,9 @@ class Table:
     def _delimiter(self, line: str) -> str:
         return self._options.delimiter or max(_DELIMITERS, key=lambda one: len(_cells(line, one)))
 
-    def _parse_titles(self, line: bytes | None) -> tuple[tuple[str, ...], str]:
+    def _parse_titles(self, line: bytes) -> tuple[tuple[str, ...], str]:
         """A title that differs from a path only in case or separators takes the path's spelling."""
-        if line is None:
+        if not line:
             return self._options.columns, self._options.delimiter or ","
         text = self._text(line).strip("\r\n")
         delimiter = self._delimiter(text)

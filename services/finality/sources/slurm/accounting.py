@@ -98,7 +98,7 @@ _PLAIN_TIME = len("2026-12-31T23:59:59")
 _SECONDS = re.compile(r"\d{9,10}", re.ASCII)  # SLURM_TIME_FORMAT=%s
 _NO_ZONE = "times without a zone: name it with --zone, or in the setting zone"
 _CLOCK_CHANGE = "times in an hour that a clock change repeats or leaves out"
-_NO_FORMAT = "times in another format than 2026-12-31T23:59:59: unset SLURM_TIME_FORMAT"
+_NO_FORMAT = "times in another format than 2026-12-31T23:59:59: unset SLURM_TIME_FORMAT, or avoid a spreadsheet"
 _JOB_ID = re.compile(r"(\d{1,20}(?:_\d{1,20}|\+\d{1,20})?)(?:\.(?!\d+E\+)([A-Za-z0-9_+-]{1,64}))?", re.ASCII)
 _RANGE_ID = re.compile(r"\d{1,20}_\[[^]|]{0,4000}\]?", re.ASCII)
 _ELAPSED = re.compile(r"(?:(\d{1,6})-)?(\d{1,4}):(\d\d):(\d\d)", re.ASCII)

@@ -97,6 +97,7 @@ _COUNTS = ("NNodes", "NCPUS", "ElapsedRaw", "TimelimitRaw", "Restarts")
 _OF_JOBS = ("Partition", "User", "Timelimit", "TimelimitRaw")  # sacct leaves these empty for a step
 _DOUBT_HEADER = "sacct-doubt"
 _FLOAT_IDS = "ids such as 50101.0 are read as step 0, but pandas or a spreadsheet may have added .0: export ids as text"
+_NO_ROW = re.compile(rb"[,;\t ]+|sep=.")  # what a spreadsheet adds: empty rows, and the name of its delimiter
 _DASHES = re.compile(rb"-+(?: +-+)+\s*")
 _FIRST_JOB = re.compile(_JOB.encode() + rb"\Z", re.ASCII)
 _MOST_SURPLUS = 1000  # separators in the free texts of one row
@@ -249,6 +250,8 @@ class _Table:
     def take(self, reading: Reading) -> Iterator[Reading]:
         """A line; the rows that are complete with it."""
         line = reading.value
+        if _NO_ROW.fullmatch(line) and (self._waiting is None or not self._goes_on(self._waiting.value, line)):
+            return
         if is_title(line):
             yield from self.rest()
             self._name(line)
