@@ -94,8 +94,8 @@ def test_the_commands_work_together_on_a_csv_export(tmp_path: Path) -> None:
     (tmp_path / "pay.csv").write_text(f"job_id,status,ts\n{rows}")
     (tmp_path / "s.yaml").write_text(finality("sources", "suggest", "pay.csv", folder=tmp_path).out + "  url: lnik\n")
     contract = "apiVersion: finality.dev/v1alpha1\nkind: StatefulJob\nmetadata: {name: c}\n"
-    (tmp_path / "c.yaml").write_text(contract + "spec: {selector: {source: pay}}")
-    done = finality("contracts", "dry-run", "--mapping", "s.yaml", "c.yaml", "pay.csv", "--json", folder=tmp_path)
+    (tmp_path / "c.yaml").write_text(contract + "spec: {selector: {source: pay}}")  # It lies beside the Source.
+    done = finality("contracts", "dry-run", "--mapping", "s.yaml", ".", "pay.csv", "--json", folder=tmp_path)
     assert [row["outcome"] for row in done.document["results"]] == ["SATISFIED", "VIOLATED", "OPEN"]
     assert "unknown: status odd (1)" in done.err
     assert "no record has a value for url (lnik)" in done.err
