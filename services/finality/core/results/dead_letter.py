@@ -46,7 +46,7 @@ _REMEDIES: Mapping[str, str] = {
         "its tenant had reached its limit on open jobs; wait for jobs to finish, close stale ones or raise the limit "
         "('finality jobs close', 'finality jobs limit'), then replay it as it is"
     ),
-    "UNKNOWN_FORMAT": "no source recognises its format; specify the source with --source when you replay it",
+    "UNKNOWN_FORMAT": "no source recognises its format; replay it with --source, or see 'finality sources suggest'",
 }
 _FINAL = frozenset({"BEYOND_MEMORY", "LEASE_REFUSED", "NO_LEASE"})  # sent again, it changes nothing
 _OPTIONS: Mapping[str, str] = {"UNKNOWN_FORMAT": " --source SOURCE"}
