@@ -81,6 +81,7 @@ THREADS = {
     "services/finality/client/airflow.py": "the loop of Airflow's triggerer, which must not wait for an answer",
     "services/finality/topics/service.py": "a cluster that does not respond must not delay the others",
     "services/finality/topics/lag.py": "a leader must not wait for the notes topic",
+    "services/finality/scripts/background.py": "a script must not wait for Finality, or for a slow reader",
     "services/finality/cli/verify.py": "a refold on each core, in processes of their own",
     "services/finality/lab/proxy.py": "bytes pass while its owner does other things",
     "services/finality/lab/simulation/world.py": "each simulated process is a thread, of which one runs at a time",
