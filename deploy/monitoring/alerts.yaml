@@ -162,3 +162,19 @@ groups:
         annotations:
           summary: "source {{ $labels.tenant }}/{{ $labels.source }} received values that its mapping does not cover"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityKubernetesWatchBroken
+        expr: max by (site) (finality_kubernetes_broken_watches) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "site {{ $labels.site }}: the Kubernetes collector cannot watch the cluster"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityKubernetesResourceRejected
+        expr: sum by (kind) (finality_kubernetes_resources{result!="Applied"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the contract or mapping of {{ $value }} {{ $labels.kind }} resources is not in force"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics

@@ -20,6 +20,7 @@ __all__ = [
     "GroupOptions",
     "IndexOptions",
     "IssuerOptions",
+    "KubernetesOptions",
     "ReceiverOptions",
     "RedactOptions",
     "RegistryOptions",
@@ -86,6 +87,42 @@ class TopicOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     allow: dict[str, Annotated[tuple[str, ...], msgspec.Meta(max_length=256)]] = {}
     clusters: Annotated[dict[str, dict[str, Any]], msgspec.Meta(max_length=16)] = {}
     registries: dict[str, RegistryOptions] = {}
+
+
+class KubernetesOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The watched cluster; see docs/KUBERNETES.md. With url, the collector reports to that API instead of to Kafka."""
+
+    enabled: bool = False
+    kubeconfig: str = ""
+    context: str = ""
+    namespaces: Annotated[tuple[str, ...], msgspec.Meta(max_length=64)] = ()
+    selector: str = ""
+    pod_selector: str = ""
+    resources: Annotated[tuple[str, ...], msgspec.Meta(max_length=32)] = (
+        "argoproj.io/v1alpha1/workflows",
+        "tekton.dev/v1/pipelineruns",
+        "tekton.dev/v1/taskruns",
+    )
+    instance: str = ""
+    tenant: str = ""
+    tenants: dict[str, str] = {}
+    zone: str = "UTC"
+    cron_jobs: bool = True
+    controller: bool = True
+    finalizer: bool = False
+    lease: str = "finality"
+    lease_namespace: str = ""
+    webhook_listen: str = ""
+    webhook_cert: str = ""
+    webhook_key: str = ""
+    url: str = ""
+    token_file: str = ""
+    ca_file: str = ""
+    proxy: str = "environment"
+
+    def tenant_of(self, namespace: str) -> str:
+        """The tenant of everything in a namespace."""
+        return self.tenants.get(namespace) or self.tenant or namespace or "default"
 
 
 class IndexOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

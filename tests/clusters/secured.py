@@ -40,6 +40,7 @@ USERS = (
     "executor",
     "archive",
     "collector",
+    "kubernetes",
     "serve",
     "people",
     "tools",

@@ -43,6 +43,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {  # in the order of help: where each 
     "api": ("api", "app"),
     "alerts": ("alerts", "app"),
     "actions": ("actions", "app"),
+    "kubernetes": ("kubernetes", "app"),
     "fleets": ("fleets", "app"),
     "decisions": ("decisions", "app"),
     "drills": ("drills", "app"),

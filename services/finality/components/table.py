@@ -66,6 +66,10 @@ def _has_archive(context: Context) -> bool:
     return bool(context.archive.location)
 
 
+def _has_kubernetes(context: Context) -> bool:
+    return context.kubernetes.enabled
+
+
 def _has_collectors(context: Context) -> bool:
     return bool(context.collectors)
 
@@ -89,6 +93,9 @@ COMPONENTS: Mapping[str, Component] = {
     "validator": Component("validator:build", ("validator",), "validator:check", 8090, has_generation=False),
     "executor": Component("executor:build", ("executor",), "executor:check", is_served=_has_actions),
     "archive": Component("archive:build", ("archive",), "archive:check", is_served=_has_archive, has_generation=False),
+    "kubernetes": Component(
+        "kubernetes:build", ("kubernetes",), "kubernetes:check", is_served=_has_kubernetes, has_generation=False
+    ),
     "collector": Component(
         "collector:build", ("collector",), "collector:check", is_served=_has_collectors, has_generation=False
     ),

@@ -105,6 +105,16 @@ FIGURES: Mapping[str, Meaning] = {
     ),
     "finality_source_unknown_words_total": Meaning("counter", "Source statuses that the adapter does not recognise"),
     "finality_ingest_seconds": Meaning("histogram", "Time from appending a source record to appending its events"),
+    "finality_kubernetes_leader": Meaning("gauge", "1 in the replica that holds the Lease and watches the cluster"),
+    "finality_kubernetes_events_total": Meaning("counter", "Events that the Kubernetes collector has sent"),
+    "finality_kubernetes_vanished_jobs_total": Meaning(
+        "counter", "Jobs that were deleted before their result was seen"
+    ),
+    "finality_kubernetes_broken_watches": Meaning("gauge", "Watches that are not connected to the API server"),
+    "finality_kubernetes_resources": Meaning(
+        "gauge", "StatefulJobs, Sources and CronJobs, by result: Applied, Invalid or Conflict", ("kind", "result")
+    ),
+    "finality_kubernetes_status_writes_total": Meaning("counter", "Statuses that the controller has written"),
     "finality_topic_records_total": Meaning(
         "counter",
         "Records of existing topics, by result: mapped, unmapped, ignored or rejected",

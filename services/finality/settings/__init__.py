@@ -171,8 +171,12 @@ def _placed(context: Context, folder: Path) -> Context:
     registries = dict(context.topics.registries)
     for setting in ("ca_file", "cert_file", "key_file", "token_file"):
         registries = {name: resolved(row, setting) for name, row in registries.items()}
+    kubernetes = context.kubernetes
+    for setting in ("kubeconfig", "webhook_cert", "webhook_key", "token_file", "ca_file"):
+        kubernetes = kubernetes if getattr(kubernetes, setting).startswith("~") else resolved(kubernetes, setting)
     return replace(
         context,
+        kubernetes=kubernetes,
         topics=replace(context.topics, registries=registries),
         alerts=replace(resolved(context.alerts, "ca_file"), receivers=receivers),
         collectors={name: resolved(resolved(row, "token_file"), "ca_file") for name, row in context.collectors.items()},

@@ -17,6 +17,7 @@ from finality.options import (
 from finality.outbound.allow_list import is_allowed
 from finality.outbound.route import DIRECT, ENVIRONMENT, is_proxy_url
 from finality.settings.collector_checks import check_collectors
+from finality.settings.kubernetes_checks import check_kubernetes
 from finality.settings.tables import Context
 
 __all__ = ["check_context", "is_private", "is_protected"]
@@ -41,7 +42,7 @@ def check_context(context: Context) -> None:
         raise UsageError(f"{context.path}: namespace {context.namespace!r} may contain only a-z, 0-9, '.' and '-'")
     if not context.max_source_lag_s >= _LEAST_LAG_S:
         raise UsageError(f"{context.path}: max_source_lag_s must be {_LEAST_LAG_S:g} seconds or more")
-    if not context.sites:
+    if not context.sites and not context.kubernetes.url:
         raise UsageError(f"{context.path}: no site; add a table [sites.primary], or run 'finality serve --local' here")
     for topic in (topic for row in context.sources.values() for topic in row.topics):
         if not is_namespace(topic):
@@ -55,6 +56,7 @@ def check_context(context: Context) -> None:
     _check_archive(context)
     _check_topics(context)
     check_collectors(context, is_protected)
+    check_kubernetes(context, lambda url: is_protected(url) or is_private(url))
     for name, site in context.sites.items():
         if not is_namespace(name):
             raise UsageError(f"{context.path}: site {name!r} may contain only a-z, 0-9, '.' and '-'")
@@ -167,6 +169,7 @@ def _check_outbound(context: Context) -> None:
         ("alerts.probe_proxy", alerts.probe_proxy),
         ("actions.proxy", context.actions.proxy),
         ("api.oidc.proxy", oidc.proxy),
+        ("kubernetes.proxy", context.kubernetes.proxy),
         *((f"topics.registries.{name}.proxy", row.proxy) for name, row in context.topics.registries.items()),
     ):
         if proxy not in (DIRECT, ENVIRONMENT) and not is_proxy_url(proxy):

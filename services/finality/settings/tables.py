@@ -19,6 +19,7 @@ from finality.options import (
     CollectorOptions,
     FleetOptions,
     IndexOptions,
+    KubernetesOptions,
     RedactOptions,
     SnapshotOptions,
     SourceOptions,
@@ -31,6 +32,7 @@ __all__ = ["Context", "RedisTable", "Site", "nearest"]
 _NOT_COMPUTED = (
     "archive",
     "collectors",
+    "kubernetes",
     "snapshots",
     "path",
     "log_format",
@@ -102,6 +104,7 @@ class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     redact: RedactOptions = RedactOptions()
     topics: TopicOptions = TopicOptions()
     collectors: dict[str, CollectorOptions] = {}
+    kubernetes: KubernetesOptions = KubernetesOptions()
 
     def site(self, name: str) -> Site:
         """A site by name. Raises `UsageError` with the nearest known name."""

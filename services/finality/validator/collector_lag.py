@@ -12,7 +12,7 @@ from finality.core.job_key import parse_job_key
 from finality.core.notes import Notes
 from finality.options import SourceOptions
 from finality.settings import Context
-from finality.site.promises.collector_positions import Position, position_in
+from finality.site.promises.collector_positions import KUBERNETES, Position, position_in
 
 __all__ = ["CollectorLag"]
 
@@ -21,7 +21,7 @@ _KEPT = 1_000  # positions of one collector that log time has not reached yet
 
 
 class _Collector(NamedTuple):
-    tenant: str
+    tenant: str  # "" for all tenants
     source: str
     overlap_ns: int
     max_lag_ns: int
@@ -41,6 +41,8 @@ class CollectorLag:
             )
             for name, row in context.collectors.items()
         }
+        if context.kubernetes.enabled:
+            self._collectors[KUBERNETES] = _Collector("", "kubernetes", 5 * 10**9, 300 * 10**9)
         # Log time can be this far ahead of a record that waits in a source topic; see kafka/source_lag.py.
         self._ingest_ns = int(2 * context.max_source_lag_s * 10**9)
         self._latest: dict[str, Position] = {}
@@ -68,7 +70,8 @@ class CollectorLag:
         """The time before which every run of the contract is in the input log, when that was read up to `log_time`."""
         known = log_time
         for name, collector in self._collectors.items():
-            if collector.tenant == contract.tenant and (contract.source or collector.source) == collector.source:
+            source = contract.source or (collector.source if collector.tenant else "")
+            if collector.tenant in ("", contract.tenant) and source == collector.source:
                 pending = self._pending[name]
                 while pending and pending[0][0] <= log_time:
                     self._complete[name] = pending.popleft()[1]
@@ -80,7 +83,7 @@ class CollectorLag:
         key, until = parse_job_key(job), ended
         for name, position in self._latest.items():
             collector = self._collectors[name]
-            if (collector.tenant, collector.source) == (key.tenant, key.source):
+            if collector.tenant in ("", key.tenant) and collector.source == key.source:
                 # Records arrive before the position that covers them, so the time since the last one is a gap too.
                 gaps = (*position.gaps, (position.saved - collector.overlap_ns // _MS, self._now // _MS))
                 until = max([until, *(end for start, end in gaps if start <= ended)])

@@ -29,20 +29,20 @@ RULES = ROOT / "deploy" / "monitoring" / "alerts.yaml"
 
 
 @cache
-def tool(name: str, package: str = "prometheus") -> str:
-    """The path of a program in one of Debian's packages, such as `prometheus` or `promtool`."""
+def tool(name: str) -> str:
+    """The path of `prometheus` or `promtool`."""
     found = shutil.which(name)
-    return found or str(_fetched(package) / "usr" / "bin" / name)
+    return found or str(_fetched() / "usr" / "bin" / name)
 
 
 @cache
 @machine_lock("apt")
-def _fetched(package: str) -> Path:
-    folder = Path(tempfile.gettempdir()) / f"finality-{package}"
+def _fetched() -> Path:
+    folder = Path(tempfile.gettempdir()) / "finality-prometheus"
     if not (folder / "whole").exists():
         shutil.rmtree(folder, ignore_errors=True)
         folder.mkdir()
-        get = ["apt-get", "-qq", "download", package]
+        get = ["apt-get", "-qq", "download", "prometheus"]
         if subprocess.run(get, cwd=folder, check=False, capture_output=True).returncode:
             subprocess.run(["apt-get", "-qq", "update"], check=True, capture_output=True)  # a fresh machine knows none
             subprocess.run(get, cwd=folder, check=True, capture_output=True)

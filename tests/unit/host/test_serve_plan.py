@@ -38,6 +38,7 @@ def configured(**tables):
         ({"actions": {"folder": "actions"}}, []),
         ({"archive": {"location": "archive"}}, ["archive"]),
         ({"collectors": {"hpc": {"kind": "slurm"}}}, ["collector"]),
+        ({"kubernetes": {"enabled": True}}, ["kubernetes"]),
         ({"actions": {"commands": ["/bin/true"]}}, ["executor"]),
         ({"fleets": {"a": {}}}, ["scaler"]),
         ({"fleets": {"a": {"command": ["work"]}}}, ["fleet"]),

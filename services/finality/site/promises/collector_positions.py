@@ -6,9 +6,10 @@ import msgspec
 
 from finality.core.notes import Notes, note_key
 
-__all__ = ["Position", "position_in", "save_position"]
+__all__ = ["KUBERNETES", "Position", "position_in", "save_position"]
 
 _KIND = "collector"
+KUBERNETES = "kubernetes:cluster"  # the name under which the Kubernetes component saves its position
 
 
 class Position(msgspec.Struct, frozen=True):

@@ -1,0 +1,24 @@
+"""Internal. The factory for the component that watches a Kubernetes cluster."""
+
+from __future__ import annotations
+
+from finality.components.launch import Launch
+from finality.core.errors import UsageError
+from finality.kube.login import login_of
+from finality.kube.service import KubernetesService
+from finality.runtime.run_loop import Loop
+from finality.settings import Context
+
+__all__ = ["build", "check"]
+
+
+def check(context: Context) -> None:
+    """Raise `UsageError` if the component is not enabled, or has no usable login for the cluster."""
+    if not context.kubernetes.enabled:
+        raise UsageError(f"{context.path} does not enable this component; add [kubernetes] with enabled = true")
+    login_of(context.kubernetes.kubeconfig, context.kubernetes.context)
+
+
+def build(launch: Launch) -> Loop:
+    """The component. It waits while another site is active or another replica leads."""
+    return KubernetesService(launch.shared)

@@ -1,0 +1,108 @@
+"""Internal. Sends the collector's events to Kafka, or to the HTTP API from a cluster that cannot reach Kafka."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Protocol
+
+from finality.core.errors import DependencyError, Retry
+from finality.core.event import Event, encode_event
+from finality.core.job_key import partition_of
+from finality.kafka.client.appender import KafkaAppender
+from finality.kafka.client.read_to_end import describe
+from finality.options import KubernetesOptions
+from finality.outbound.messages import Request, RequestFailed
+from finality.outbound.request import send
+from finality.outbound.route import Route
+from finality.site.open_site import OpenSite
+
+__all__ = ["HttpOutlet", "KafkaOutlet", "Outlet"]
+
+_TIMEOUT_S = 15.0
+_REQUEST_BYTES = 1_000_000
+TOKEN_VARIABLE = "FINALITY_TOKEN"
+
+
+class Outlet(Protocol):
+    """Where events go."""
+
+    def send(self, events: Sequence[Event]) -> None:
+        """Return when all events are stored. Raises `DependencyError`; sending them again is safe."""
+
+    def close(self) -> None:
+        """Release the connection."""
+
+
+class KafkaOutlet:
+    """Writes to the canonical source topic."""
+
+    def __init__(self, site: OpenSite) -> None:
+        self._topic = site.names.raw("canonical")
+        _, self._partitions = describe(site.kafka, self._topic)
+        self._appender = KafkaAppender(site.kafka, self._topic, message_timeout_s=_TIMEOUT_S, linger_ms=20)
+
+    def send(self, events: Sequence[Event]) -> None:
+        """See `Outlet`."""
+        for event in events:
+            while True:
+                try:
+                    self._appender.append(
+                        partition_of(event.job.encode(), self._partitions), None, encode_event(event), ()
+                    )
+                    break
+                except Retry:  # Its queue is full.
+                    self._flush()
+        self._flush()
+
+    def close(self) -> None:
+        """See `Outlet`."""
+        self._appender.close()
+
+    def _flush(self) -> None:
+        unsent = self._appender.flush(_TIMEOUT_S)
+        errors = [report.error for report in self._appender.poll() if report.error]
+        if unsent or errors:
+            self._appender.reset()
+            raise DependencyError(f"cannot write to topic {self._topic} ({(*errors, 'no response')[0]})")
+
+
+class HttpOutlet:
+    """Posts to the API's canonical intake."""
+
+    def __init__(self, options: KubernetesOptions) -> None:
+        self._options = options
+        self._route = Route(options.proxy, options.ca_file).checked("kubernetes")
+
+    def send(self, events: Sequence[Event]) -> None:
+        """See `Outlet`."""
+        body = bytearray()
+        for event in events:
+            body += encode_event(event) + b"\n"
+            if len(body) > _REQUEST_BYTES:
+                self._post(bytes(body))
+                body.clear()
+        if body:
+            self._post(bytes(body))
+
+    def close(self) -> None:
+        """See `Outlet`."""
+
+    def _post(self, body: bytes) -> None:
+        options = self._options
+        try:
+            token = (
+                Path(options.token_file).read_text("ascii") if options.token_file else os.environ.get(TOKEN_VARIABLE)
+            )
+            login = {"Authorization": f"Bearer {token.strip()}"} if token else {}
+            url = f"{options.url.rstrip('/')}/api/v1/events/canonical"
+            request = Request("POST", url, {"Content-Type": "application/x-ndjson", **login}, body)
+            response = send(request, self._route, 2 * _TIMEOUT_S, 2_000)
+        except (RequestFailed, OSError, ValueError) as error:
+            raise DependencyError(f"the events cannot be sent to {options.url}: {error}") from None
+        if response.status != 202:
+            raise DependencyError(
+                f"{options.url} answered {response.status} {response.body[:300].decode(errors='replace')}; the token "
+                "must be a producer token for the tenants of all watched namespaces"
+            )

@@ -1,0 +1,38 @@
+"""Internal. Which contracts and Sources the controller applied. It changes and removes only those."""
+
+from __future__ import annotations
+
+import time
+
+import msgspec
+
+from finality.core.notes import Followed, note_key
+
+__all__ = ["Owner", "Owners"]
+
+_KIND = "kubernetes-owner"
+_SETTLE_S = 10.0
+
+
+class Owner(msgspec.Struct, frozen=True):
+    """resource: KIND/NAMESPACE/NAME. versions: the one that is being applied, and the one before it."""
+
+    instance: str
+    resource: str
+    versions: tuple[str, ...]
+
+
+class Owners:
+    """The owners by `KIND/TENANT/NAME`, where the kind is `contract` or `source`. They are kept in the notes."""
+
+    def __init__(self, notes: Followed) -> None:
+        self._notes = notes
+
+    def all(self) -> dict[str, Owner]:
+        """Every owner, including those of other clusters."""
+        return self._notes.notes.all(_KIND, Owner, time.time_ns())
+
+    def set(self, ident: str, owner: Owner | None) -> None:
+        """Store or remove an owner, and wait until that is durable. Raises `DependencyError`."""
+        self._notes.notes.say(note_key(_KIND, ident), msgspec.to_builtins(owner), time.time_ns())
+        self._notes.settle(_SETTLE_S)
