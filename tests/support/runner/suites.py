@@ -38,6 +38,7 @@ SUITES = {
     ),
     "celery": Suite(("tests/systems/celery",), ("data/presets", "client/celery_relay.py")),
     "keycloak": Suite(("tests/systems/keycloak",), ("api/access", "api/http/path_prefix.py", "api/pages")),
+    "kubernetes": Suite(("tests/systems/kubernetes",), ("kube", "sources/kubernetes", "../../deploy/helm/templates")),
     "old-airflow": Suite(("tests/systems/old_airflow",), ("client/airflow.py",)),
     "registry": Suite(("tests/systems/registry",), ("topics",)),
     "slurm": Suite(("tests/systems/slurm",), ("collectors", "sources/slurm", "executor/targets")),

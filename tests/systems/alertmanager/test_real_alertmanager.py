@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+import shutil
 from contextlib import closing, suppress
 from urllib.request import urlopen
 
 from support.command import finality
-from support.servers.environments import clean_variables, conda_programs
+from support.engine.installing import install_packages
+from support.servers.environments import clean_variables
 from support.systems.daemons import Daemons, free_ports
 from support.waiting import until
 from support.web.raw_servers import RawServer
@@ -25,7 +27,8 @@ def test_the_test_alert_reaches_the_receiver_behind_alertmanager(tmp_path):
     with closing(RawServer()) as pager, closing(Daemons(tmp_path, clean_variables())) as daemons:
         receivers = [{"name": "pager", "webhook_configs": [{"url": pager.url}]}]
         (tmp_path / "routes.yaml").write_text(json.dumps({"route": {"receiver": "pager"}, "receivers": receivers}))
-        program = conda_programs("alertmanager", "0.28") / "alertmanager"
+        if not shutil.which(program := "prometheus-alertmanager"):
+            install_packages([program])
         options = ["--config.file=routes.yaml", "--storage.path=data", "--cluster.listen-address="]
         daemons.start("alertmanager", [program, *options, f"--web.listen-address=127.0.0.1:{port}"], is_ready)
         (tmp_path / "finality.toml").write_text(
