@@ -23,13 +23,43 @@ __all__ = ["contract_schemas"]
 
 _ID = "https://finality.dev/schemas/contract.schema.json"
 _DROPPED = frozenset({"title", "additionalProperties"})
+_TEXT = {"type": "string"}
+_GENERATION = {"type": "integer", "format": "int64"}
+_CONDITION = {
+    "type": "object",
+    "required": ["type", "status"],
+    "properties": {
+        **dict.fromkeys(("type", "status", "reason", "message"), _TEXT),
+        "observedGeneration": _GENERATION,
+        "lastTransitionTime": {"type": "string", "format": "date-time"},
+    },
+}
+_STATUS = {
+    "conditions": {
+        "description": "The condition Ready has the reason Applied, Invalid or Conflict.",
+        "type": "array",
+        "items": _CONDITION,
+        "x-kubernetes-list-type": "map",
+        "x-kubernetes-list-map-keys": ["type"],
+    },
+    "observedGeneration": {"description": "The generation that this status describes.", **_GENERATION},
+    "tenant": {"description": "The tenant of this namespace.", **_TEXT},
+    "version": {"description": "The version that is in force.", **_TEXT},
+}
+_RUNS = {
+    "lastOutcome": "The outcome of the latest finished run.",
+    "lastRun": "The name of the latest finished run.",
+    "successRate": "The share of the last 30 days' runs that met the contract, without cancelled runs.",
+    "nextRun": "The time of the next expected run.",
+}
 
 
 def contract_schemas() -> dict[str, bytes]:
     """File name under `schemas/` to its bytes."""
     return {
         "contract.schema.json": (json.dumps(_json_schema(), indent=2, ensure_ascii=False) + "\n").encode(),
-        "statefuljob.crd.yaml": _crd(),
+        "statefuljob.crd.yaml": _contract_crd(),
+        "source.crd.yaml": _source_crd(),
     }
 
 
@@ -58,19 +88,47 @@ def _pruned(value: Any) -> Any:
     return {key: _pruned(item) for key, item in value.items() if item is not None}
 
 
-def _crd() -> bytes:
+def _contract_crd() -> bytes:
     definitions = _pruned(msgspec.json.schema(Document)["$defs"])
+    _add_spellings_of_on(definitions["CompensationRule"])
+    status = _STATUS | {name: {"description": text, **_TEXT} for name, text in _RUNS.items()}
+    columns = {"Last outcome": "lastOutcome", "Success rate": "successRate", "Next run": "nextRun"}
+    spec = _structural(definitions["Spec"], definitions)
+    return _crd(KIND, definitions["Document"]["description"], spec, status, columns)
+
+
+def _source_crd() -> bytes:
+    """Many fields of a Source accept several types, which a structural schema cannot say. The webhook checks them."""
+    spec = {
+        "description": "Which records to read, and how they become events.",
+        "type": "object",
+        "x-kubernetes-preserve-unknown-fields": True,
+    }
+    return _crd("Source", "One declared source of job events.", spec, _STATUS, {})
+
+
+def _add_spellings_of_on(rule: dict[str, Any]) -> None:
+    outcome = rule["properties"]["on"]
+    rule["required"].remove("on")
+    rule["properties"] |= {
+        "when": {"description": "The same as on, and safe in YAML 1.1. Set one of them.", **outcome},
+        "true": {"description": "What kubectl makes of an unquoted on. Write when instead.", **outcome},
+    }
+
+
+def _crd(kind: str, description: str, spec: dict[str, Any], status: dict[str, Any], columns: dict[str, str]) -> bytes:
     group, version = API_VERSION.split("/")
-    plural = f"{KIND.lower()}s"
+    plural = f"{kind.lower()}s"
     schema = {
         "type": "object",
-        "description": definitions["Document"]["description"],
+        "description": description,
         "required": ["spec"],
         "properties": {
-            "apiVersion": {"type": "string"},
-            "kind": {"type": "string"},
+            "apiVersion": _TEXT,
+            "kind": _TEXT,
             "metadata": {"type": "object"},
-            "spec": _structural(definitions["Spec"], definitions),
+            "spec": spec,
+            "status": {"type": "object", "properties": status},
         },
     }
     document = {
@@ -80,16 +138,17 @@ def _crd() -> bytes:
         "spec": {
             "group": group,
             "scope": "Namespaced",
-            "names": {"kind": KIND, "listKind": f"{KIND}List", "plural": plural, "singular": KIND.lower()},
+            "names": {"kind": kind, "listKind": f"{kind}List", "plural": plural, "singular": kind.lower()},
             "versions": [
                 {
                     "name": version,
                     "served": True,
                     "storage": True,
+                    "subresources": {"status": {}},
                     "additionalPrinterColumns": [
-                        {"name": "Target", "type": "string", "jsonPath": ".spec.targetState.phase"},
-                        {"name": "Deadline", "type": "string", "jsonPath": ".spec.deadline"},
-                        {"name": "Settle", "type": "string", "jsonPath": ".spec.settle"},
+                        {"name": "Ready", **_TEXT, "jsonPath": '.status.conditions[?(@.type=="Ready")].status'},
+                        *({"name": name, **_TEXT, "jsonPath": f".status.{key}"} for name, key in columns.items()),
+                        {"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"},
                     ],
                     "schema": {"openAPIV3Schema": schema},
                 }
@@ -97,7 +156,7 @@ def _crd() -> bytes:
         },
     }
     text = yaml.dump(document, Dumper=_Plain, sort_keys=False, allow_unicode=True, width=120)
-    return b"# Made from services/finality/core/contracts/document.py; do not edit.\n" + text.encode()
+    return b"# Generated by services/finality/core/contracts/json_schema.py; do not edit.\n" + text.encode()
 
 
 class _Plain(yaml.SafeDumper):

@@ -99,3 +99,19 @@ def test_the_crd_knows_the_same_keys_as_the_schema() -> None:
     spec = definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
     assert jsonschema_rs.validator_for(spec).is_valid(yaml.safe_load(sample("nightly.yaml"))["spec"])
     assert "jobLease" in spec["properties"]
+
+
+@pytest.mark.parametrize(
+    ("name", "columns"),
+    [
+        ("statefuljob.crd.yaml", ["Ready", "Last outcome", "Success rate", "Next run", "Age"]),
+        ("source.crd.yaml", ["Ready", "Age"]),
+    ],
+)
+def test_kubectl_get_shows_fields_that_the_status_keeps(name: str, columns: list[str]) -> None:
+    (version,) = yaml.safe_load(MADE[name])["spec"]["versions"]
+    assert version["subresources"] == {"status": {}}
+    assert [column["name"] for column in version["additionalPrinterColumns"]] == columns
+    kept = version["schema"]["openAPIV3Schema"]["properties"]["status"]["properties"]
+    shown = {column["jsonPath"].split(".")[2].split("[")[0] for column in version["additionalPrinterColumns"][:-1]}
+    assert shown | {"observedGeneration", "tenant", "version"} <= kept.keys()
