@@ -64,6 +64,7 @@ THREADS = {
     "services/finality/api/verify_beside.py": "a refold, in a process of its own",
     "services/finality/api/access/keeper.py": "tokens are kept up to date while requests are answered",
     "services/finality/api/intake/outbox.py": "the server's own loop: a delivery waits there until Kafka has it",
+    "services/finality/api/intake/open_runs.py": "a lock: requests that wait together share one read of the notes",
     "services/finality/host/active_site.py": "a lock: all components ask the one check",
     "services/finality/host/host.py": "components start and end on their own threads",
     "services/finality/host/notes.py": "a lock: all components share one consumer",
