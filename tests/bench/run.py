@@ -3,6 +3,7 @@
     .venv/bin/python tests/bench/run.py [--json FILE] [line] [serve] [copy] [api] [parts] [sources] [neighbours] [year]
                                         [names]
                                         [state] [recovery] [quorum] [backlog] [distance] [quiet] [growth]
+                                        [kubernetes]
 
 Without a name it runs those of the first row, which takes about a quarter of an hour on two cores: what a record costs
 us and others, and how quick the HTTP API is. The second row is about much to remember, outages, several voters, far
@@ -48,6 +49,7 @@ BENCHES = {
     "distance": "bench_copy:distance",
     "quiet": "bench_quiet:quiet",
     "growth": "bench_growth:growth",
+    "kubernetes": "bench_kubernetes:kubernetes",
     "year": "bench_year:year",
 }
 USUAL = ("line", "serve", "copy", "api", "parts", "sources", "neighbours", "year", "names")

@@ -15,7 +15,7 @@ from finality.core.event import ENDED, Event, check_event
 from finality.kube.checkpoint import Checkpoints
 from finality.kube.client import JOBS, PODS, Client, Refusal
 from finality.kube.finalizer import FINALIZER, JobName, set_finalizer
-from finality.kube.job_events import JobEvents, lost_event
+from finality.kube.job_events import JobEvents, lost_events
 from finality.kube.outlets import Outlet
 from finality.kube.streams import Item
 from finality.runtime.service_log import SERVICE_LOG
@@ -55,9 +55,9 @@ class Collector:
         if item.type == "LISTING":
             self._unlisted[name] = {job for job in known if (name, job) not in self._ended}
         elif item.type == "COMPLETE":
-            lost = [lost_event(job, known[job], "VANISHED") for job in self._unlisted.pop(name) if job in known]
+            lost = [job for job in self._unlisted.pop(name) if job in known]
             self.vanished += len(lost)
-            self._add(name, lost)
+            self._add(name, [event for job in lost for event in lost_events(job, known[job], "VANISHED")])
         elif item.type != "BOOKMARK":
             try:
                 self._take_object(item)
@@ -101,7 +101,8 @@ class Collector:
         for event in events:
             check_event(event)
         if has_left:
-            events = [row if row.phase in ENDED else lost_event(row.job, row.revision, "UNWATCHED") for row in events]
+            lost = [lost_events(row.job, row.revision, "UNWATCHED") for row in events if row.phase not in ENDED]
+            events = [row for row in events if row.phase in ENDED] + [event for pair in lost for event in pair]
         if stream.resource == PODS and "ownerReferences" in found["metadata"] and events and "/job/" in events[0].job:
             self._batch += [] if has_left else events  # The stream of Jobs tracks whether that Job is open.
         else:

@@ -17,7 +17,7 @@ from finality.sources.kubernetes.source import Kubernetes
 from finality.sources.reading.items import rows_of
 from finality.sources.reading.rerun_marks import with_repairs
 
-__all__ = ["JobEvents", "instance_of", "lost_event"]
+__all__ = ["JobEvents", "instance_of", "lost_events"]
 
 _PODS = 20  # of one Job
 _FAILED = 2_000  # failed Jobs that are kept, because the event of a Pod can arrive after that of its Job
@@ -30,13 +30,19 @@ def instance_of(context: Context) -> str:
     return context.kubernetes.instance or (shared.instance if shared else "default")
 
 
-def lost_event(job: str, revision: str, reason: str) -> Event:
-    """The ending of a job that the collector can no longer see. Any real ending that was reported outranks it."""
+def lost_events(job: str, revision: str, reason: str) -> list[Event]:
+    """The endings of a job that the collector can no longer see. Any real ending that was reported outranks them.
+
+    It was either cancelled or has an unknown result. Two rival endings make the outcome UNPROVEN, whereas
+    INCONCLUSIVE alone would violate the contract and could rerun work that had succeeded.
+    """
     text = "it was deleted while the collector was away" if reason == "VANISHED" else "it left the label selector"
     event = Event(job=job, phase="INCONCLUSIVE", reason=reason, message=f"The result is unknown, because {text}.")
     if job.split("/")[3] in ("job", "pod"):
-        return replace(event, revision_epoch="2", revision="1")
-    return replace(event, revision=str(int(revision or 0) + 1))
+        event = replace(event, revision_epoch="2", revision="1")
+    else:
+        event = replace(event, revision=str(int(revision or 0) + 1))
+    return [replace(event, phase="CANCELLED"), event]
 
 
 class JobEvents:
