@@ -1,7 +1,7 @@
 """Runs benches, each in a process of its own, and prints their tables. docs/EVIDENCE.md holds what counts of them.
 
     .venv/bin/python tests/bench/run.py [--json FILE] [line] [serve] [copy] [api] [parts] [sources] [neighbours] [year]
-                                        [names]
+                                        [names] [exec]
                                         [state] [recovery] [quorum] [backlog] [distance] [quiet] [growth]
                                         [kubernetes]
 
@@ -42,6 +42,7 @@ BENCHES = {
     "sources": "bench_sources:sources",
     "neighbours": "bench_neighbours:neighbours",
     "names": "bench_names:names",
+    "exec": "bench_exec:starting",
     "state": "run:state",
     "recovery": "bench_recovery:recovery",
     "quorum": "bench_quorum:quorum",
@@ -52,7 +53,7 @@ BENCHES = {
     "kubernetes": "bench_kubernetes:kubernetes",
     "year": "bench_year:year",
 }
-USUAL = ("line", "serve", "copy", "api", "parts", "sources", "neighbours", "year", "names")
+USUAL = ("line", "serve", "copy", "api", "parts", "sources", "neighbours", "year", "names", "exec")
 LIMIT_S = 1_800.0  # of one bench: it ends what hangs, and leaves time for slow machines
 
 

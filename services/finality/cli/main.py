@@ -10,17 +10,15 @@ import codecs
 import gc
 import os
 import sys
-import traceback
 from collections.abc import Mapping, Sequence
 from importlib import import_module
 from io import TextIOWrapper
-from typing import Annotated, Any
+from typing import TYPE_CHECKING
 
-import typer
-from typer.core import TyperGroup
-
-from finality import __version__
 from finality.core.errors import FinalityError
+
+if TYPE_CHECKING:
+    import typer
 
 __all__ = ["COMMANDS", "command_line", "run"]
 
@@ -30,6 +28,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {  # in the order of help: where each 
     "stack": ("stack", "app"),
     "setup": ("setup", "app"),
     "run": ("run", "run"),
+    "exec": ("exec", "exec_command"),
     "replay": ("replay", "replay"),
     "sources": ("sources", "app"),
     "contracts": ("contracts", "app"),
@@ -50,60 +49,22 @@ COMMANDS: Mapping[str, tuple[str, str]] = {  # in the order of help: where each 
 }
 
 
-class _InOrder(TyperGroup):
-    """Typer would name single commands before groups, and so `simulate` before what people begin with."""
-
-    def list_commands(self, ctx: Any) -> list[str]:
-        """Names in the order of the table above."""
-        return [name for name in COMMANDS if name in self.commands]
-
-
-def _version(value: bool) -> None:
-    if value:
-        typer.echo(f"finality {__version__}")
-        raise typer.Exit
-
-
-def _globals(
-    context: typer.Context,
-    config: Annotated[
-        str | None,
-        typer.Option(help="Configuration file. Default: FINALITY_CONFIG, then .finality/stack/current.toml."),
-    ] = None,
-    debug: Annotated[bool, typer.Option("--debug", help="Show a stack trace for errors.")] = False,
-    no_color: Annotated[bool, typer.Option("--no-color", help="Disable colours, like NO_COLOR=1.")] = False,
-    version: Annotated[
-        bool, typer.Option("--version", callback=_version, is_eager=True, help="Show the version.")
-    ] = False,
-) -> None:
-    context.obj = {"config": config, "debug": debug}
-    if debug:
-        os.environ["FINALITY_DEBUG"] = "1"
-    if no_color:
-        os.environ["NO_COLOR"] = "1"
-
-
 def command_line(only: str = "") -> typer.Typer:
     """All commands, or that one where its name is known: clients of Kafka and Redis take a second to load, and
     `finality sources check` needs none of them."""
-    app = typer.Typer(
-        name="finality",
-        cls=_InOrder,
-        no_args_is_help=True,
-        pretty_exceptions_enable=False,
-        help=(
-            "Track how every job ended, check it against its contract, and prove the result.\n\nExample: finality "
-            "sources check events.ndjson"
-        ),
-        context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
-    )
-    app.callback()(_globals)
+    import typer
+
+    from finality.cli.root import root
+
+    app = root(COMMANDS)
     for name, (module, attribute) in COMMANDS.items():
         if only in COMMANDS and name != only:
             continue
         found = getattr(import_module(f"finality.cli.{module}"), attribute)
         if isinstance(found, typer.Typer):
             app.add_typer(found, name=name)
+        elif name == "exec":  # Options after the user's command belong to that command.
+            app.command(name, context_settings={"allow_interspersed_args": False})(found)
         else:
             app.command(name)(found)
     return app
@@ -111,6 +72,9 @@ def command_line(only: str = "") -> typer.Typer:
 
 def run() -> None:
     """Entry point of the `finality` script. Never returns; see the exit codes above. Ctrl-C: 130, as shells have it."""
+    _exec_directly(sys.argv[1:])
+    import typer
+
     code = 1
     codecs.register_error(_escaped.__name__, _escaped)
     if isinstance(sys.stdout, TextIOWrapper):
@@ -138,6 +102,22 @@ def run() -> None:
             1,
         )
     sys.exit(code)
+
+
+def _exec_directly(words: Sequence[str]) -> None:
+    """Run a valid `finality exec` and exit. Loading Typer would delay the user's command."""
+    if words[:1] != ["exec"]:
+        return
+    from finality.scripts.arguments import parse
+    from finality.scripts.command import execute
+
+    if (arguments := parse(words[1:])) is not None:
+        try:
+            sys.exit(execute(arguments))
+        except FinalityError as error:
+            sys.exit(_say(str(error), error.exit_code))
+        except KeyboardInterrupt:  # before the command has started
+            sys.exit(130)
 
 
 def _loaded(only: str) -> typer.Typer:
@@ -173,6 +153,8 @@ def _first_word(words: Sequence[str]) -> str:
 def _say(line: str, code: int) -> int:
     """One line for people; with --debug the trace before it."""
     if "--debug" in sys.argv or os.environ.get("FINALITY_DEBUG"):
+        import traceback
+
         traceback.print_exc()
     sys.stderr.write(f"finality: {line}\n")
     return code

@@ -1,7 +1,7 @@
 """A client of the HTTP API for other people's programs: `Finality("https://…", token=…)`.
 
 It needs the standard library and msgspec alone, so a scheduler can import it beside its own packages. `airflow` has a
-sensor on top of it.
+sensor on top of it, and `job` reports a block of code as a run.
 """
 
 from finality.api.documents import (
@@ -19,6 +19,7 @@ from finality.api.documents import (
 from finality.client.changes import Changes
 from finality.client.errors import LostPlace, NotEnded, Refused, Unavailable
 from finality.client.finality import Finality
+from finality.client.script_job import job
 
 __all__ = [
     "Alert",
@@ -37,4 +38,5 @@ __all__ = [
     "Summary",
     "Unavailable",
     "Verdict",
+    "job",
 ]

@@ -1,0 +1,32 @@
+"""`finality exec`. This module gives its help and its usage errors; `main.run` starts a valid call without Typer."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+import typer
+
+from finality.scripts.arguments import Arguments
+
+__all__ = ["exec_command"]
+
+
+def exec_command(
+    command: Annotated[list[str], typer.Argument(help="The command and its arguments, after --.")],
+    name: Annotated[str, typer.Option(help="The script's name. Runs with the same name form one series.")],
+    tenant: Annotated[str, typer.Option(help="Default: FINALITY_TENANT, then the token's only tenant.")] = "",
+    timeout: Annotated[str, typer.Option(help="Send SIGTERM after this time, such as 30m, and exit with 124.")] = "",
+    kill_after: Annotated[str, typer.Option(help="Send SIGKILL this long after that SIGTERM.")] = "10s",
+    no_tail: Annotated[bool, typer.Option("--no-tail", help="Do not capture or report the error output.")] = False,
+) -> None:
+    """Run a command and report how it ended.
+
+    The report goes to the API at FINALITY_URL, with the token in FINALITY_TOKEN.
+
+    The command runs even if Finality is unreachable, and the next call then sends the report.
+
+    Example: finality exec --name backup -- ./backup.sh
+    """
+    from finality.scripts.command import execute
+
+    raise typer.Exit(execute(Arguments(command, name, tenant, timeout, kill_after, no_tail)))

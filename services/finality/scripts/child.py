@@ -1,0 +1,127 @@
+"""Internal. Starts a command, forwards signals to it, and enforces its timeout.
+
+With a controlling terminal the command stays in our process group, so that it can read from the terminal and job
+control works. Otherwise it gets a group of its own, and the signals that end a job go to that whole group.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import signal
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+__all__ = ["ENDING", "Child", "Exit"]
+
+ENDING = frozenset({signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM})
+_FORWARDED = ENDING | {signal.SIGUSR1, signal.SIGUSR2, signal.SIGWINCH}
+_FROM_TERMINAL = (signal.SIGINT, signal.SIGQUIT, signal.SIGWINCH)
+
+
+class Exit(NamedTuple):
+    """code: negative for a signal. was_interrupted: we were asked to end while the command ran."""
+
+    code: int
+    cpu_seconds: float
+    peak_memory_bytes: int
+    has_timed_out: bool
+    was_interrupted: bool
+
+
+class Child:
+    """Create it before any thread, because it blocks the signals that `wait` receives."""
+
+    def __init__(self) -> None:
+        self._signals = {one for one in _FORWARDED if signal.getsignal(one) != signal.SIG_IGN}
+        self._signals |= {signal.SIGCHLD, signal.SIGALRM}
+        signal.signal(signal.SIGCHLD, lambda *_: None)  # Some systems discard a blocked signal that has no handler.
+        self._mask = signal.pthread_sigmask(signal.SIG_BLOCK, self._signals)
+        self._has_terminal = _has_terminal()
+        self._pid = 0
+
+    def start(self, command: Sequence[str], variables: Mapping[str, str], error_output: int | None) -> None:
+        """Raises `OSError` if the command cannot be started."""
+        options: dict[str, Any] = {"setsigmask": self._mask, "setsigdef": (signal.SIGPIPE, signal.SIGXFSZ)}
+        options |= {} if self._has_terminal else {"setpgroup": 0}
+        options |= {} if error_output is None else {"file_actions": [(os.POSIX_SPAWN_DUP2, error_output, 2)]}
+        try:
+            self._pid = os.posix_spawnp(command[0], list(command), variables, **options)
+        except OSError as error:
+            if error.errno != errno.ENOEXEC:
+                raise
+            shell = ["sh", "-c", 'exec "$@"', "sh", *command]  # A shell runs a script that has no #! line.
+            self._pid = os.posix_spawn("/bin/sh", shell, variables, **options)
+
+    def wait(self, timeout_s: float, grace_s: float, resized: Callable[[], None]) -> Exit:
+        """Wait for the command. After `timeout_s`, unless that is 0, send SIGTERM, and after `grace_s` more SIGKILL."""
+        signal.setitimer(signal.ITIMER_REAL, timeout_s)
+        kill_at, was_interrupted = 0.0, False
+        family: set[int] = set()
+        while not (ended := os.wait4(self._pid, os.WNOHANG))[0]:
+            number, is_from_kernel = self._next_signal()
+            was_interrupted |= number in ENDING
+            if number == signal.SIGWINCH:
+                resized()
+            if number == signal.SIGALRM and timeout_s:
+                family = _living(family | {self._pid}, self._pid) | {self._pid}
+                self._send(signal.SIGKILL if kill_at else signal.SIGTERM, family)
+                self._send(signal.SIGCONT, family)
+                kill_at = kill_at or time.monotonic() + grace_s
+                signal.setitimer(signal.ITIMER_REAL, max(grace_s, 0.01))
+            elif number in ENDING and not self._has_terminal:
+                self._send(number, set())
+            elif number != signal.SIGCHLD and not (is_from_kernel and number in _FROM_TERMINAL):
+                with suppress(OSError):
+                    os.kill(self._pid, number)
+        signal.setitimer(signal.ITIMER_REAL, 0)
+        if kill_at:
+            while (family := _living(family, self._pid)) and time.monotonic() < kill_at:
+                time.sleep(0.05)
+            self._send(signal.SIGKILL, family)
+        _, status, used = ended
+        peak = used.ru_maxrss * (1 if os.uname().sysname == "Darwin" else 1024)
+        cpu = round(used.ru_utime + used.ru_stime, 3)
+        return Exit(os.waitstatus_to_exitcode(status), cpu, peak, bool(kill_at), was_interrupted)
+
+    def _next_signal(self) -> tuple[int, bool]:
+        """A signal, and whether the terminal sent it. The command has then received it too."""
+        if hasattr(signal, "sigwaitinfo"):
+            found = signal.sigwaitinfo(self._signals)
+            return found.si_signo, found.si_code > 0
+        return signal.sigwait(self._signals), True
+
+    def _send(self, number: int, family: set[int]) -> None:
+        """Signal the command's own group if it has one, and each of these processes that is outside it."""
+        if not self._has_terminal:
+            with suppress(OSError):
+                os.killpg(self._pid, number)
+        for pid in family:
+            with suppress(OSError):
+                if self._has_terminal or os.getpgid(pid) != self._pid:
+                    os.kill(pid, number)
+
+
+def _has_terminal() -> bool:
+    try:
+        os.close(os.open("/dev/tty", os.O_RDONLY | os.O_NONBLOCK))
+    except OSError:
+        return False
+    return True
+
+
+def _living(known: set[int], group: int) -> set[int]:
+    """Those of these processes, of a group and of their descendants that still run. Without /proc there are none."""
+    parents, found = {}, set()
+    for name in filter(str.isdigit, os.listdir("/proc") if os.path.isdir("/proc") else ()):
+        with suppress(OSError, ValueError), open(f"/proc/{name}/stat", "rb") as file:
+            state, parent, its_group = file.read().rpartition(b")")[2].split()[:3]
+            if state != b"Z":
+                parents[int(name)] = int(parent)
+                if int(name) in known or int(its_group) == group:
+                    found.add(int(name))
+    while more := {pid for pid, parent in parents.items() if parent in found} - found:
+        found |= more
+    return found

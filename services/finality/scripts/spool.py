@@ -1,0 +1,69 @@
+"""Internal. Keeps reports on disk until the API has accepted them, one private file for each."""
+
+from __future__ import annotations
+
+import os
+import time
+from contextlib import suppress
+from pathlib import Path
+
+__all__ = ["MAX_AGE_S", "MAX_REPORTS", "Spool", "default_folder"]
+
+MAX_REPORTS = 1_000
+MAX_AGE_S = 7 * 86_400
+_PATTERN = "[0-9]" * 20 + ".*.report*"  # The folder may hold other files, which are never touched.
+
+
+def default_folder() -> Path:
+    """FINALITY_SPOOL, or a folder in the user's state directory."""
+    state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
+    return Path(os.environ.get("FINALITY_SPOOL") or Path(state, "finality", "spool"))
+
+
+class Spool:
+    """The reports for one destination. Several processes may share the folder, because duplicates have no effect."""
+
+    def __init__(self, folder: Path, destination: str) -> None:
+        self.folder = folder
+        self._destination = destination
+
+    def add(self, report: bytes) -> Path:
+        """Store a report. Raises `OSError`."""
+        self.folder.mkdir(0o700, parents=True, exist_ok=True)
+        self._check()
+        path = self.folder / f"{time.time_ns():020}.{os.urandom(4).hex()}.{self._destination}.report"
+        partial = path.with_suffix(".report-partial")
+        with open(os.open(partial, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+            file.write(report)
+        return partial.replace(path)
+
+    def trim(self) -> int:
+        """Delete the oldest reports of all destinations beyond the limits, and return their number."""
+        paths = sorted(self.folder.glob(_PATTERN))
+        oldest = time.time_ns() - MAX_AGE_S * 10**9
+        excess = len(paths) - MAX_REPORTS
+        dropped = [path for place, path in enumerate(paths) if place < excess or int(path.name[:20]) < oldest]
+        for path in dropped:
+            self.remove(path)
+        return len(dropped)
+
+    def oldest(self, most: int) -> dict[Path, bytes]:
+        """The reports that have waited longest. An unusable folder has none."""
+        found = {}
+        with suppress(OSError):
+            self._check()
+            for path in sorted(self.folder.glob(f"*.{self._destination}.report"))[:most]:
+                with suppress(OSError):  # Another process has just sent it.
+                    found[path] = path.read_bytes()
+        return found
+
+    def remove(self, path: Path) -> None:
+        """Forget a report."""
+        with suppress(OSError):
+            path.unlink()
+
+    def _check(self) -> None:
+        """Whoever can write to the folder could have reports sent with this user's token."""
+        status = self.folder.stat()
+        if hasattr(os, "geteuid") and (status.st_uid != os.geteuid() or status.st_mode & 0o022):
+            raise PermissionError(0, "other users can write to it")
