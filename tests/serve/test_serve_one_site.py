@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import signal
 import socket
+import subprocess
+import sys
 import time
 
 import grpc
@@ -30,6 +33,23 @@ def command(config, *words):
     return done
 
 
+def scripts_report_their_runs(site, receiver, folder):
+    """`finality exec` and two pings give one run each, and the error output reaches an alert."""
+    variables = {"PATH": os.defpath, "FINALITY_URL": site.url, "FINALITY_SPOOL": str(folder / "spool")}
+    words = ["exec", "--name", "backup", "--tenant", "ops", "--", "sh", "-c", "echo 'the disk is full' >&2; exit 3"]
+    assert subprocess.run([sys.executable, "-m", "finality", *words], env=variables, check=False).returncode == 3
+    for ending in ("start", "0"):
+        until(lambda path=f"{site.url}/api/v1/ping/report/{ending}?tenant=ops": request(path) == (200, "OK"), ending)
+
+    def runs():
+        return sorted(
+            (job["series"], job["outcome"] or "") for job in (site.get("jobs?tenant=ops") or {}).get("jobs", ())
+        )
+
+    until(lambda: runs() == [("backup", "VIOLATED"), ("report", "SATISFIED")], lambda: f"two runs: {runs()}")
+    until(lambda: "the disk is full" in str(receiver.bodies), "the error output in an alert")
+
+
 def test_one_process_creates_its_topics_and_alerts_on_a_failed_job(serve, stack1, tmp_path):
     receiver = WebhookServer(lambda: time.time_ns() // 10**6)
     hook = f'[alerts.receivers.hook]\nkind = "webhook"\nurl = "{receiver.url}/hook"\nkey = "{SECRET}"\n'
@@ -43,9 +63,10 @@ def test_one_process_creates_its_topics_and_alerts_on_a_failed_job(serve, stack1
         site.shows(JOB, "VIOLATED")
         until(lambda: receiver.bodies, "the alert")
         until(lambda: site.get("job-alerts"), "the alert in the API, through the shared notes")
+        assert [body["data"]["cause"] for body in receiver.bodies] == ["VIOLATED"]
+        scripts_report_their_runs(site, receiver, tmp_path)
     finally:
         receiver.close()
-    assert [body["data"]["cause"] for body in receiver.bodies] == ["VIOLATED"]
     ask = grpc.insecure_channel(site.logs("listening", service="validator")["address"]).unary_unary(
         f"/{SERVICE}/GetJob", message("JobRequest").SerializeToString, message("Job").FromString
     )

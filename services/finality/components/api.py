@@ -11,14 +11,18 @@ from finality.core.names import Names
 from finality.drills.past import REPORTS, past_drills
 from finality.host.shared import Shared
 from finality.kafka.client.connection import KafkaSettings
+from finality.kafka.client.read_to_end import read_to_end
 from finality.settings import Context
 
 try:
     from finality.api.access.issuer_routes import issuer_routes
     from finality.api.access.session_routes import session_routes
+    from finality.api.intake.admission import Admission
+    from finality.api.intake.open_runs import OpenRuns
     from finality.api.intake.outbox import Outbox
     from finality.api.intake.rate_buckets import RateBuckets
     from finality.api.intake.routes import intake_routes
+    from finality.api.intake.script_routes import script_routes
     from finality.api.routes.alerts import alert_routes
     from finality.api.service import ApiOptions, ApiService
     from finality.components.gate import gate_of
@@ -34,12 +38,15 @@ def build(launch: Launch) -> ApiService:
     address, gate = gate_of(launch)
     try:
         clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
-        outbox = Outbox(clusters, Names.of(context.namespace), shared.active_site().name)
+        names = Names.of(context.namespace)
+        outbox = Outbox(clusters, names, shared.active_site().name)
+        runs = OpenRuns(partial(read_to_end, clusters[shared.site], names.notes, 0), gate.say)
         buckets = RateBuckets(context.tenants)
         more = [
             session_routes(gate),
             issuer_routes(gate, gate.issuer, context.api.oidc.callback, context.api.oidc.session),
             intake_routes(context, gate, outbox, buckets),
+            script_routes(Admission(gate, outbox, buckets), runs),
             alert_routes(gate, gate.noted.listing, gate),
         ]
         drills = partial(past_drills, launch.drills or REPORTS)

@@ -158,7 +158,7 @@ def test_what_is_wrong_is_said(sending: Sending) -> None:
     ):
         answer = sending.post("canonical", body, text, content_type=media)
         assert (answer.status_code, detail in answer.json().get("detail", "")) == (status, True), answer.text
-    assert sending.post("canonical", OWN, text, content_encoding="gzip").status_code == 415
+    assert sending.post("canonical", OWN, text, content_encoding="br").status_code == 415
     assert sending.post("nowhere", OWN, text).status_code == 404
     large = b'{"workflow_run": {"id": 7, "status": "queued", "name": "' + b"x" * 1_100_000 + b'"}}'
     answer = sending.post("github", large, x_hub_signature_256=signed(SECRETS[0], large))

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from time import time_ns
 
-import msgspec
-
-from finality.api.intake.records import LINES, Foreign, Sent
+from finality.api.intake.bodies import MAX_EVENTS, cloudevent_headers
+from finality.api.intake.records import BATCH, Foreign, Sent, values_in
 from finality.api.visitor import Visitor
 from finality.core.errors import Rejected, UsageError
 from finality.core.event import encode_event
@@ -20,7 +19,6 @@ from finality.topics.mapper import Mapper
 __all__ = ["DeclaredIntake"]
 
 _PRIVATE_HEADERS = ("authorization", "cookie", "proxy-authorization")
-MAX_EVENTS = 50_000  # of one request
 
 
 class DeclaredIntake:
@@ -44,10 +42,11 @@ class DeclaredIntake:
     def records(self, source: Declared, media: str, headers: Mapping[str, str], body: bytes) -> list[Sent]:
         """The canonical records of a request. Raises `UsageError` if any record is invalid; none may be sent then."""
         carried = [(name, text.encode()) for name, text in headers.items() if name not in _PRIVATE_HEADERS]
+        carried += [pair for pair in cloudevent_headers(media, headers) if pair[0].startswith("ce_")]
         tenant, now = source.document.metadata.tenant, time_ns() // 10**6
         found: list[Sent] = []
         number = 0
-        for number, value in enumerate(_values(media, body), 1):
+        for number, value in enumerate(values_in(media, body, has_arrays=True), 1):
             try:
                 events = source.map_record(value, carried, None, now).events
             except Rejected as error:
@@ -57,17 +56,6 @@ class DeclaredIntake:
             found += [Sent(event.job.encode(), encode_event(event), (), (tenant,)) for event in events]
             if len(found) > MAX_EVENTS:
                 raise UsageError(f"the request holds more than {MAX_EVENTS} events; split it")
-        if not number:
+        if not number and media != BATCH:
             raise UsageError("the request body contains no events")
         return found
-
-
-def _values(media: str, body: bytes) -> Iterable[bytes]:
-    if media in LINES:
-        return [line for line in body.splitlines() if line.strip()]
-    if not body.lstrip().startswith(b"["):
-        return [body] if body.strip() else []
-    try:
-        return map(bytes, msgspec.json.decode(body, type=list[msgspec.Raw]))
-    except (msgspec.DecodeError, RecursionError) as error:
-        raise UsageError(f"the request body is not valid JSON: {error}") from None

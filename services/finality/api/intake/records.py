@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-import msgspec
-
+from finality.api.intake.bodies import cloudevent_headers, entries_of, lines_of
 from finality.api.visitor import Visitor
 from finality.core.errors import Rejected, UsageError
 from finality.core.event import Event
 from finality.core.job_key import parse_job_key
 from finality.core.records import Headers
 from finality.sources.base import Source
+from finality.sources.reading.members import members
 
-__all__ = ["JSON", "LINES", "Foreign", "Sent", "records_in"]
+__all__ = ["BATCH", "JSON", "LINES", "Foreign", "Sent", "records_in", "values_in"]
 
-JSON = ("application/json", "application/cloudevents+json")
+BATCH = "application/cloudevents-batch+json"
+JSON = ("application/json", "application/cloudevents+json", BATCH)
 LINES = ("application/x-ndjson", "application/ndjson", "application/jsonl")
+_WITH_ARRAYS = ("canonical", "cloudevents", "openlineage")
 _GITHUB_EVENT = "X-GitHub-Event"
 
 
@@ -43,12 +45,16 @@ def records_in(
     Raises `UsageError` for a body without records, and for one that a sender must correct; then none may be sent.
     """
     event = headers.get("x-github-event", "")
-    carried = ((_GITHUB_EVENT, event.encode()),) if source.name == "github" and event else ()
-    found = []
-    for number, value in enumerate(_values(source, media, body), 1):
+    carried: Headers = ((_GITHUB_EVENT, event.encode()),) if source.name == "github" and event else ()
+    if source.name == "cloudevents":
+        carried = cloudevent_headers(media, headers)
+    found, number = [], 0
+    for number, value in enumerate(values_in(media, body, source.name in _WITH_ARRAYS and not carried), 1):
         try:
             events = source.map(value, carried).events
         except Rejected as error:
+            if error.code == "NO_RUN" and source.name == "openlineage" and _describes_no_run(value):
+                continue
             if sender is not None:
                 raise UsageError(f"event {number}: {error}") from None
             events = ()
@@ -56,22 +62,25 @@ def records_in(
             raise Foreign(f"event {number}: {sender.name} does not have permission to send events for this tenant")
         tenants = tuple([one.job.partition("/")[0] for one in events])
         found.append(Sent(events[0].job.encode() if events else value[:64], value, carried, tenants))
-    if not found:
+    if not number and media != BATCH:  # CloudEvents allows an empty batch.
         raise UsageError("the request body contains no events")
     return found
 
 
-def _values(source: Source, media: str, body: bytes) -> Iterator[bytes]:
-    """Lines, the entries of an array of our own events, or the body as it is."""
+def values_in(media: str, body: bytes, has_arrays: bool) -> Iterable[bytes]:
+    """The lines of a body, the entries of its array, or the body as it is. Raises `UsageError`."""
     if media in LINES:
-        yield from (line for line in body.splitlines() if line.strip())
-    elif source.name == "canonical" and body.lstrip().startswith(b"["):
-        try:
-            yield from map(bytes, msgspec.json.decode(body, type=list[msgspec.Raw]))
-        except msgspec.DecodeError as error:
-            raise UsageError(f"the request body is not valid JSON: {error}") from None
-    elif body.strip():
-        yield body
+        return lines_of(body)
+    if has_arrays and (media == BATCH or body.lstrip().startswith(b"[")):
+        return entries_of(body)
+    return [body] if body.strip() else []
+
+
+def _describes_no_run(value: bytes) -> bool:
+    """Whether this is a job event or a dataset event of OpenLineage, rather than a run event that lacks its run."""
+    found = members(value)
+    is_static = "eventTime" in found and "run" not in found and "eventType" not in found
+    return is_static and any("name" in found.inner(name) for name in ("job", "dataset"))
 
 
 def _is_of(sender: Visitor, event: Event) -> bool:

@@ -1,56 +1,50 @@
-"""`POST /api/v1/events/{source}`: webhooks of GitHub and GitLab by their secrets, everybody else by a token."""
+"""The endpoints for events. GitHub and GitLab authenticate with their webhook secrets, everybody else with a token."""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 import msgspec
 from litestar import Request, Router, post
 from litestar.concurrency import sync_to_thread
-from litestar.exceptions import (
-    ClientException,
-    HTTPException,
-    NotAuthorizedException,
-    NotFoundException,
-    PermissionDeniedException,
-    TooManyRequestsException,
-)
+from litestar.exceptions import HTTPException, NotFoundException
 from litestar.openapi.datastructures import ResponseSpec
 from litestar.openapi.spec import OpenAPIMediaType, OpenAPIType, Operation, RequestBody, Schema
 from litestar.params import FromPath, FromQuery
 
 from finality.api.access.gate import Gate
 from finality.api.documents import Problem
-from finality.api.http.limits import Rate
 from finality.api.http.problems import PROBLEM, may_answer
 from finality.api.http.ways_in import SENDERS
+from finality.api.intake.admission import Admission, refusals
+from finality.api.intake.bodies import BODY, gunzip
 from finality.api.intake.declared import DeclaredIntake
 from finality.api.intake.outbox import Outbox
 from finality.api.intake.rate_buckets import RateBuckets
-from finality.api.intake.records import JSON, LINES, Foreign, Sent, records_in
+from finality.api.intake.records import JSON, LINES, records_in
 from finality.api.intake.signed import is_signed
 from finality.clock import SystemClock
-from finality.core.errors import DependencyError, Rejected, UsageError
 from finality.core.names import Names
-from finality.core.records import ADMITTED
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.other_sites import KafkaOtherSites
 from finality.settings import Context
 from finality.sources.base import SourceSettings
 from finality.sources.registry import build, pin
 
-__all__ = ["BODY", "Accepted", "intake_routes"]
+__all__ = ["BODY", "Accepted", "body_of", "intake_routes"]
 
-BODY = 8_000_000  # bytes of a request
 _UNREAD = ResponseSpec(
     Problem, generate_examples=False, description="The content type is not supported. Send JSON.", media_type=PROBLEM
 )
-_P = ParamSpec("_P")
-_T = TypeVar("_T")
-_BEARER = {"WWW-Authenticate": "Bearer"}
+_GZIP = ("gzip", "x-gzip")
+_RUN_EVENT = {
+    "eventType": "COMPLETE",
+    "eventTime": "2026-11-30T21:15:25Z",
+    "run": {"runId": "0176a8c2-fe01-7439-87e6-56a1a1b4029f"},
+    "job": {"namespace": "prod", "name": "nightly"},
+}
 
 
 class Accepted(msgspec.Struct):
@@ -76,9 +70,57 @@ class _WithEvents(Operation):
         lines = Schema(type=OpenAPIType.STRING, description="One JSON object per line.")
         self.request_body = RequestBody(
             {JSON[0]: OpenAPIMediaType(some, example), LINES[0]: OpenAPIMediaType(lines)},
-            "Events in the source's own format. Only `canonical` accepts an array.",
+            "Events in the source's own format. An array needs `canonical`, `cloudevents`, `openlineage` or a Source.",
             required=True,
         )
+
+
+def body_of(description: str, example: Any) -> type[Operation]:
+    """Describes a JSON body that the handler reads itself."""
+    one = Schema(type=OpenAPIType.OBJECT)
+    schema = Schema(type=OpenAPIType.ARRAY, items=one) if isinstance(example, list) else one
+
+    @dataclass
+    class WithBody(Operation):
+        def __post_init__(self) -> None:
+            self.request_body = RequestBody({JSON[0]: OpenAPIMediaType(schema, example)}, description, required=True)
+
+    return WithBody
+
+
+class _Intake:
+    """Reads the events of a request and forwards them."""
+
+    def __init__(self, context: Context, gate: Gate, admission: Admission) -> None:
+        options = context.sources
+        known = build({name: SourceSettings(row.tenant, row.instance, row.zone) for name, row in options.items()})
+        self._sources = pin(known, {name: row.topics for name, row in options.items()})
+        self._secrets = context.api.webhooks
+        self._declared = DeclaredIntake(context, lambda: gate.noted.sources)
+        self._admission = admission
+
+    async def take(self, request: Request[Any, Any, Any], source: str, tenant: str = "") -> Accepted:
+        sender, headers = self._admission.caller(request), dict(request.headers)
+        if sender is None and source not in self._secrets:
+            raise self._admission.unknown(headers)
+        media, is_compressed = _media_of(headers), _is_compressed(headers)
+        body = await request.body()
+        found = self._sources.get(source)
+        if sender is None and not (found and is_signed(found.name, self._secrets.get(source, ()), headers, body)):
+            raise self._admission.unknown(headers)
+        with refusals():
+            body = await sync_to_thread(gunzip, body) if is_compressed else body
+            if found is not None:
+                records = await sync_to_thread(records_in, found, media, headers, body, sender)
+            elif sender is not None and (own := self._declared.find(source, tenant, sender)) is not None:
+                records = await sync_to_thread(self._declared.records, own, media, headers, body)
+                source = "canonical"
+            else:
+                raise NotFoundException(
+                    f"source {source!r} does not exist; run 'finality sources list' or 'sources show'"
+                )
+        await self._admission.send(source, records, is_webhook=sender is None)
+        return Accepted(len(records))
 
 
 def intake_routes(
@@ -86,71 +128,48 @@ def intake_routes(
 ) -> Router:
     """The address, to be mounted beside the others; it has its own rule of who may come in. outbox: default the raw
     topics of the site that leads."""
-    options = context.sources
-    known = build({name: SourceSettings(row.tenant, row.instance, row.zone) for name, row in options.items()})
-    sources = pin(known, {name: row.topics for name, row in options.items()})
     box = outbox if outbox is not None else _to_the_leader(context)
-    secrets, rate, limits = context.api.webhooks, Rate(), buckets or RateBuckets(context.tenants)
-    declared = DeclaredIntake(context, lambda: gate.noted.sources)
+    intake = _Intake(context, gate, Admission(gate, box, buckets or RateBuckets(context.tenants)))
+    shared: dict[str, Any] = {"responses": may_answer(403, 404, 413) | {415: _UNREAD}, "request_max_body_size": BODY}
 
     @post(
-        "/{source:str}",
+        "/events/{source:str}",
         status_code=202,
         summary="Send events",
-        responses=may_answer(403, 404, 413) | {415: _UNREAD},
-        request_max_body_size=BODY,
         security=SENDERS,
         operation_class=_WithEvents,
+        **shared,
     )
     async def take(request: Request[Any, Any, Any], source: FromPath[str], tenant: FromQuery[str] = "") -> Accepted:
         """Answered when Kafka has them. A repeated delivery changes nothing. `source` is a built-in source or an
         applied Source, and `tenant` chooses between Sources of the same name."""
-        sender = gate.sender(request.headers)
-        address = request.client.host if request.client else ""
-        if not rate.takes(f"sender {sender.name}" if sender is not None else f"address {address}"):
-            raise TooManyRequestsException(
-                "rate limit exceeded; send more events in each request", headers={"Retry-After": "1"}
-            )
-        if sender is None and source not in secrets:
-            raise _unknown(gate, request.headers)
-        media = _media_of(request.headers)
-        body = await request.body()
-        found = sources.get(source)
-        if sender is None and not (found and is_signed(found.name, secrets.get(source, ()), request.headers, body)):
-            raise _unknown(gate, request.headers)
-        if found is not None:
-            records = await sync_to_thread(_refusing, records_in, found, media, dict(request.headers), body, sender)
-        elif sender is not None and (own := _refusing(declared.find, source, tenant, sender)) is not None:
-            records = await sync_to_thread(_refusing, declared.records, own, media, dict(request.headers), body)
-            source = "canonical"
-        else:
-            raise NotFoundException(f"source {source!r} does not exist; run 'finality sources list' or 'sources show'")
-        try:
-            await (box.send(source, records) if sender is None else _send_limited(box, limits, source, records))
-        except Rejected as error:
-            raise HTTPException(error.detail, status_code=413) from None
-        return Accepted(len(records))
+        return await intake.take(request, source, tenant)
 
-    return Router("/api/v1/events", route_handlers=[take], tags=["events"])
+    @post(
+        "/lineage",
+        status_code=200,
+        summary="Send an OpenLineage event",
+        security=SENDERS[:2],
+        operation_class=body_of("A run event, a job event or a dataset event.", _RUN_EVENT),
+        **shared,
+    )
+    async def lineage(request: Request[Any, Any, Any]) -> Accepted:
+        """OpenLineage's default path. Job and dataset events describe no run, so they are accepted and not stored."""
+        return await intake.take(request, "openlineage")
 
+    @post(
+        "/lineage/batch",
+        status_code=204,
+        summary="Send a batch of OpenLineage events",
+        security=SENDERS[:2],
+        operation_class=body_of("An array of events.", [_RUN_EVENT]),
+        **shared,
+    )
+    async def lineage_batch(request: Request[Any, Any, Any]) -> None:
+        """If one event is invalid, none is stored."""
+        await intake.take(request, "openlineage")
 
-async def _send_limited(box: Outbox, limits: RateBuckets, source: str, records: list[Sent]) -> None:
-    """Signed webhooks do not come here, because GitHub and GitLab never retry. Ingest limits them with dead letters."""
-    counts = Counter(tenant for record in records for tenant in record.tenants)
-    if not limits.covers(counts):
-        await box.send(source, records)
-        return
-    if (refusal := limits.take(counts)) is not None:
-        raise TooManyRequestsException(
-            f"tenant {refusal[0]} exceeded its events_per_second; no event was stored, so send them all again later",
-            headers={"Retry-After": str(refusal[1])},
-        )
-    try:
-        await box.send(source, [row._replace(headers=(*row.headers, (ADMITTED, b"api"))) for row in records])
-    except DependencyError:
-        limits.settle(counts, is_stored=False)
-        raise
-    limits.settle(counts, is_stored=True)
+    return Router("/api/v1", route_handlers=[take, lineage, lineage_batch], tags=["events"])
 
 
 def _to_the_leader(context: Context) -> Outbox:
@@ -167,28 +186,17 @@ def _to_the_leader(context: Context) -> Outbox:
 
 def _media_of(headers: Mapping[str, str]) -> str:
     media = headers.get("content-type", "").partition(";")[0].strip().lower()
+    if "ce-specversion" in headers and media not in JSON and (not media or media.endswith(("+json", "/json"))):
+        return JSON[0]  # The content type of a binary CloudEvent is that of its data, and is optional.
     if media not in JSON + LINES:
         raise UnsupportedMedia(
             f"set Content-Type to {JSON[0]} or {LINES[0]}; for a webhook, change the content type in its settings"
         )
-    if headers.get("content-encoding", "identity") != "identity":
-        raise UnsupportedMedia("compressed requests are not supported; send the body without Content-Encoding")
     return media
 
 
-def _unknown(gate: Gate, headers: Mapping[str, str]) -> HTTPException:
-    """What is said to who may not send. A webhook is not told what is wrong with its proof."""
-    if gate.visitor(headers, {}) is not None:
-        return PermissionDeniedException("this request requires a token with the role producer or operator")
-    return NotAuthorizedException(
-        "authentication is required; send a token or a configured webhook secret", headers=_BEARER
-    )
-
-
-def _refusing(read: Callable[_P, _T], *given: _P.args, **named: _P.kwargs) -> _T:
-    try:
-        return read(*given, **named)
-    except Foreign as error:
-        raise PermissionDeniedException(str(error)) from None
-    except UsageError as error:
-        raise ClientException(str(error)) from None
+def _is_compressed(headers: Mapping[str, str]) -> bool:
+    encoding = headers.get("content-encoding", "").strip().lower()
+    if encoding not in ("", "identity", *_GZIP):
+        raise UnsupportedMedia("this Content-Encoding is not supported; use gzip, or send the body uncompressed")
+    return encoding in _GZIP

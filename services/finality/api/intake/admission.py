@@ -1,0 +1,107 @@
+"""Internal. What all intake endpoints share: authentication, rate limits, and the statuses of rejections."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any
+
+from litestar import Request
+from litestar.exceptions import (
+    ClientException,
+    HTTPException,
+    NotAuthorizedException,
+    PermissionDeniedException,
+    TooManyRequestsException,
+)
+
+from finality.api.access.gate import Gate
+from finality.api.http.limits import Rate
+from finality.api.intake.bodies import TooLarge
+from finality.api.intake.outbox import Outbox
+from finality.api.intake.rate_buckets import RateBuckets
+from finality.api.intake.records import Foreign, Sent
+from finality.api.visitor import Visitor
+from finality.core.errors import DependencyError, Rejected, UsageError
+from finality.core.records import ADMITTED
+
+__all__ = ["Admission", "refusals"]
+
+_BEARER = {"WWW-Authenticate": "Bearer"}
+
+
+class Admission:
+    """Only the server's loop uses it."""
+
+    def __init__(self, gate: Gate, outbox: Outbox, buckets: RateBuckets) -> None:
+        self._gate = gate
+        self._outbox = outbox
+        self._buckets = buckets
+        self._rate = Rate()
+
+    def caller(self, request: Request[Any, Any, Any]) -> Visitor | None:
+        """Count a request, and return its sender if it has one who may send events."""
+        sender = self._gate.sender(request.headers)
+        address = request.client.host if request.client else ""
+        if not self._rate.takes(f"sender {sender.name}" if sender is not None else f"address {address}"):
+            raise TooManyRequestsException(
+                "rate limit exceeded; send more events in each request", headers={"Retry-After": "1"}
+            )
+        return sender
+
+    def sender(self, request: Request[Any, Any, Any]) -> Visitor:
+        """Like `caller`, for an endpoint that takes no webhooks."""
+        if (sender := self.caller(request)) is None:
+            raise self.unknown(request.headers)
+        return sender
+
+    def unknown(self, headers: Mapping[str, str]) -> HTTPException:
+        """The response to a caller who may not send. A webhook is not told what is wrong with its signature."""
+        if self._gate.visitor(headers, {}) is not None:
+            return PermissionDeniedException("this request requires a token with the role producer or operator")
+        return NotAuthorizedException(
+            "authentication is required; send a token or a configured webhook secret", headers=_BEARER
+        )
+
+    async def send(self, source: str, records: list[Sent], is_webhook: bool = False) -> None:
+        """Return when Kafka has stored the records."""
+        try:
+            if is_webhook:
+                await self._outbox.send(source, records)
+            elif records:
+                await _send_limited(self._outbox, self._buckets, source, records)
+        except Rejected as error:
+            raise HTTPException(error.detail, status_code=413) from None
+
+
+async def _send_limited(box: Outbox, limits: RateBuckets, source: str, records: list[Sent]) -> None:
+    """Signed webhooks do not come here, because GitHub and GitLab never retry. Ingest limits them with dead letters."""
+    counts = Counter(tenant for record in records for tenant in record.tenants)
+    if not limits.covers(counts):
+        await box.send(source, records)
+        return
+    if (refusal := limits.take(counts)) is not None:
+        raise TooManyRequestsException(
+            f"tenant {refusal[0]} exceeded its events_per_second; no event was stored, so send them all again later",
+            headers={"Retry-After": str(refusal[1])},
+        )
+    try:
+        await box.send(source, [row._replace(headers=(*row.headers, (ADMITTED, b"api"))) for row in records])
+    except DependencyError:
+        limits.settle(counts, is_stored=False)
+        raise
+    limits.settle(counts, is_stored=True)
+
+
+@contextmanager
+def refusals() -> Iterator[None]:
+    """Turn a `UsageError` into its HTTP status."""
+    try:
+        yield
+    except Foreign as error:
+        raise PermissionDeniedException(str(error)) from None
+    except TooLarge as error:
+        raise HTTPException(str(error), status_code=413) from None
+    except UsageError as error:
+        raise ClientException(str(error)) from None

@@ -1,0 +1,163 @@
+"""Internal. The endpoints for scripts: the reports of `finality exec`, and ping URLs in the style of healthchecks.io.
+
+A ping is the only GET that changes something. It therefore ignores cookies, and rejects every request that a web page
+made a browser send, because the browser may add a stored password or be a local, anonymous caller.
+"""
+
+from __future__ import annotations
+
+import re
+import secrets
+import time
+from collections.abc import Mapping
+from typing import Annotated, Any
+
+import msgspec
+from litestar import MediaType, Request, Router, get, head, post
+from litestar.concurrency import sync_to_thread
+from litestar.datastructures import CacheControlHeader
+from litestar.exceptions import ClientException, NotFoundException, PermissionDeniedException
+from litestar.handlers import HTTPRouteHandler
+from litestar.params import FromQuery
+
+from finality.api.http.methods import with_options
+from finality.api.http.problems import may_answer
+from finality.api.http.ways_in import SENDERS
+from finality.api.intake.admission import Admission, refusals
+from finality.api.intake.bodies import BODY
+from finality.api.intake.open_runs import OpenRuns, Started
+from finality.api.intake.routes import Accepted, body_of
+from finality.api.intake.script_runs import RUN_ID, ScriptReport, record_of
+from finality.api.visitor import Visitor
+from finality.scripts.run import check_name
+
+__all__ = ["script_routes"]
+
+_REPORTS_BODY = 2_000_000
+_Reports = Annotated[list[ScriptReport], msgspec.Meta(max_length=1_000)]
+_TAIL = 8_192  # bytes that are kept of a ping's body
+_RETRY_NS = 10 * 10**9  # A second start within this time repeats the first.
+_TOKENS = SENDERS[:2]
+_EXAMPLE = {"name": "backup", "id": "7", "phase": "SUCCEEDED"}
+_Request = Request[Any, Any, Any]
+
+
+def script_routes(admission: Admission, runs: OpenRuns) -> Router:
+    """The routes, to be mounted beside the others. They authenticate their callers themselves."""
+
+    @post(
+        "/script-runs",
+        status_code=202,
+        summary="Report runs of scripts",
+        request_max_body_size=_REPORTS_BODY,
+        operation_class=body_of("An array of the reports that `finality exec` writes.", [_EXAMPLE]),
+        security=_TOKENS,
+        responses=may_answer(403, 413),
+    )
+    async def report(request: _Request, tenant: FromQuery[str] = "") -> Accepted:
+        """Used by `finality exec` and `finality.client.job`. A token with one tenant needs no `tenant`."""
+        sender = admission.sender(request)
+        tenant = _tenant_of(sender, tenant)
+        body = await request.body()
+        with refusals():
+            records = [record_of(tenant, one) for one in await sync_to_thread(_reports_in, body)]
+        await admission.send("canonical", records)
+        return Accepted(len(records))
+
+    successes = _ping_handlers(admission, runs, "/ping/{name:str}", "success", "Report that a run has succeeded")
+    summary = "Report `start`, `fail` or an exit code of a run"
+    others = _ping_handlers(admission, runs, "/ping/{name:str}/{event:str}", "event", summary)
+    return Router("/api/v1", route_handlers=[report, *successes, *others], tags=["events"])
+
+
+def _ping_handlers(admission: Admission, runs: OpenRuns, path: str, kind: str, summary: str) -> list[HTTPRouteHandler]:
+    shared: dict[str, Any] = {"security": _TOKENS, "responses": may_answer(403, 404, 413), "summary": summary}
+    shared |= {"status_code": 200, "cache_control": CacheControlHeader(no_store=True), "media_type": MediaType.TEXT}
+
+    @get(path, operation_id=f"ping_{kind}", **shared)
+    async def ping(request: _Request, rid: FromQuery[str] = "", tenant: FromQuery[str] = "") -> str:
+        """HEAD does the same. `rid` tells overlapping runs apart. A token with one tenant needs no `tenant`."""
+        return await _ping(admission, runs, request, rid, tenant)
+
+    @post(path, operation_id=f"ping_{kind}_with_message", request_max_body_size=BODY, **shared)
+    async def with_message(request: _Request, rid: FromQuery[str] = "", tenant: FromQuery[str] = "") -> str:
+        """Like GET. The end of the body, of any content type, becomes the message of a failed run."""
+        return await _ping(admission, runs, request, rid, tenant)
+
+    @head(path, include_in_schema=False, **shared)
+    async def quietly(request: _Request, rid: FromQuery[str] = "", tenant: FromQuery[str] = "") -> None:
+        await _ping(admission, runs, request, rid, tenant)
+
+    return with_options(ping, with_message, quietly)
+
+
+def _reports_in(body: bytes) -> list[ScriptReport]:
+    try:
+        return msgspec.json.decode(body, type=_Reports)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise ClientException(f"the request body is not an array of reports: {str(error)[:200]}") from None
+
+
+async def _ping(admission: Admission, runs: OpenRuns, request: _Request, rid: str, tenant: str) -> str:
+    name, event = request.path_params["name"], request.path_params.get("event", "")
+    if _is_from_a_page(request.headers):
+        raise PermissionDeniedException("a web page cannot send pings; use a program such as curl")
+    tenant = _tenant_of(admission.sender(request), tenant)
+    if rid and not re.fullmatch(RUN_ID, rid):
+        raise ClientException("rid must have at most 64 letters, digits, '_' and '-'; use a UUID")
+    with refusals():
+        check_name(name)
+        report = _report_of(name, event, rid or secrets.token_hex(8))
+        report.message = await _tail_of(request) or report.message
+        run = None if rid else await runs.find(tenant, name)
+        if report.phase == "RUNNING" and not rid and (run is None or report.start - int(run.start) > _RETRY_NS):
+            run = Started(report.id, str(report.start))
+            await runs.open(tenant, name, run)
+        if run is not None:
+            report.id, report.start = run.id, int(run.start)
+            report.end = report.end and max(report.end, report.start)
+        await admission.send("canonical", [record_of(tenant, report)])
+    if run is not None and report.end:
+        await runs.close(tenant, name, run)
+    return "OK"
+
+
+def _report_of(name: str, event: str, ident: str) -> ScriptReport:
+    now = time.time_ns()
+    if event == "start":
+        return ScriptReport(name, ident, "RUNNING", start=now)
+    if event == "fail":
+        return ScriptReport(name, ident, "FAILED", end=now, reason="ERROR", message="The script reported a failure.")
+    if not event:
+        return ScriptReport(name, ident, "SUCCEEDED", end=now)
+    if not re.fullmatch("[0-9]{1,3}", event) or int(event) > 255:
+        raise NotFoundException("a ping URL ends with the name, /start, /fail, or an exit code from /0 to /255")
+    report = ScriptReport(name, ident, "SUCCEEDED", end=now, metrics={"exit_code": str(int(event))})
+    if int(event):
+        report.phase, report.reason, report.message = "FAILED", "ERROR", f"The script exited with code {int(event)}."
+    return report
+
+
+async def _tail_of(request: _Request) -> str:
+    if request.method != "POST":
+        return ""
+    tail = b""
+    async for chunk in request.stream():
+        tail = (tail + chunk)[-_TAIL:]
+    return tail.decode(errors="replace").replace("\r\n", "\n").strip()
+
+
+def _is_from_a_page(headers: Mapping[str, str]) -> bool:
+    """Unlike `is_foreign`, this includes links, prefetching and our own pages. Typing the URL is allowed."""
+    marks = ("origin", "referer", "sec-purpose")
+    return headers.get("sec-fetch-site", "none") != "none" or any(name in headers for name in marks)
+
+
+def _tenant_of(sender: Visitor, named: str) -> str:
+    if named and not sender.sees(named):
+        raise PermissionDeniedException(f"{sender.name} does not have permission to send events for this tenant")
+    if named or sender.tenants is None:
+        return named or "default"
+    if len(sender.tenants) != 1:
+        raise ClientException("the token does not have exactly one tenant; choose one with --tenant or ?tenant=")
+    return next(iter(sender.tenants))

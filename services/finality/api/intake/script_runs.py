@@ -1,0 +1,70 @@
+"""Internal. Turns the reports of `finality exec`, and pings, into canonical events."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+import msgspec
+
+from finality.api.intake.records import Sent
+from finality.core.errors import Rejected, UsageError
+from finality.core.event import MAX_MESSAGE, Event, check_event, encode_event
+from finality.core.job_key import job_key
+from finality.scripts.run import check_name
+
+__all__ = ["RUN_ID", "ScriptReport", "record_of"]
+
+RUN_ID = r"^[A-Za-z0-9_-]{1,64}$"
+_Time = Annotated[int, msgspec.Meta(ge=0)]
+_Name = Annotated[str, msgspec.Meta(pattern=r"^[A-Za-z_][A-Za-z0-9_]{0,63}$")]
+_EARLIER = "\n\nEarlier output:\n"
+
+
+class ScriptReport(msgspec.Struct):
+    """The start or the end of one run. start, end: nanoseconds since the Unix epoch, or 0 if unknown. message: the end
+    of the error output. metrics: decimal numbers as text."""
+
+    name: str
+    id: Annotated[str, msgspec.Meta(pattern=RUN_ID)]
+    phase: Literal["RUNNING", "SUCCEEDED", "FAILED", "CANCELLED"]
+    start: _Time = 0
+    end: _Time = 0
+    reason: str = ""
+    message: str = ""
+    host: Annotated[str, msgspec.Meta(max_length=255)] = ""
+    metrics: Annotated[dict[_Name, str], msgspec.Meta(max_length=100)] = {}
+
+
+def record_of(tenant: str, report: ScriptReport) -> Sent:
+    """Raises `UsageError` for an invalid report."""
+    start, end = (str(time) if time else "" for time in (report.start, report.end))
+    try:
+        event = Event(
+            at=end or start,
+            attempt=1,
+            end=end,
+            job=job_key(tenant, "script", "default", "run", f"{check_name(report.name)}@{report.id}"),
+            labels={"host": report.host} if report.host else {},
+            message="" if report.phase == "SUCCEEDED" else _last_line_first(report.message),
+            metrics=report.metrics,
+            name=report.name,
+            phase=report.phase,
+            precision="ns",
+            reason=report.reason,
+            # An end wins over its start, even if the clocks of two API processes disagree.
+            revision="1" if report.phase == "RUNNING" else str(2 + report.end // 10**6),
+            series=report.name,
+            start=start,
+        )
+        check_event(event)
+    except Rejected as error:
+        raise UsageError(f"the run of {report.name} is invalid: {error}") from None
+    return Sent(event.job.encode(), encode_event(event), (), (tenant,))
+
+
+def _last_line_first(output: str) -> str:
+    """Alerts and lists show the beginning of a message, while the cause is usually at the end of the output."""
+    earlier, _, last = output.strip().rpartition("\n")
+    last, earlier = last.strip()[-MAX_MESSAGE:], earlier.rstrip()
+    room = MAX_MESSAGE - len(last) - len(_EARLIER)
+    return f"{last}{_EARLIER}{earlier[-room:]}" if earlier and room > 0 else last

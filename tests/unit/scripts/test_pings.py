@@ -1,0 +1,104 @@
+"""Ping URLs: how starts and endings pair up, and who may send them."""
+
+from __future__ import annotations
+
+import pytest
+from litestar.testing import TestClient
+
+from finality.api.access.gate import COOKIE
+from finality.core.event import MAX_MESSAGE
+from support.api.intake_case import IntakeCase
+from support.records.folded import folded
+
+
+@pytest.fixture
+def case():
+    made = IntakeCase(is_local=True)
+    yield made
+    made.close()
+
+
+def client_of(case, role="producer", tenants=("acme",)):
+    client = TestClient(case.app(), base_url="http://127.0.0.1/api/v1/ping/")
+    client.headers.update({"authorization": f"Bearer {case.access.add(role, tenants).text}"} if role else {})
+    return client
+
+
+def phases(case):
+    return [job.phase for job in folded(case.events, 3).values()]
+
+
+def test_a_start_and_the_next_ending_are_one_run_across_processes(case):
+    with client_of(case) as one, client_of(case) as other:
+        for starts, ends, ending in ((one, other, "/fail"), (other, one, ""), (one, other, "/3"), (one, one, "/0")):
+            assert starts.get("backup/start").text == "OK"
+            assert ends.head(f"backup{ending}").status_code == 200
+        assert other.post("backup").headers["cache-control"] == "no-store"
+    assert phases(case) == ["FAILED", "SUCCEEDED", "FAILED", "SUCCEEDED", "SUCCEEDED"]
+    assert {(event.job.split("/")[0], event.name, event.series) for event in case.events} == {
+        ("acme", "backup", "backup")
+    }
+    assert case.events[1].start == case.events[0].start != ""
+    assert case.events[5].metrics == {"exit_code": "3"}
+
+
+def test_overlapping_runs_are_told_apart_by_rid_name_and_tenant(case):
+    with client_of(case, tenants=("acme", "more")) as client:
+        assert client.get("backup").status_code == 400
+        assert client.get("backup?tenant=other").status_code == 403
+        for path in ("a/start?rid=1&", "a/start?rid=2&", "a/start?", "b/start?", "a/fail?rid=1&", "a?rid=2&", "b?"):
+            assert client.get(f"{path}tenant=acme").status_code == 200
+        client.get("a?tenant=more")
+    assert phases(case) == ["FAILED", "SUCCEEDED", "RUNNING", "SUCCEEDED", "SUCCEEDED"]
+
+
+def test_retries_after_an_outage_add_no_run_and_a_later_start_does(case, monkeypatch):
+    with client_of(case) as client:
+        for path in ("backup/start", "backup/fail"):
+            case.is_down = True
+            assert client.get(path).status_code == 503
+            case.is_down = False
+            assert client.get(path).status_code == 200
+        monkeypatch.setattr("finality.api.intake.script_routes._RETRY_NS", 0)
+        for path in ("backup/start", "backup/start", "backup"):
+            client.get(path)
+    assert phases(case) == ["FAILED", "RUNNING", "SUCCEEDED"]
+
+
+def test_the_last_line_of_a_body_leads_the_message(case):
+    with client_of(case) as client:
+        client.post("backup/1", content=b"copying \xff\n" * 50_000 + b"the disk is full\n")
+    assert case.events[0].message.startswith("the disk is full\n\nEarlier output:\n")
+    assert len(case.events[0].message) == MAX_MESSAGE
+
+
+def test_invalid_pings_are_explained_and_store_nothing(case, monkeypatch):
+    monkeypatch.setattr("finality.api.intake.open_runs.MAX_NAMES", 0)
+    with client_of(case) as client:
+        for path, status in {"a/256": 404, "a/log": 404, "a b": 400, "a?rid=x/y": 400, "a/start": 400}.items():
+            answer = client.get(path)
+            assert (answer.status_code, bool(answer.json()["detail"])) == (status, True), path
+    assert (case.events, case.notes) == ([], [])
+
+
+def test_no_page_and_no_cookie_can_send_a_ping(case):
+    pages = [
+        {"sec-fetch-site": "cross-site", "sec-fetch-mode": "navigate"},
+        {"sec-fetch-site": "same-origin"},
+        {"sec-fetch-site": "none", "sec-purpose": "prefetch"},
+        {"referer": "http://other.example/"},
+        {"origin": "null"},
+    ]
+    with client_of(case, role="") as client:
+        assert {client.get("backup", headers=page).status_code for page in pages} == {403}
+        assert case.events == []
+        assert client.get("backup").status_code == 200, "a local program needs no token until one exists"
+        token = case.access.add("admin").text
+        cookie = {"cookie": f"{COOKIE}={case.access.gate.sign_in(token).text}"}
+        reader = {"authorization": f"Bearer {case.access.add('reader').text}"}
+        for method, path in (("GET", "a"), ("HEAD", "a/start"), ("POST", "a/1"), ("POST", "../script-runs")):
+            assert client.request(method, path, headers=cookie).status_code == 401
+            assert client.request(method, path, headers=reader).status_code == 403
+        assert {client.get("backup", headers=page, auth=("", token)).status_code for page in pages} == {403}
+        assert client.get("backup", auth=("", token)).status_code == 200
+    assert [event.job.split("/")[0] for event in case.events] == ["default", "acme"]
