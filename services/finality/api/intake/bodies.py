@@ -15,7 +15,7 @@ from finality.core.errors import UsageError
 __all__ = ["BODY", "MAX_EVENTS", "TooLarge", "cloudevent_headers", "entries_of", "gunzip", "lines_of"]
 
 BODY = 8_000_000  # bytes of a request, before and after decompression
-MAX_EVENTS = 50_000  # of one request
+MAX_EVENTS = 250_000  # of one request; a body of the largest size has room for no more complete events
 _MAX_MEMBERS = 100  # of a gzip stream
 _TOO_MANY = f"the request holds more than {MAX_EVENTS} events; split it"
 
