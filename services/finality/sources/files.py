@@ -147,8 +147,9 @@ class FileRecords:
             raise UsageError(f"{shown_path(file)}: the file is empty; specify a file with job events")
         forms = [form for kind in SOURCES for form in getattr(kind, "other_forms", ())]
         hint = remedy(head, forms) or _fault(head) or "specify one with --source (see 'finality sources list')"
-        said = f"{shown_path(file)}: no source recognises these records; {hint}"
-        raise UsageError(said[: 300 - len(_SUGGEST)] + _SUGGEST)
+        said, path = f": no source recognises these records; {hint}{_SUGGEST}", shown_path(file)
+        room = max(300 - len(said), 20)  # The path gives way, so that the advice stays whole.
+        raise UsageError((path if len(path) <= room else f"…{path[1 - room :]}") + said)
 
     def _known(self, readings: Iterable[Reading]) -> tuple[int, Counter[str]]:
         """How many of the first readings were looked at, and how many of them each source knows."""

@@ -80,7 +80,7 @@ def test_openlineage_stores_run_events_and_accepts_the_others(case):
 def test_damaged_and_oversized_gzip_is_rejected_in_bounded_memory(case, path):
     whole = gzip.compress(json.dumps(RUN).encode())
     bodies = {whole[:-5]: 400, b"{}": 400, whole + b"x" * 20: 400, gzip.compress(b"") * 200: 413}
-    bodies |= {gzip.compress(bytes(6 * BODY), 1) * 20: 413, gzip.compress(b"[" + b"{}," * 60_000 + b"{}]"): 413}
+    bodies |= {gzip.compress(bytes(6 * BODY), 1) * 20: 413, gzip.compress(b"[" + b"{}," * 260_000 + b"{}]"): 413}
     bodies[gzip.compress(b"[" + b"1," * 3_000_000 + b"1]", 1)] = 400
     tracemalloc.start()
     try:
