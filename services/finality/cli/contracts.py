@@ -14,6 +14,7 @@ from typing import Annotated, Any
 import msgspec
 import typer
 
+from finality.cli.namespaces import tenants_of
 from finality.cli.output import plain, show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import first_line, rules_of, show_filled
@@ -64,12 +65,12 @@ Wait = Annotated[
 
 
 @app.command()
-def check(files: Files, as_json: AsJson = False) -> None:
+def check(ctx: typer.Context, files: Files, as_json: AsJson = False) -> None:
     """Validate contract files. Exits with 2 if there is an error; warnings alone do not fail.
 
     Example: finality contracts check nightly.yaml
     """
-    checked = read_all(files)
+    checked = read_all(files, tenants_of(ctx))
     if as_json:
         show_json({"files": [_row(*found) for found in checked]})
     else:
@@ -112,7 +113,7 @@ def apply(ctx: typer.Context, files: Files, site: ControlSite = "", wait: Wait =
 
     Example: finality contracts apply nightly.yaml
     """
-    contracts = load_all(files)  # a fault of any file is told before anything is asked
+    contracts = load_all(files, tenants_of(ctx))  # a fault of any file is told before anything is asked
     handle = chosen_site(ctx, site)
     known = applied_contracts(handle)
     before = {key: applied.contract.version for key, applied in known.items()}
@@ -242,7 +243,7 @@ def diff(ctx: typer.Context, files: Files, site: Site = "", as_json: AsJson = Fa
 
     Example: finality contracts diff contracts/
     """
-    contracts = load_all(files)
+    contracts = load_all(files, tenants_of(ctx))
     known = applied_contracts(chosen_site(ctx, site))
     rows: list[dict[str, Any]] = []
     cells: list[tuple[str, str, str, str]] = []
@@ -321,7 +322,7 @@ def dry_run(
     Example: finality contracts dry-run borg.yaml job-events.csv.gz --fail-on VIOLATED,UNPROVEN
     """
     wanted = _outcomes(fail_on)
-    contracts = load_all([contract_file])
+    contracts = load_all([contract_file], tenants_of(ctx))
     rehearsal = Rehearsal(contracts)
     records = FileRecords(files, source, zone, rules=rules_of(ctx), mapping=declared_source(mapping, source))
     with Bar("folding") as bar:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from finality.core.contracts.contract import Contract, Fault, compile_contract
 from finality.core.contracts.read_yaml import MAX_FILE, load_contract, load_contracts
+from finality.core.contracts.resource_form import TenantOf
 from finality.core.errors import DependencyError, UsageError
 from finality.core.log.commands import CommandRecord
 from finality.site.leading import give_command
@@ -57,23 +58,23 @@ class Applied(NamedTuple):
 _compiled = lru_cache(8_192)(compile_contract)  # Services read the contracts every few seconds.
 
 
-def load(path: Path) -> Contract:
+def load(path: Path, tenant_of: TenantOf = str) -> Contract:
     """A contract file. Raises `UsageError` with the first fault, `DependencyError` when it cannot be read."""
     text = _text_of(path)
     if isinstance(text, Fault):
         raise UsageError(text.render())
-    contract, faults = load_contract(text, str(path))
+    contract, faults = load_contract(text, str(path), tenant_of=tenant_of)
     return _sound(FileContract(path, contract, faults))
 
 
-def load_all(paths: Sequence[Path]) -> list[Contract]:
+def load_all(paths: Sequence[Path], tenant_of: TenantOf = str) -> list[Contract]:
     """All contracts of files and folders. Raises as `load`."""
-    return [_sound(found) for found in read_all(paths)]
+    return [_sound(found) for found in read_all(paths, tenant_of)]
 
 
-def read_all(paths: Sequence[Path]) -> list[FileContract]:
+def read_all(paths: Sequence[Path], tenant_of: TenantOf = str) -> list[FileContract]:
     """Every document of files, and of the YAML and JSON files in folders, in order. Raises `UsageError` for a folder
-    without any, `DependencyError` for what cannot be read."""
+    without any, `DependencyError` for what cannot be read. tenant_of: gives the tenant of `metadata.namespace`."""
     found: list[FileContract] = []
     first: dict[tuple[str, str], str] = {}
     for path in _files_of(paths):
@@ -81,7 +82,7 @@ def read_all(paths: Sequence[Path]) -> list[FileContract]:
         if isinstance(text, Fault):
             found.append(FileContract(path, None, [text]))
             continue
-        for contract, faults in load_contracts(text, str(path), skip_kind="Source"):
+        for contract, faults in load_contracts(text, str(path), skip_kind="Source", tenant_of=tenant_of):
             if contract is not None:
                 faults = [*faults, *_misspelt(contract, text, path), *_placed(faults_alone(contract), text, path)]
                 name = (contract.tenant, contract.name)
@@ -172,7 +173,7 @@ def apply_contract(
     Raises `UsageError` for one that makes no sense beside the others.
     """
     if isinstance(contract, Path):
-        contract = load(contract)
+        contract = load(contract, site.context.kubernetes.tenant_of)
     known = applied_contracts(site) if known is None else known
     newest = known.get((contract.tenant, contract.name))
     if newest is not None and newest.contract.document == contract.document:

@@ -23,6 +23,7 @@ from finality.core.contracts.check import Check, ContractError, Fault
 from finality.core.contracts.document import API_VERSION, BUILT_IN, KIND, Alerts, Document, Metadata, Selector, Spec
 from finality.core.contracts.glob import Glob
 from finality.core.contracts.quantity import MAX_DURATION, Bound, format_duration, parse_bound, parse_duration
+from finality.core.contracts.resource_form import with_on
 from finality.core.event import PHASES
 from finality.core.hashing import encode
 
@@ -238,7 +239,7 @@ def compile_contract(document: bytes, version: int = 3) -> Contract:
         tree = msgspec.json.decode(document)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         raise ContractError([Fault((), "is not JSON", "apply the contract from its YAML file")]) from None
-    contract, faults = contract_of_tree(tree)
+    contract, faults = _checked(tree, limit_cost=False)  # The fold knows only the canonical spellings.
     if contract is None:
         raise ContractError([fault for fault in faults if not fault.warning])
     if faults := version_faults(contract, version):
@@ -265,6 +266,13 @@ def contract_of_tree(tree: Any, limit_cost: bool = False) -> tuple[Contract | No
 
     limit_cost: also apply the limits of `cost.py`.
     """
+    tree, renamed, doubled = with_on(tree)
+    contract, faults = _checked(tree, limit_cost)
+    faults = [msgspec.structs.replace(fault, place=renamed.get(fault.place, fault.place)) for fault in faults]
+    return None if doubled else contract, doubled + faults
+
+
+def _checked(tree: Any, limit_cost: bool) -> tuple[Contract | None, list[Fault]]:
     check = Check(limit_cost)
     document = check.document(tree)
     return (None if document is None else Contract(document, check.predicates)), check.faults

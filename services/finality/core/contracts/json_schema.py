@@ -18,6 +18,7 @@ import msgspec
 import yaml
 
 from finality.core.contracts.document import API_VERSION, KIND, Document
+from finality.core.contracts.resource_form import add_resource_fields
 
 __all__ = ["contract_schemas"]
 
@@ -65,6 +66,11 @@ def contract_schemas() -> dict[str, bytes]:
 
 def _json_schema() -> dict[str, Any]:
     made = msgspec.json.schema(Document)
+    add_resource_fields(made["$defs"], "Document")
+    rule = made["$defs"]["CompensationRule"]
+    rule["required"].remove("on")
+    rule["patternProperties"] = {"^(when|true)$": rule["properties"]["on"]}
+    rule["oneOf"] = [{"required": [name]} for name in ("on", "when", "true")]
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "$id": _ID,

@@ -15,13 +15,15 @@ The C parser is used where PyYAML has it; the tree is the same with the pure one
 from __future__ import annotations
 
 import re
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
+import msgspec
 import yaml
 from msgspec.structs import replace
 
 from finality.core.contracts.check import MAX_FAULTS, Check, Fault, Place
 from finality.core.contracts.contract import MAX_DOCUMENT, Contract, contract_of_tree
+from finality.core.contracts.resource_form import TenantOf, is_ignored, is_list, own_document
 from finality.core.contracts.yaml_causes import Cause, cause_of_error, odd_space_in
 
 __all__ = ["MAX_DEPTH", "MAX_FILE", "ReadContract", "fastest_parser", "load_contract", "load_contracts", "load_other"]
@@ -52,6 +54,14 @@ class _Refused(Exception):
     """Reading stops here; the faults say why."""
 
 
+class _Part(NamedTuple):
+    """A document, or one item of a Kubernetes list. faults: those found while reading it."""
+
+    tree: Any
+    place: Place
+    faults: list[Fault]
+
+
 def fastest_parser() -> Any:
     """PyYAML's C loader class where its wheel has one, else the pure one."""
     return getattr(yaml, "CSafeLoader", yaml.SafeLoader)
@@ -60,21 +70,24 @@ def fastest_parser() -> Any:
 ReadContract = tuple[Contract | None, list[Fault]]  # None when a fault refuses it; faults and warnings by line
 
 
-def load_contract(text: str, where: str, parser: Any = None) -> ReadContract:
+def load_contract(text: str, where: str, parser: Any = None, tenant_of: TenantOf = str) -> ReadContract:
     """The one contract in a YAML text, and its faults.
 
     where: name of the file in the faults. parser: a PyYAML loader class, by default the fastest there is.
+    tenant_of: gives the tenant of `metadata.namespace`, by default the one of the same name.
     """
-    found = _read(text, where, parser, single=True)
+    found = _read(text, where, parser, tenant_of, single=True)
     return found[0] if len(found) == 1 else (None, [fault for _, faults in found for fault in faults])
 
 
-def load_contracts(text: str, where: str, parser: Any = None, skip_kind: str = "") -> list[ReadContract]:
+def load_contracts(
+    text: str, where: str, parser: Any = None, skip_kind: str = "", tenant_of: TenantOf = str
+) -> list[ReadContract]:
     """The contracts in a YAML text of one or several documents; at least one row. Arguments as for `load_contract`.
 
     skip_kind: documents of this kind are left out, so there may be no row.
     """
-    return _read(text, where, parser, single=False, skip_kind=skip_kind)
+    return _read(text, where, parser, tenant_of, single=False, skip_kind=skip_kind)
 
 
 def load_other(text: str, where: str, kind: type[T]) -> tuple[T | None, list[Fault]]:
@@ -93,7 +106,9 @@ def load_other(text: str, where: str, kind: type[T]) -> tuple[T | None, list[Fau
     return None if faults else found, _placed(faults, where, reader.odd_space)
 
 
-def _read(text: str, where: str, parser: Any, single: bool, skip_kind: str = "") -> list[ReadContract]:
+def _read(
+    text: str, where: str, parser: Any, tenant_of: TenantOf, single: bool, skip_kind: str = ""
+) -> list[ReadContract]:
     reader = _Reader()
     found: list[ReadContract] = []
     has_skipped = False
@@ -105,10 +120,14 @@ def _read(text: str, where: str, parser: Any, single: bool, skip_kind: str = "")
                 raise reader.refusal(
                     reader.first_line, "is followed by a second document", "use a file for each contract"
                 )
-            if skip_kind and isinstance(tree, dict) and tree.get("kind") == skip_kind:
-                has_skipped = True
-            elif tree is not None or not (found or has_skipped):  # behind the last '---' there may be nothing
-                found.append(_compiled(tree, reader, where))
+            parts = reader.parts(tree, tenant_of)
+            if single and len(parts) > 1:
+                raise reader.refusal(reader.first_line, "is a list of several resources", "use a file for each one")
+            for part in parts:
+                if skip_kind and isinstance(part.tree, dict) and part.tree.get("kind") == skip_kind:
+                    has_skipped = True
+                elif tree is not None or not (found or has_skipped):  # behind the last '---' there may be nothing
+                    found.append(_compiled(part, reader, where))
             reader = _Reader(events, text)
         if not (found or has_skipped):
             raise reader.refusal(1, "is empty", "write a contract: apiVersion, kind, metadata, spec")
@@ -117,10 +136,10 @@ def _read(text: str, where: str, parser: Any, single: bool, skip_kind: str = "")
     return found
 
 
-def _compiled(tree: Any, reader: _Reader, where: str) -> ReadContract:
-    contract, found = contract_of_tree(tree, limit_cost=True)
-    faults = reader.faults + [replace(fault, line=reader.line_of(fault.place)) for fault in found]
-    return None if reader.faults else contract, _placed(faults, where, reader.odd_space)
+def _compiled(part: _Part, reader: _Reader, where: str) -> ReadContract:
+    contract, found = contract_of_tree(part.tree, limit_cost=True)
+    faults = part.faults + reader.located(found, part.place)
+    return None if part.faults else contract, _placed(faults, where, reader.odd_space)
 
 
 def _placed(faults: list[Fault], where: str, odd_space: Cause | None = None) -> list[Fault]:
@@ -151,6 +170,31 @@ class _Reader:
             place = place[:-1]
         return self._lines.get(place, 1)
 
+    def located(self, faults: list[Fault], within: Place) -> list[Fault]:
+        """The faults of a part, each with its line."""
+        return [replace(fault, line=self.line_of((*within, *fault.place))) for fault in faults]
+
+    def parts(self, tree: Any, tenant_of: TenantOf) -> list[_Part]:
+        """The resources in a document that was read, without Kubernetes' own fields. Raises `_Refused`."""
+        items: dict[Place, Any] = {(): tree}
+        if is_list(tree):
+            items = {("items", number): item for number, item in enumerate(tree["items"])}
+            if not items:
+                raise self.refusal(self.first_line, "is a list without resources", "check kubectl's namespace")
+        found = []
+        for place, item in items.items():
+            own, faults = own_document(item, tenant_of)
+            if place and len(msgspec.json.encode(own)) > MAX_DOCUMENT:
+                faults.append(Fault((), f"is longer than {MAX_DOCUMENT} bytes", "shorten it"))
+            read = [
+                fault
+                for fault in self.faults
+                if "is ambiguous" not in fault.reason
+                or (fault.place[: len(place)] == place and not is_ignored(fault.place[len(place) :]))
+            ]
+            found.append(_Part(own, place, read + self.located(faults, place)))
+        return found
+
     def open(self, text: str, parser: Any, limit: int) -> Any:
         """The parser's events, for the readers of further documents too. Raises `_Refused`."""
         foreign = _FOREIGN.search(text)
@@ -175,7 +219,7 @@ class _Reader:
     def document(self) -> Any:
         """The tree of a document that was begun. Raises `_Refused` when reading cannot go on."""
         tree = self._node(self._next(), ())
-        if _place(self._next().end_mark) - self._begins > MAX_DOCUMENT:
+        if _place(self._next().end_mark) - self._begins > MAX_DOCUMENT and not is_list(tree):
             raise self.refusal(self.first_line, f"is longer than {MAX_DOCUMENT} bytes", "shorten it")
         return tree
 

@@ -13,10 +13,10 @@ from typing import Any
 
 import msgspec
 from msgspec import inspect
-from msgspec.structs import replace
 
 from finality.core.contracts.check import Check, Fault, Place
 from finality.core.contracts.read_yaml import MAX_FILE, _placed, _Reader, _Refused, fastest_parser
+from finality.core.contracts.resource_form import TenantOf, add_resource_fields
 from finality.core.errors import DependencyError, Rejected
 from finality.sources.declared.mapping import compile_source
 from finality.sources.declared.problems import SourceError
@@ -66,9 +66,10 @@ class _Shape(Check):
         return super()._value(options[type(value)], value, place)
 
 
-def read_source_documents(path: Path | str) -> list[SourceDocument]:
+def read_source_documents(path: Path | str, tenant_of: TenantOf = str) -> list[SourceDocument]:
     """The Source documents in a YAML or JSON file. Contracts in the same file are skipped.
 
+    tenant_of: gives the tenant of `metadata.namespace`, by default the one of the same name.
     Raises `SourceError` (a `UsageError`) with every problem and its line, or `DependencyError` for an unreadable file.
     """
     try:
@@ -78,7 +79,7 @@ def read_source_documents(path: Path | str) -> list[SourceDocument]:
         raise DependencyError(f"{path}: {error.strerror}; specify a file with a Source document") from None
     if len(content) > MAX_FILE:
         raise SourceError([Fault((), f"is longer than {MAX_FILE} bytes", "split the file", 1, str(path))])
-    return load_source_documents(_text_of(content, str(path)), str(path))
+    return load_source_documents(_text_of(content, str(path)), str(path), tenant_of)
 
 
 def _text_of(content: bytes, where: str) -> str:
@@ -94,7 +95,7 @@ def _text_of(content: bytes, where: str) -> str:
         raise SourceError([Fault((), f"is not valid {encoding.upper()}", "save it as UTF-8", line, where)]) from None
 
 
-def load_source_documents(text: str, where: str) -> list[SourceDocument]:
+def load_source_documents(text: str, where: str, tenant_of: TenantOf = str) -> list[SourceDocument]:
     """The Source documents in a YAML text. where: its name in messages. Raises `SourceError`."""
     found: dict[Metadata, SourceDocument] = {}
     faults: list[Fault] = []
@@ -103,12 +104,13 @@ def load_source_documents(text: str, where: str) -> list[SourceDocument]:
         events = reader.open(text, fastest_parser(), MAX_FILE)
         while reader.begin():
             tree = reader.document()
-            if tree is not None and not (type(tree) is dict and tree.get("kind") == "StatefulJob"):
-                document, own = _checked(tree)
+            for part in () if tree is None else reader.parts(tree, tenant_of):
+                if type(part.tree) is dict and part.tree.get("kind") == "StatefulJob":
+                    continue
+                document, own = _checked(part.tree)
                 if document is not None and found.setdefault(document.metadata, document) is not document:
                     own.append(Fault(("metadata", "name"), "is used by an earlier document", "rename one of them"))
-                own = reader.faults + [replace(fault, line=reader.line_of(fault.place)) for fault in own]
-                faults += _placed(own, where, reader.odd_space)
+                faults += _placed(part.faults + reader.located(own, part.place), where, reader.odd_space)
             reader = _Reader(events, text)
     except _Refused:
         faults += _placed(reader.faults, where)
@@ -157,6 +159,7 @@ def decode_document(encoded: bytes) -> SourceDocument:
 def source_schema() -> bytes:
     """The content of `schemas/source.schema.json`."""
     made = msgspec.json.schema(SourceDocument)
+    add_resource_fields(made["$defs"], "SourceDocument")
     schema = {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "$id": "https://finality.dev/schemas/source.schema.json",

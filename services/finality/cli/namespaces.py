@@ -1,0 +1,34 @@
+"""Internal. The tenant that a command gives to a document's `metadata.namespace`."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from functools import cache
+
+import typer
+
+from finality.cli.recorded_jobs import _NO_SITE
+from finality.core.contracts.resource_form import TenantOf
+from finality.core.errors import UsageError
+from finality.settings import CONFIG_VARIABLE, CURRENT, load_context, local_context
+
+__all__ = ["tenants_of"]
+
+
+def tenants_of(ctx: typer.Context) -> TenantOf:
+    """Maps namespaces as the configuration does. It is read only for a document that needs it, and may be absent."""
+    config = (ctx.obj or {}).get("config")
+
+    @cache
+    def tenant_of(namespace: str) -> str:
+        if not (config or os.environ.get(CONFIG_VARIABLE) or CURRENT.exists()):
+            return namespace
+        try:
+            return load_context(config).kubernetes.tenant_of(namespace)
+        except UsageError as error:
+            with suppress(UsageError):
+                return local_context(config, _NO_SITE).kubernetes.tenant_of(namespace)
+            raise error from None
+
+    return tenant_of
