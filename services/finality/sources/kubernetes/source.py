@@ -34,6 +34,7 @@ from finality.core.errors import Rejected
 from finality.core.event import ENDED, MAX_TIME, Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
 from finality.sources.kubernetes.argo import Node, nodes_of, workflow
+from finality.sources.kubernetes.corrections import corrected
 from finality.sources.kubernetes.custom import foreign, is_plan
 from finality.sources.kubernetes.descriptions import error_texts, node_series, object_series, schedule_of
 from finality.sources.kubernetes.states import KINDS
@@ -70,9 +71,9 @@ class Kubernetes:
     def __init__(self, settings: SourceSettings) -> None:
         kinds = ("workflow", "workflow-node", "workflow-node-attempt", *map(str.lower, KINDS))
         self._keys = Keys(settings, self.name, kinds)
-        self._reads_schedule = True
+        self._is_version_3 = True
         self._before_3 = copy(self)
-        self._before_3._reads_schedule = False
+        self._before_3._is_version_3 = False
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
         """A frame, a list, or an object: by its apiVersion, or by metadata beside a spec or status."""
@@ -102,7 +103,7 @@ class Kubernetes:
         return self._object(record, "")
 
     def map_before_3(self, value: bytes, headers: Headers) -> Mapped:
-        """Like `map`, without the schedule. A user's label `trigger` stays as it is."""
+        """Like `map`, without the schedule and `corrections.py`. A user's label `trigger` stays as it is."""
         return self._before_3.map(value, headers)
 
     def read(self, path: Path) -> Iterator[Reading]:
@@ -123,7 +124,7 @@ class Kubernetes:
             return self._workflow(box, frame)
         _, reader = KINDS.get(kind, ("", None))
         if reader is not None and (not text_at(box, "apiVersion") or _is_known(kind, group)):
-            state: State | None = reader(box)
+            state: State | None = corrected(kind, box, reader(box)) if self._is_version_3 else reader(box)
             kind_word = kind.lower()
         elif (_NOT_CUSTOM.fullmatch(group) and not group.endswith(_X_K8S)) or is_plan(kind):
             return NOTHING
@@ -181,7 +182,7 @@ class Kubernetes:
         at, precision = _when(occurred)
         revision = number_text(metadata.get("resourceVersion"))
         ordered = revision != "" and int(revision) <= MAX_TIME
-        slot, trigger = schedule_of(metadata) if self._reads_schedule else ("", "")
+        slot, trigger = schedule_of(metadata) if self._is_version_3 else ("", "")
         labels = with_trigger(_labels(metadata), trigger)
         event = Event(
             job=key,
