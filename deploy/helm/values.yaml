@@ -10,8 +10,16 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# The configuration file (docs/CONFIGURATION.md), with the voters r0, r1 … as many as `voters.replicas`. It holds logins:
-# better name a Secret of yours that has it under the key finality.toml, beside the files that it names.
+# The simplest setup: give these two addresses, and the chart writes the configuration. This also turns on every value
+# that is `auto`: the dashboard, missed runs, and watching the cluster, which needs cluster rights (docs/HELM.md).
+kafka:
+  servers: "" # such as kafka:9092
+redis:
+  url: "" # such as redis://redis:6379/0
+extraConfig: "" # further settings in TOML, such as alert receivers
+
+# Instead of those two addresses: the configuration file (docs/CONFIGURATION.md), with the voters r0, r1 … as many as
+# `voters.replicas`. It holds logins: better name a Secret of yours that has it under the key finality.toml, beside the files that it names.
 config: |
   [sites.primary]
   kafka = {"bootstrap.servers" = "kafka:9092"}
@@ -46,7 +54,7 @@ voters: # reconcilers; at a standby, the voters of that site
   spread: ScheduleAnyway # DoNotSchedule: never two on one node
   ownFiles: false # true: of voters.existingSecret, r0 sees r0.toml only, as its finality.toml, and r0.pem, as signing.pem
 ingest:
-  replicas: 2
+  replicas: 2 # here and for api and executor, `external` leaves the number to an autoscaler
   alsoFrom: "" # after a takeover: the old site, whose sources are read, too
   resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
 projector:
@@ -56,18 +64,31 @@ copier:
   slots: 1
   resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
 api: # the dashboard and the HTTP API (docs/API.md), at the Service RELEASE-api; it starts once there is a token
-  enabled: false
+  enabled: auto
   replicas: 1
   resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
 validator: # tells people what is broken (docs/ALERTS.md), and programs by gRPC at the Service RELEASE-validator; needs a token, too
-  enabled: false
+  enabled: auto # auto runs it without the gRPC Service, and then it needs no token
   resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
+kubernetes: # watches the cluster's Jobs and applies StatefulJobs and Sources (docs/KUBERNETES.md)
+  enabled: auto
+  replicas: 1
+  namespaces: [] # a Role in each of these, which must exist; empty: all namespaces, with a ClusterRole
+  customResources: [argoproj.io/v1alpha1/workflows, tekton.dev/v1/pipelineruns, tekton.dev/v1/taskruns]
+  controller: true # applies StatefulJobs and Sources
+  crds: true # installs their CRDs
+  webhook: true # checks them during kubectl apply
+  finalizer: false # keeps finished Jobs until they are reported; needs the right to patch Jobs
+  settings: {} # selector, pod_selector, instance, tenant, tenants, zone and cron_jobs of the table [kubernetes]
+  resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}
 scaler: # tells KEDA how many workers there should be (docs/SCALING.md), at the Service RELEASE-scaler; config needs [fleets.NAME]
   enabled: false
+  scaledObjects: [] # such as {fleet: etl, deployment: workers, namespace: batch, maxReplicas: 50} or {fleet: own, service: ingest, maxReplicas: 8}
   resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}
 executor: # carries out what contracts order (docs/ACTIONS.md); config needs actions.folder = "/etc/actions", and targets
   enabled: false
   replicas: 1
+  jobNamespaces: [] # the action `kubernetes` may get and create Jobs in these namespaces
   actions: {} # file name to text: {rerun.yaml: "apiVersion: …"}
   secrets: "" # a Secret whose entries are its environment, for {env: NAME}
   resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 512Mi}}
@@ -87,12 +108,23 @@ drill: # a failover drill now and then (docs/DRILLS.md); its login must be allow
   claim: "" # a PersistentVolumeClaim that keeps the reports
   resources: {requests: {cpu: "1", memory: 1Gi}, limits: {memory: 4Gi}}
 
+ingress: # publishes the dashboard and the HTTP API
+  enabled: false
+  host: ""
+  className: ""
+  tlsSecret: "" # a Secret with the host's certificate
+  annotations: {}
 networkPolicy: # lets in whoever scrapes, lets out to Kafka, Redis and name servers
   enabled: true
   ports: [9092, 9093, 6379] # and those of whom the validator tells, such as 443
+  fromConfig: auto # also allows the ports of the brokers and URLs in the configuration, unless it is in existingSecret
+  apiServerPorts: [443, 6443] # only for the pods that have a service account
 serviceMonitor:
   enabled: false
   labels: {} # those that your Prometheus looks for
+prometheusRule: # the rules of deploy/monitoring/alerts.yaml
+  enabled: false
+  labels: {}
 
 # Topics, users and rights as KafkaTopic and KafkaUser (Strimzi 1.0 or newer, in the namespace that it watches). They
 # outlive the release: deleting a KafkaTopic deletes its records.

@@ -68,6 +68,7 @@ async def render(chart: str, named: dict[str, dict[str, Any]]) -> dict[str, str]
             linted = await helm.call_tool("helm_lint", {"paths": [chart], "values": values, "strict": True})
             told = json.dumps(linted.structured_content or linted.content[0].text)
             words = {"release_name": "try", "chart": chart, "values": values, "kube_version": VERSIONS[0]}
+            words["namespace"] = "own"
             answer = await helm.call_tool("helm_template", words)
             if "[ERROR]" in told:
                 raise ValueError(told)

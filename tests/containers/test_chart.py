@@ -32,17 +32,17 @@ FILES = {"toml": "finality.toml", "pem": "signing.pem"}  # of a voter, by the en
 STANDBY = {"site": "dr", "standby": True, "existingSecret": "own", "strimzi": {"enabled": True}}
 
 
-def rendered(folder: Path, **named: dict[str, Any]) -> subprocess.CompletedProcess[str]:
+def rendered(folder: Path, chart: Path = CHART, /, **named: dict[str, Any]) -> subprocess.CompletedProcess[str]:
     """What Helm makes of these values."""
     path = folder / "values.json"
     path.write_text(json.dumps(named))
-    command = [programs_of("helm") / "python", RENDER, CHART, path]
+    command = [programs_of("helm") / "python", RENDER, chart, path]
     return subprocess.run(command, env=clean_variables(), check=False, capture_output=True, text=True, timeout=300)
 
 
-def documents(folder: Path, **named: dict[str, Any]) -> dict[str, list[dict[str, Any]]]:
+def documents(folder: Path, chart: Path = CHART, /, **named: dict[str, Any]) -> dict[str, list[dict[str, Any]]]:
     """The same, which must succeed."""
-    done = rendered(folder, **named)
+    done = rendered(folder, chart, **named)
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)
 

@@ -33,16 +33,33 @@ The pod of one service.
   actions  whether it sees the files of actions
   archive  the values of the archive, if it writes one
   collector  the values of the collector, if it runs inside serve
+  account  whether it has a service account of its own name
+  webhook  whether it serves the admission webhook, which reloads its certificate and so needs no checksum
 */ -}}
 {{- define "finality.pod" -}}
 {{- $values := .root.Values -}}
-{{- $certificates := and $values.strimzi.enabled $values.strimzi.users -}}
+{{- $certificates := and $values.strimzi.enabled $values.strimzi.users .user -}}
+{{- $secrets := list (.own.existingSecret | default $values.existingSecret) .own.secrets (.archive).secrets (.collector).secrets -}}
+{{- if $certificates -}}
+{{- $secrets = concat $secrets (list (printf "%s-cluster-ca-cert" $values.strimzi.cluster) (printf "%s-%s" (include "finality.namespace" .root) .user)) -}}
+{{- end -}}
 metadata:
   labels: {{- include "finality.labels" . | nindent 4 }}
   annotations:
-    checksum/config: {{ $values.config | sha256sum }}
+    checksum/config: {{ include "finality.config" .root | sha256sum }}
+    {{- if .actions }}
+    checksum/actions: {{ toJson $values.executor.actions | sha256sum }}
+    {{- end }}
+    {{- if and .probes (compact $secrets) }}
+    {{- $contents := list }}
+    {{- range compact $secrets }}{{ $contents = append $contents (lookup "v1" "Secret" $.root.Release.Namespace .).data }}{{ end }}
+    checksum/secrets: {{ toJson $contents | sha256sum }}
+    {{- end }}
 spec:
-  automountServiceAccountToken: false
+  {{- if .account }}
+  serviceAccountName: {{ .root.Release.Name }}-{{ .name }}
+  {{- end }}
+  automountServiceAccountToken: {{ not (empty .account) }}
   enableServiceLinks: false
   terminationGracePeriodSeconds: 30
   {{- with $values.image.pullSecrets }}
@@ -90,14 +107,15 @@ spec:
           valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
       {{- end }}
       {{- if .probes }}
-      ports: [{name: http, containerPort: 9464}]
+      ports: [{name: http, containerPort: 9464}{{ if .webhook }}, {name: webhook, containerPort: 9443}{{ end }}]
+      startupProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 120}
       livenessProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
       {{- if eq .name "api" }}
       # It gets requests once its job index has caught up. It then stays in the Service while Kafka is away, for up to a day.
       readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 17280}
       {{- else if eq .name "serve" }}
       readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 5} # it answers while Kafka is away, when /readyz says no
-      {{- else if eq .name "validator" }}
+      {{- else if and (eq .name "validator") $values.validator.grpc }}
       readinessProbe: {tcpSocket: {port: 8090}, periodSeconds: 5} # likewise
       {{- else if eq .name "scaler" }}
       readinessProbe: {tcpSocket: {port: 8091}, periodSeconds: 5} # and fleets keep their sizes
@@ -134,7 +152,13 @@ spec:
         {{- if .actions }}
         - {name: actions, mountPath: /etc/actions, readOnly: true}
         {{- end }}
+        {{- if .webhook }}
+        - {name: webhook, mountPath: /etc/webhook, readOnly: true}
+        {{- end }}
   volumes:
+    {{- if .webhook }}
+    - {name: webhook, secret: {secretName: {{ .root.Release.Name }}-webhook, defaultMode: 0440}}
+    {{- end }}
     {{- if and .scratch (not $values.index.persistent) }}
     - {name: scratch, emptyDir: {}}
     {{- end }}

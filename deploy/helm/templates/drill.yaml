@@ -1,3 +1,4 @@
+{{- include "finality.complete" . }}
 {{- with .Values.drill }}
 {{- if .schedule }}
 {{- $claim := required "drill.claim must name a PersistentVolumeClaim that keeps the reports" .claim }}

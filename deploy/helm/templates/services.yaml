@@ -6,6 +6,7 @@ One workload for each service, or one for each of its slots, which share its par
   scratch it keeps a job index; with index.persistent it becomes a StatefulSet, so that each pod keeps its volume
 With serve.enabled, one workload replaces all others.
 */ -}}
+{{- include "finality.complete" . }}
 {{- $site := .Values.site }}
 {{- $voter := ternary "standby" "reconciler" .Values.standby }}
 {{- $services := dict
@@ -16,15 +17,21 @@ With serve.enabled, one workload replaces all others.
 {{- $_ := set $services "api" (dict "own" .Values.api "user" "api" "kind" "Deployment" "more" $more "scratch" true) }}
 {{- end }}
 {{- if .Values.validator.enabled }}
-{{- $more := list "--listen" "0.0.0.0:8090" }}
+{{- $more := ternary (list "--listen" "0.0.0.0:8090") list .Values.validator.grpc }}
 {{- $_ := set $services "validator" (dict "own" .Values.validator "user" "validator" "kind" "Deployment" "more" $more "scratch" true) }}
 {{- end }}
 {{- if .Values.scaler.enabled }}
 {{- $more := list "--listen" "0.0.0.0:8091" }}
 {{- $_ := set $services "scaler" (dict "own" .Values.scaler "user" "scaler" "kind" "Deployment" "more" $more "scratch" true) }}
 {{- end }}
+{{- $watches := .Values.kubernetes.enabled }}
+{{- $webhook := .Values.kubernetes.webhook }}
+{{- if $watches }}
+{{- $_ := set $services "kubernetes" (dict "own" .Values.kubernetes "user" "kubernetes" "kind" "Deployment" "more" list "scratch" true "account" true "webhook" $webhook) }}
+{{- end }}
+{{- $createsJobs := and .Values.executor.enabled (not (empty .Values.executor.jobNamespaces)) }}
 {{- if .Values.executor.enabled }}
-{{- $_ := set $services "executor" (dict "own" .Values.executor "user" "executor" "kind" "Deployment" "more" list "actions" true) }}
+{{- $_ := set $services "executor" (dict "own" .Values.executor "user" "executor" "kind" "Deployment" "more" list "actions" true "account" $createsJobs) }}
 {{- end }}
 {{- $archive := dict }}
 {{- if (.Values.archive).enabled }}
@@ -48,11 +55,13 @@ With serve.enabled, one workload replaces all others.
 {{- $serves := .Values.serve.enabled }}
 {{- if $serves }}
 {{- $more := list "--listen" "0.0.0.0:8080" "--partitions" (.Values.setup.partitions | toString) }}
-{{- if .Values.validator.enabled }}{{ $more = concat $more (list "--grpc-listen" "0.0.0.0:8090") }}{{ end }}
+{{- if .Values.validator.grpc }}{{ $more = concat $more (list "--grpc-listen" "0.0.0.0:8090") }}{{ end }}
 {{- if .Values.scaler.enabled }}{{ $more = concat $more (list "--scaler-listen" "0.0.0.0:8091") }}{{ end }}
 {{- $own := merge (dict "secrets" (ternary .Values.executor.secrets "" .Values.executor.enabled)) .Values.serve }}
-{{- $services = dict "serve" (dict "own" $own "user" "serve" "kind" "StatefulSet" "more" $more "scratch" true "actions" .Values.executor.enabled "archive" $archive "collector" $collector) }}
+{{- $services = dict "serve" (dict "own" $own "user" "serve" "kind" "StatefulSet" "more" $more "scratch" true "actions" .Values.executor.enabled "archive" $archive "collector" $collector "account" (or $watches $createsJobs) "webhook" $webhook) }}
 {{- end }}
+{{- $scaled := list }}
+{{- range .Values.scaler.scaledObjects }}{{ $scaled = append $scaled .service }}{{ end }}
 {{- $parts := list }}
 {{- range $name, $service := $services }}
 {{- if $service.scratch }}
@@ -84,7 +93,10 @@ spec:
   {{- else if not (hasKey $part.own "replicas") }}
   strategy: {type: Recreate}
   {{- end }}
-  replicas: {{ get $part.own "replicas" | default 1 }}
+  {{- $replicas := get $part.own "replicas" | default 1 }}
+  {{- if not (or (has $part.name $scaled) (eq (toString $replicas) "external")) }}
+  replicas: {{ $replicas }}
+  {{- end }}
   selector:
     matchLabels: {{- include "finality.labels" $part | nindent 6 }}
   template: {{- include "finality.pod" $part | nindent 4 }}
@@ -119,7 +131,7 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: finality, app.kubernetes.io/instance: {{ .Release.Name }}}
-  ports: [{name: http, port: 9464}]
+  ports: [{name: http, port: 9464, targetPort: http}] # By name, so that pods without metrics are not scraped.
 {{- if or .Values.api.enabled $serves }}
 ---
 apiVersion: v1
@@ -130,7 +142,7 @@ spec:
   selector: {{- include "finality.labels" (dict "root" . "name" (ternary "serve" "api" $serves)) | nindent 4 }}
   ports: [{name: api, port: 80, targetPort: 8080}]
 {{- end }}
-{{- if .Values.validator.enabled }}
+{{- if .Values.validator.grpc }}
 ---
 apiVersion: v1
 kind: Service

@@ -1,10 +1,12 @@
+{{- include "finality.complete" . }}
+{{- $config := include "finality.config" . }}
 {{- if not .Values.existingSecret }}
 apiVersion: v1
 kind: Secret
 metadata:
   name: {{ include "finality.secret" . }}
 stringData:
-  finality.toml: {{ .Values.config | quote }}
+  finality.toml: {{ $config | quote }}
 {{- end }}
 {{- if and .Values.setup.enabled (not .Values.standby) }}
 {{- $args := list "setup" "apply" "--partitions" (.Values.setup.partitions | toString) }}

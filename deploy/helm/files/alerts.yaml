@@ -1,0 +1,180 @@
+# Alert rules for Prometheus. Each links to its runbook: docs/PROBLEMS.md#alerts-from-metrics.
+# They expect the scrape job "finality". Change the thresholds to suit your jobs.
+groups:
+  - name: finality
+    rules:
+      - alert: FinalityServiceDown
+        expr: up{job="finality"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is down or unreachable"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityHindered
+        expr: finality_hindered == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.service }} at {{ $labels.site }} is blocked: {{ $labels.state }}"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityStalled
+        expr: max by (site, partition) (finality_waiting_seconds) > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "site {{ $labels.site }}, partition {{ $labels.partition }}: nothing has been certified for {{ $value | humanizeDuration }}"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityVotersMissing
+        expr: min by (site, partition) (finality_voters_alive) < max by (site, partition) (finality_voters_needed)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "site {{ $labels.site }}, partition {{ $labels.partition }}: too few voters for a quorum ({{ $value }} running)"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityQuarantined
+        expr: finality_quarantined == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "voter {{ $labels.replica }} at {{ $labels.site }}, partition {{ $labels.partition }}: quarantined because it disagreed with the majority"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityLearnerDiffers
+        expr: sum by (site, replica) (finality_compared_entries_total{result!="EQUAL"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "learner {{ $labels.replica }} at {{ $labels.site }} disagrees with the majority (differing entries: {{ $value }})"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityClockWrong
+        expr: finality_alerts{alert="CLOCK"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the clock of voter {{ $labels.replica }} at {{ $labels.site }} is wrong"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityRetentionNear
+        expr: finality_alerts{alert="RETENTION"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "site {{ $labels.site }}: retention will soon delete records that a service has not read"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityCopyOld
+        expr: max by (site, partition) (finality_copy_age_seconds) > 60
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "site {{ $labels.site }}, partition {{ $labels.partition }}: replication lag is {{ $value | humanizeDuration }}"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityFleetBlind
+        expr: finality_fleet_blind == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "fleet {{ $labels.fleet }} at {{ $labels.site }} is not being scaled: the state of its jobs is unknown"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityTenantLimited
+        expr: sum by (site, tenant) (increase(finality_tenant_limited_events_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "site {{ $labels.site }}: tenant {{ $labels.tenant }} sends more events than its rate limit allows"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityTenantJobLimit
+        expr: max by (site, tenant) (increase(finality_tenant_jobs_rejected_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "site {{ $labels.site }}: tenant {{ $labels.tenant }} has reached its limit on open jobs, and new jobs become dead letters"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityRunsNotJudged
+        expr: >- # increase() would miss slots that are counted before a restarted validator is first scraped
+          count by (site) (finality_unjudged_slots_total > 0
+          unless finality_unjudged_slots_total == finality_unjudged_slots_total offset 1h)
+        labels: {severity: warning}
+        annotations:
+          summary: "site {{ $labels.site }}: the validator could not tell whether some expected runs took place"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityArchiveOld
+        expr: min(finality_archive_age_seconds) > 21600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the archive has not been brought up to date for {{ $value | humanizeDuration }}"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityArchiveGap
+        expr: time() - max(finality_archive_last_gap_timestamp_seconds) < 86400
+        labels: {severity: critical}
+        annotations:
+          summary: "retention deleted records before they were archived"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityCollectorBehind
+        expr: max by (collector) (finality_collector_behind) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "collector {{ $labels.collector }} is behind, so its failed and missed runs are not reported"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityCollectorDropsRecords
+        expr: sum by (collector) (increase(finality_collector_dropped_records_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "collector {{ $labels.collector }} dropped records"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityDeadLetters
+        expr: sum by (site) (increase(finality_dead_letters_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "site {{ $labels.site }}: records were rejected as dead letters (about {{ $value | humanize }} in 10 minutes)"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityTopicPaused
+        expr: max by (site, topic) (finality_topic_paused) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "site {{ $labels.site }}: topic {{ $labels.topic }} is paused, because its schema registry cannot be used"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityTopicsUnread
+        expr: max by (site, kafka) (finality_topic_cluster_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "site {{ $labels.site }}: ingest cannot read the existing topics of cluster {{ $labels.kafka }}"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityUnmappedStatus
+        expr: sum by (tenant, source) (increase(finality_topic_records_total{result="unmapped"}[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "source {{ $labels.tenant }}/{{ $labels.source }} received values that its mapping does not cover"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityKubernetesWatchBroken
+        expr: max by (site) (finality_kubernetes_broken_watches) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "site {{ $labels.site }}: the Kubernetes collector cannot watch the cluster"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityKubernetesResourceRejected
+        expr: sum by (kind) (finality_kubernetes_resources{result!="Applied"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the contract or mapping of {{ $value }} {{ $labels.kind }} resources is not in force"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics

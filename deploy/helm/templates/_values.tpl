@@ -1,0 +1,109 @@
+{{- /*
+Completes the values in place. Every template includes this first.
+
+`helm upgrade --reuse-values` hides the defaults of a newer chart, so those of later values are repeated here.
+`auto` becomes true if kafka.servers is set. Earlier charts rejected that value, so an upgrade turns nothing on by itself,
+even with tools that only render the chart and cannot tell an upgrade from an installation.
+*/ -}}
+{{- define "finality.complete" -}}
+{{- $values := .Values }}
+{{- if not $values.isComplete }}
+{{- $_ := set $values "isComplete" true }}
+{{- range $section, $defaults := include "finality.laterDefaults" . | fromYaml }}
+{{- $own := get $values $section | default dict }}
+{{- range $name, $default := $defaults }}
+{{- if not (hasKey $own $name) }}{{ $_ := set $own $name $default }}{{ end }}
+{{- end }}
+{{- $_ := set $values $section $own }}
+{{- end }}
+{{- $auto := not (empty $values.kafka.servers) }}
+{{- $_ := set $values.validator "grpc" (eq (toString $values.validator.enabled) "true") }}
+{{- range $section, $name := dict "api" "enabled" "validator" "enabled" "kubernetes" "enabled" "networkPolicy" "fromConfig" }}
+{{- $own := get $values $section }}
+{{- if eq (toString (get $own $name)) "auto" }}{{ $_ := set $own $name $auto }}{{ end }}
+{{- end }}
+{{- $_ := set $values.kubernetes "webhook" (and $values.kubernetes.enabled $values.kubernetes.controller $values.kubernetes.webhook) }}
+{{- end }}
+{{- end }}
+
+{{- define "finality.laterDefaults" -}}
+kafka: {servers: ""}
+redis: {url: ""}
+serve:
+  enabled: false
+  resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
+index: {persistent: false, size: 2Gi, storageClass: ""}
+kubernetes:
+  enabled: auto
+  replicas: 1
+  namespaces: []
+  customResources: [argoproj.io/v1alpha1/workflows, tekton.dev/v1/pipelineruns, tekton.dev/v1/taskruns]
+  controller: true
+  crds: true
+  webhook: true
+  finalizer: false
+  settings: {}
+  resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}
+executor: {jobNamespaces: []}
+scaler: {scaledObjects: []}
+ingress: {enabled: false, host: "", className: "", tlsSecret: "", annotations: {}}
+networkPolicy: {fromConfig: auto, apiServerPorts: [443, 6443]}
+prometheusRule: {enabled: false, labels: {}}
+{{- end }}
+
+{{- /* The text of finality.toml. extraConfig comes first, so that it can hold top-level settings. */ -}}
+{{- define "finality.config" -}}
+{{- $values := .Values }}
+{{- with $values.extraConfig }}{{ printf "%s\n" . }}{{ end }}
+{{- if or $values.kafka.servers $values.redis.url }}
+{{- if not (and $values.kafka.servers $values.redis.url) }}{{ fail "set both kafka.servers and redis.url, or neither" }}{{ end }}
+{{- $sample := `\[sites\.primary\]|kafka = .*"kafka:9092"\}|redis = .*"redis://redis:6379/0"\}|voters = .*` }}
+{{- if or $values.existingSecret (regexReplaceAll $sample ($values.config | default "") "" | trim) }}
+{{- fail "kafka.servers replaces config and existingSecret; move further settings to extraConfig, or leave kafka.servers and redis.url empty" }}
+{{- end }}
+{{- $voters := list }}
+{{- range until (ternary 1 (int $values.voters.replicas) $values.serve.enabled) }}{{ $voters = append $voters (printf "r%d" .) }}{{ end }}
+{{- printf "[sites.%s]\nvoters = %s\n" (toJson $values.site) (toJson $voters) }}
+{{- printf "kafka = {\"bootstrap.servers\" = %s}\nredis = {url = %s}\n" (toJson $values.kafka.servers) (toJson $values.redis.url) }}
+{{- else }}
+{{- $values.config }}
+{{- end }}
+{{- if $values.kubernetes.enabled }}
+{{- if regexMatch `(?m)^\s*\[kubernetes[\].]` (print $values.config "\n" $values.extraConfig) }}
+{{- fail "the chart writes the table [kubernetes] itself; move its settings to the values below kubernetes" }}
+{{- end }}
+{{- printf "\n%s" (include "finality.kubernetesTable" .) }}
+{{- end }}
+{{- end }}
+
+{{- define "finality.kubernetesTable" -}}
+{{- $own := .Values.kubernetes }}
+{{- $table := merge (pick $own "enabled" "namespaces" "controller" "finalizer") (dict "resources" $own.customResources) }}
+{{- $_ := set $table "lease" (.Release.Name | replace "." "-") }}
+{{- $_ := set $table "lease_namespace" .Release.Namespace }}
+{{- range $name, $value := $own.settings }}{{ $_ := set $table $name $value }}{{ end }}
+{{- if $own.webhook }}
+{{- $_ := set $table "webhook_listen" "0.0.0.0:9443" }}
+{{- $_ := set $table "webhook_cert" "/etc/webhook/tls.crt" }}
+{{- $_ := set $table "webhook_key" "/etc/webhook/tls.key" }}
+{{- end }}
+{{- toToml (dict "kubernetes" $table) }}
+{{- end }}
+
+{{- /* The ports that all pods may connect to, as {"ports": [...]}. */ -}}
+{{- define "finality.egress" -}}
+{{- $ports := list }}
+{{- range .Values.networkPolicy.ports }}{{ $ports = append $ports (int .) }}{{ end }}
+{{- if and .Values.networkPolicy.fromConfig (not .Values.existingSecret) }}
+{{- $text := regexReplaceAll `(?m)(^|\s)#.*$` (include "finality.config" .) "" }}
+{{- range regexFindAll `"bootstrap\.servers"\s*=\s*"[^"]*"` $text -1 }}
+{{- range regexFindAll `:[0-9]+\s*[,"]` . -1 }}{{ $ports = append $ports (regexFind `[0-9]+` . | atoi) }}{{ end }}
+{{- end }}
+{{- $usual := dict "http" 80 "https" 443 "s3" 443 "smtp" 587 "smtps" 465 "redis" 6379 "rediss" 6379 }}
+{{- range regexFindAll `[a-z0-9]+://[^/?"'\s]+` $text -1 }}
+{{- $ports = append $ports (regexFind `:[0-9]+$` . | trimPrefix ":" | default (get $usual (splitList ":" . | first)) | int) }}
+{{- end }}
+{{- if contains `"pagerduty"` $text }}{{ $ports = append $ports 443 }}{{ end }}
+{{- end }}
+{{- toJson (dict "ports" (without (uniq $ports) 0)) }}
+{{- end }}

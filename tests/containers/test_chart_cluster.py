@@ -1,0 +1,229 @@
+"""What the chart does in a cluster: its defaults, its rights, its hooks and its optional resources."""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+import shutil
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+from cryptography import x509
+from typer.testing import CliRunner
+
+from containers.pod_security import refusals
+from containers.test_chart import CHART, documents, example, of_kind, rendered
+from finality.cli.main import command_line
+from finality.settings import Context, load_context
+from support.tree import ROOT
+
+Rows = list[dict[str, Any]]
+ON = {"enabled": True}
+ADDRESSES = {"kafka": {"servers": "a:19092,b:29092"}, "redis": {"url": "redis://:word@redis:16379/0"}}
+RECEIVER = '[alerts.receivers.own]\nkind = "alertmanager"\nurl = "http://127.0.0.1:9099" # not http://old:81\n'
+EXECUTOR = ON | {"jobNamespaces": ["batch"], "actions": {"a.yaml": "one"}}
+FLEETS = [
+    {"fleet": "own", "service": "ingest", "maxReplicas": 8},
+    {"fleet": "etl", "deployment": "workers", "namespace": "batch", "minReplicas": 0, "maxReplicas": 50},
+]
+VALUES = {
+    "new": ADDRESSES,
+    "one pod": example("small")
+    | ADDRESSES
+    | {
+        "extraConfig": RECEIVER,
+        "executor": EXECUTOR,
+        "kubernetes": {"namespaces": ["batch", "etl"], "finalizer": True, "settings": {"tenants": {"etl": "acme"}}},
+    },
+    # `helm upgrade --reuse-values` from the previous chart gives values without the newer sections.
+    "reused": dict.fromkeys(["kafka", "redis", "serve", "index", "kubernetes", "ingress", "prometheusRule"]),
+    "options": {
+        "api": ON | {"replicas": "external"},
+        "executor": EXECUTOR | {"actions": {"a.yaml": "two"}},
+        "scaler": ON | {"scaledObjects": FLEETS},
+        "ingress": ON | {"host": "finality.example.com", "tlsSecret": "tls"},
+        "serviceMonitor": ON,
+        "prometheusRule": ON,
+    },
+}
+COPIES = {
+    "alerts.yaml": "deploy/monitoring/alerts.yaml",
+    "source.crd.yaml": "schemas/source.crd.yaml",
+    "statefuljob.crd.yaml": "schemas/statefuljob.crd.yaml",
+}
+
+
+@pytest.fixture(scope="module")
+def releases(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Rows]:
+    """The renderer leaves hooks out, so they are rendered as ordinary resources, with the annotation `hook`."""
+    folder = tmp_path_factory.mktemp("releases")
+    chart = shutil.copytree(CHART, folder / "finality")
+    for path in (chart / "templates").iterdir():
+        path.write_text(path.read_text().replace("helm.sh/hook", "hook"))
+    return documents(folder, chart, **VALUES)
+
+
+def all_of(rows: Rows, kind: str) -> Rows:
+    return [row for row in rows if row["kind"] == kind]
+
+
+def pods_of(rows: Rows) -> dict[str, dict[str, Any]]:
+    """The Pod template of each long-running workload."""
+    return {
+        name: spec["template"] for name, spec in (of_kind(rows, "Deployment") | of_kind(rows, "StatefulSet")).items()
+    }
+
+
+def configuration(rows: Rows, name: str, folder: Path) -> Context:
+    (secret,) = [row for row in all_of(rows, "Secret") if row["metadata"]["name"] == f"try-{name}"]
+    (folder / "finality.toml").write_text(secret["stringData"]["finality.toml"])
+    return load_context(str(folder / "finality.toml"))
+
+
+def rights(rows: Rows, account: str) -> set[tuple[str, str, str]]:
+    """(namespace or *, resource, verb) of everything that is bound to an account."""
+    assert f"try-{account}" in [row["metadata"]["name"] for row in all_of(rows, "ServiceAccount")]
+    roles = {(row["kind"], row["metadata"].get("namespace", "*"), row["metadata"]["name"]): row for row in rows}
+    return {
+        (namespace, resource, verb)
+        for (kind, namespace, _), row in roles.items()
+        if kind.endswith("RoleBinding") and row["subjects"][0]["name"] == f"try-{account}"
+        for rule in roles[row["roleRef"]["kind"], namespace, row["roleRef"]["name"]]["rules"]
+        for resource in rule["resources"]
+        for verb in rule["verbs"]
+    }
+
+
+def egress(rows: Rows, policy: str) -> set[int]:
+    return {row["port"] for row in of_kind(rows, "NetworkPolicy")[policy]["egress"][-1]["ports"]}
+
+
+@pytest.mark.parametrize("name", COPIES)
+def test_the_charts_copies_are_current(name: str) -> None:
+    """A chart cannot read files outside its folder."""
+    original = (ROOT / COPIES[name]).read_bytes()
+    if os.environ.get("UPDATE"):
+        (CHART / "files" / name).write_bytes(original)
+    assert (CHART / "files" / name).read_bytes() == original, f"run cp {COPIES[name]} deploy/helm/files/"
+
+
+def test_the_defaults_for_reused_values_are_those_of_the_chart() -> None:
+    text = (CHART / "templates" / "_values.tpl").read_text().partition('"finality.laterDefaults" -}}')[2]
+    values = yaml.safe_load((CHART / "values.yaml").read_text())
+    for section, defaults in yaml.safe_load(text.partition("{{-")[0]).items():
+        assert defaults == {name: values[section][name] for name in defaults}
+
+
+def test_two_addresses_give_a_site_that_watches_the_cluster(releases: dict[str, Rows], tmp_path: Path) -> None:
+    rows = releases["new"]
+    context, pods = configuration(rows, "config", tmp_path), pods_of(rows)
+    assert pods.keys() == {"voter", "ingest", "projector", "api", "validator", "kubernetes"}
+    assert tuple(context.site("primary").voters) == ("r0", "r1", "r2")
+    assert (context.kubernetes.enabled, context.kubernetes.finalizer) == (True, False)
+    assert [name for name, pod in pods.items() if pod["spec"]["automountServiceAccountToken"]] == ["kubernetes"]
+    for pod in pods.values():
+        (container,) = pod["spec"]["containers"]
+        assert refusals(pod["spec"]) == []
+        assert container["startupProbe"]["httpGet"] == container["livenessProbe"]["httpGet"]
+        assert CliRunner().invoke(command_line(), [*container["args"], "--help"]).exit_code == 0
+    assert "--listen" not in pods["validator"]["spec"]["containers"][0]["args"], "it would need a token"
+    crds = all_of(rows, "CustomResourceDefinition")
+    assert [row["metadata"]["annotations"] for row in crds] == [{"helm.sh/resource-policy": "keep"}] * 2
+    assert egress(rows, "try") >= {19092, 29092, 16379}
+    assert egress(rows, "kubernetes") == {443, 6443}
+    wide = {right[1:] for right in rights(rows, pods["kubernetes"]["spec"]["serviceAccountName"][4:]) if "*" in right}
+    assert wide >= {("jobs", "watch"), ("pods", "list"), ("workflows", "watch"), ("statefuljobs", "watch")}
+    writes = {right for right in wide if right[1] not in ("get", "list", "watch")}
+    assert writes == {("events", "create"), ("statefuljobs/status", "patch"), ("sources/status", "patch")}
+    assert not {"secrets", "configmaps"} & {resource for resource, _ in wide}
+
+
+@pytest.mark.parametrize(("release", "host"), [("new", "kubernetes"), ("one pod", "serve")])
+def test_the_api_server_can_reach_and_trust_the_webhook(
+    releases: dict[str, Rows], tmp_path: Path, release: str, host: str
+) -> None:
+    rows = releases[release]
+    (hook,) = all_of(rows, "ValidatingWebhookConfiguration")[0]["webhooks"]
+    assert (hook["failurePolicy"], hook["timeoutSeconds"]) == ("Ignore", 3)
+    (secret,) = [row for row in all_of(rows, "Secret") if "data" in row]
+    served, trusted = (
+        x509.load_pem_x509_certificate(base64.b64decode(text))
+        for text in (secret["data"]["tls.crt"], hook["clientConfig"]["caBundle"])
+    )
+    served.verify_directly_issued_by(trusted)
+    names = served.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    assert names.get_values_for_type(x509.DNSName) == [
+        "{name}.{namespace}.svc".format(**hook["clientConfig"]["service"])
+    ]
+    options, pod = configuration(rows, "config", tmp_path).kubernetes, pods_of(rows)[host]
+    service = of_kind(rows, "Service")["webhook"]
+    assert service["selector"] == pod["metadata"]["labels"]
+    assert options.webhook_listen == f"0.0.0.0:{service['ports'][0]['targetPort']}"
+    assert of_kind(rows, "NetworkPolicy")[host]["ingress"] == [{"ports": [{"port": 9443}]}]
+    mounts = {row["mountPath"]: row["name"] for row in pod["spec"]["containers"][0]["volumeMounts"]}
+    volumes = {row["name"]: row for row in pod["spec"]["volumes"]}
+    assert volumes[mounts[str(Path(options.webhook_cert).parent)]]["secret"]["secretName"] == secret["metadata"]["name"]
+
+
+def test_listed_namespaces_need_no_cluster_role(releases: dict[str, Rows], tmp_path: Path) -> None:
+    rows = releases["one pod"]
+    context = configuration(rows, "config", tmp_path)
+    assert (list(pods_of(rows)), tuple(context.site("primary").voters)) == (["serve"], ("r0",))
+    assert (context.kubernetes.namespaces, context.kubernetes.tenant_of("etl")) == (("batch", "etl"), "acme")
+    assert all_of(rows, "ClusterRole") == []
+    granted = rights(rows, "serve")
+    assert granted >= {("batch", "jobs", "create"), ("etl", "jobs", "patch"), ("etl", "sources", "watch")}
+    assert ("etl", "jobs", "create") not in granted
+    assert egress(rows, "try") & {9099, 81} == {9099}
+
+
+def test_uninstalling_releases_the_jobs_after_the_collector_is_gone(releases: dict[str, Rows], tmp_path: Path) -> None:
+    hooks = [row for row in releases["one pod"] if row["metadata"].get("annotations", {}).get("hook") == "post-delete"]
+    pod = of_kind(hooks, "Job")["release"]["template"]["spec"]
+    assert refusals(pod) == []
+    assert (pod["serviceAccountName"], pod["containers"][0]["args"]) == ("try-release", ["kubernetes", "release"])
+    assert [volume["secret"]["secretName"] for volume in pod["volumes"]] == ["try-release"]
+    assert configuration(hooks, "release", tmp_path).kubernetes.namespaces == ("batch", "etl")
+    assert rights(hooks, "release") == {(name, "jobs", verb) for name in ("batch", "etl") for verb in ("list", "patch")}
+
+
+def test_values_of_the_previous_chart_start_and_grant_nothing_new(releases: dict[str, Rows], tmp_path: Path) -> None:
+    rows = releases["reused"]
+    (test,) = all_of(rows, "Pod")
+    assert test["metadata"]["annotations"]["hook"] == "test"
+    assert (refusals(test["spec"]), test["spec"]["restartPolicy"]) == ([], "Never")
+    kinds = {"Deployment", "Job", "NetworkPolicy", "Pod", "PodDisruptionBudget", "Secret", "Service", "StatefulSet"}
+    assert {row["kind"] for row in rows} == kinds
+    assert pods_of(rows).keys() == {"voter", "ingest", "projector"}
+    assert egress(rows, "try") == {9092, 9093, 6379}
+    assert not configuration(rows, "config", tmp_path).kubernetes.enabled
+
+
+def test_the_executor_may_create_jobs_and_restarts_for_a_changed_action(releases: dict[str, Rows]) -> None:
+    rows = releases["options"]
+    pod = pods_of(rows)["executor"]
+    assert (pod["spec"]["serviceAccountName"], pod["spec"]["automountServiceAccountToken"]) == ("try-executor", True)
+    assert rights(rows, "executor") == {("batch", "jobs", "get"), ("batch", "jobs", "create")}
+    assert egress(rows, "executor") == {443, 6443}
+    other = pods_of(releases["one pod"])["serve"]
+    assert pod["metadata"]["annotations"]["checksum/actions"] != other["metadata"]["annotations"]["checksum/actions"]
+
+
+def test_autoscalers_ingress_and_monitoring(releases: dict[str, Rows]) -> None:
+    rows = releases["options"]
+    assert {name for name, spec in of_kind(rows, "Deployment").items() if "replicas" not in spec} == {"ingest", "api"}
+    own, etl = (of_kind(rows, "ScaledObject")[name] for name in ("own", "etl"))
+    assert (own["scaleTargetRef"]["name"], etl["scaleTargetRef"]["name"]) == ("try-ingest", "workers")
+    assert (own["minReplicaCount"], etl["minReplicaCount"]) == (1, 0)
+    assert etl["triggers"][0]["metadata"] == {"scalerAddress": "try-scaler.own.svc:8091", "fleet": "etl"}
+    assert '"try-api"' in json.dumps(of_kind(rows, "Ingress")["try"]["rules"])
+    assert of_kind(rows, "PrometheusRule")["try"] == yaml.safe_load((CHART / "files" / "alerts.yaml").read_text())
+    assert of_kind(rows, "ServiceMonitor")["try"]["endpoints"] == [{"port": "http", "honorLabels": True}]
+    assert of_kind(rows, "Service")["try"]["ports"][0]["targetPort"] == "http"
+
+
+def test_addresses_never_silently_replace_a_configuration(tmp_path: Path) -> None:
+    assert "move further settings to extraConfig" in rendered(tmp_path, own=ADDRESSES | {"config": RECEIVER}).stderr
