@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from finality.cli.context import context_of
+from finality.cli.namespaces import tenants_of
 from finality.cli.output import plain, show_json, show_table
 from finality.core.errors import UsageError
 from finality.core.plurals import counted
@@ -48,7 +49,7 @@ def apply(
 
     changes: dict[tuple[str, str], Change] = {}
     for path in (*(files or ()), *(more or ())):
-        for document in read_source_documents(path):
+        for document in read_source_documents(path, tenants_of(ctx)):
             key = document.metadata.tenant, document.metadata.name
             if changes.setdefault(key, Change(*key, document)).document != document:
                 raise UsageError(f"{path}: an earlier file also defines source {'/'.join(key)}; rename one of them")

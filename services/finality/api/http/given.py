@@ -37,6 +37,7 @@ class Given(NamedTuple):
     ticks: the site's log time goes on by itself. fleets: of the configuration.
     contracts_soon: like `contracts`, but gives up quickly; None if `contracts` never waits. rules: for dry runs.
     rerun: sends the command `rerun` and waits for its result. say: writes a note, as `Gate.say` does.
+    tenant_of: gives the tenant of a Kubernetes namespace.
     """
 
     site: str
@@ -57,3 +58,4 @@ class Given(NamedTuple):
     rules: RuleSettings = RuleSettings()
     rerun: Callable[[CommandRecord], None] = read_only
     say: Say = read_only
+    tenant_of: Callable[[str], str] = str

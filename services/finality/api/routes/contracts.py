@@ -65,7 +65,9 @@ def contract_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         """Validates each document of a contract file, alone and against the applied contracts. Applies nothing."""
         visitor = visitor_of(request)
         ruling = [applied.contract for applied in given.contracts() if visitor.sees(applied.contract.tenant)]
-        return [_checked(*_beside(ruling, *found)) for found in load_contracts(data.text, _NAME)]
+        return [
+            _checked(*_beside(ruling, *found)) for found in load_contracts(data.text, _NAME, tenant_of=given.tenant_of)
+        ]
 
     @post(
         "/contracts/dry-run",
@@ -77,7 +79,7 @@ def contract_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     )
     def dry_run(data: JSONBody[RehearsalAsked]) -> Rehearsal:
         """Evaluates recorded events against the given contracts. Applies nothing."""
-        contracts = [_sound(*found) for found in load_contracts(data.contract, _NAME)]
+        contracts = [_sound(*found) for found in load_contracts(data.contract, _NAME, tenant_of=given.tenant_of)]
         if not folding.acquire(blocking=False):
             raise TooManyRequestsException("another dry run is in progress; retry in a moment", headers=_WAIT)
         try:
@@ -90,7 +92,7 @@ def contract_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         """Applies a new version of a contract to jobs that start from now on. Requires the operator role."""
         visitor = visitor_of(request)
         must_be(visitor, "operator")
-        contract = _sound(*load_contract(data.text, _NAME))
+        contract = _sound(*load_contract(data.text, _NAME, tenant_of=given.tenant_of))
         if not visitor.sees(contract.tenant):
             raise PermissionDeniedException(
                 f"{visitor.name} does not have permission to apply contracts for tenant {contract.tenant}"

@@ -1,7 +1,7 @@
 # Nightly training and scoring of models: what each run of either kind owes.
 apiVersion: finality.dev/v1alpha1
 kind: StatefulJob
-metadata: {name: nightly-models, tenant: acme}
+metadata: {name: nightly-models, namespace: acme}
 spec:
   selector: {source: canonical, labels: {team: models}}
   targetState:

@@ -1,7 +1,7 @@
 # A nightly model run, everything that a contract can say about it.
 apiVersion: finality.dev/v1alpha1
 kind: StatefulJob
-metadata: {name: nightly-etl, tenant: default}
+metadata: {name: nightly-etl, namespace: default}
 spec:
   selector: {source: openlineage, kind: run, job: "prod.daily.*", labels: {team: data}}
   targetState:
