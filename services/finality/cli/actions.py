@@ -86,7 +86,7 @@ def try_out(
 ) -> None:
     """Show what an action would do for a job, without changing anything.
 
-    Read-only requests are sent. All other requests are only printed.
+    Read-only requests are sent, and so are dry runs if the target has them. All other requests are only printed.
 
     Example: finality actions try rerun-step --job acme/canonical/prod/nightly/7
     """
@@ -108,6 +108,8 @@ def try_out(
         show_json({"ok": result.ok, "request": result.request, "answer": result.answer})
     else:
         typer.echo(plain(result.request or "nothing"))
+        if result.ok and result.answer.startswith("dry run"):
+            note(plain(result.answer))
     if not result.ok:
         raise Failed(result.answer)
 

@@ -7,7 +7,7 @@ metadata: {name: rerun-nightly}
 spec:
   airflow:
     url: https://airflow.example.com
-    token: {env: AIRFLOW_TOKEN}
+    login: {user: finality, password: {env: AIRFLOW_PASSWORD}}
     clear: {dag: nightly}
 ```
 
@@ -73,9 +73,9 @@ class AirflowTrigger(Level, frozen=True):
 
 
 class AirflowClear(Level, frozen=True):
-    """Let the failed tasks of a run go again. run: its id; default the newest run that failed."""
+    """Let the failed tasks of a run go again. dag, run: by default those that the job belongs to."""
 
-    dag: Text
+    dag: Text | None = None
     run: str = ""
     tasks: Texts = ()
 
@@ -97,22 +97,24 @@ class Restart(Level, frozen=True):
 
 
 class Kubernetes(Level, frozen=True):
-    """url, token: default those of the cluster that the executor runs in. job: a Job's manifest."""
+    """url, token: default those of the cluster that the executor runs in. job: a Job's manifest. copy: create a
+    copy of the Job that missed its contract."""
 
-    namespace: Text
+    namespace: Text = "${labels.namespace}"
     url: Url | None = None
     token: Secret | None = None
     ca_file: str = ""
     job: dict[str, Any] | None = None
     restart: Restart | None = None
+    copy: bool = False
 
 
 class Argo(Level, frozen=True):
     """Retry a workflow that failed."""
 
     url: Url
-    namespace: Text
-    retry: Text
+    namespace: Text = "${labels.namespace}"
+    retry: Text = "${name}"
     token: Secret | None = None
 
 
@@ -140,6 +142,7 @@ class Slurm(Level, frozen=True):
     requeue: str = ""
     submit: Texts = ()
     programs: str = ""
+    env: dict[str, Secret] = msgspec.field(default_factory=dict)
 
 
 class HttpRequest(Level, frozen=True):
@@ -180,9 +183,14 @@ class Spec(Level, frozen=True):
     slurm: Slurm | None = None
     http: HttpRequest | None = None
     command: LocalCommand | None = None
-    timeout: Duration = "30s"
+    timeout: Duration | None = None
     approval: NeededApproval | None = None
     rerun: bool = True
+
+    @property
+    def timeout_s(self) -> float:
+        """The timeout or its default. `dbt retry` does the work itself, whereas other targets only accept it."""
+        return parse_duration(self.timeout or ("6h" if self.dbt is not None else "30s")) / 1e9
 
 
 _TARGET_NAMES = tuple([name for name in Spec.__struct_fields__ if name not in ("approval", "rerun", "timeout")])
@@ -209,7 +217,7 @@ class Action(Level, frozen=True):
     @property
     def texts(self) -> list[str]:
         """All texts of the target, which may contain placeholders."""
-        return list(_texts(msgspec.to_builtins(self.target)))
+        return list(_texts(self.target))
 
     def _targets(self) -> list[Any]:
         return [getattr(self.spec, name) for name in _TARGET_NAMES]
@@ -289,7 +297,7 @@ def _relations(action: Action) -> Iterator[Fault]:
 
 _ONE_OF: dict[str, Sequence[Sequence[str]]] = {
     "airflow": (("trigger", "clear"), ("token", "login")),
-    "kubernetes": (("job", "restart"),),
+    "kubernetes": (("job", "restart", "copy"),),
     "slurm": (("requeue", "submit"),),
 }
 
@@ -297,6 +305,8 @@ _ONE_OF: dict[str, Sequence[Sequence[str]]] = {
 def _texts(tree: Any) -> Iterator[str]:
     if isinstance(tree, str):
         yield tree
+    elif isinstance(tree, msgspec.Struct):
+        yield from _texts(msgspec.structs.astuple(tree))
     elif isinstance(tree, dict):
         for item in tree.values():
             yield from _texts(item)

@@ -1,22 +1,24 @@
 """HTTP for targets: only addresses on the list, no redirects, bounded answers, and a record without secrets.
 
-In a rehearsal what would change something is told and not sent.
+In a rehearsal, a request that would change something is recorded and not sent. A dry run may be sent in its place.
 """
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 import msgspec
 
-from finality.outbound.messages import InvalidRequest, PossiblySent, Request, RequestFailed
+from finality.outbound.messages import InvalidRequest, PossiblySent, Request, RequestFailed, Response
 from finality.outbound.request import send
 from finality.outbound.route import Route
 
-__all__ = ["Answer", "Away", "Http", "Refused"]
+__all__ = ["Answer", "Away", "Http", "InDoubt", "Refused"]
 
 _LARGEST = 1_000_000
+_RATE_LIMIT_S = 60.0  # GitHub asks for this pause if its response gives none.
 _SHOWN = 300  # characters of an answer that are kept
 
 
@@ -30,6 +32,13 @@ class Away(Exception):
         self.is_unsure = is_unsure
 
 
+class InDoubt(Away):
+    """The request may have been carried out, and the target cannot tell. It must not be repeated."""
+
+    def __init__(self, text: str) -> None:
+        super().__init__(text, is_unsure=True)
+
+
 class Refused(Exception):
     """The target will not do it, however often it is asked."""
 
@@ -39,6 +48,14 @@ class Answer(NamedTuple):
 
     status: int
     body: bytes
+    location: str = ""
+
+    def object_with(self, system: str, *fields: str) -> dict[str, Any]:
+        """The JSON object in the body. Raises `Refused` unless it has these fields."""
+        found = self.document
+        if not isinstance(found, dict) or not found.keys() >= set(fields):
+            raise Refused(f"the response is something else than {system}'s API: check url ({self.text[:100]})")
+        return found
 
     @property
     def document(self) -> Any:
@@ -78,14 +95,22 @@ class Http:
             except OSError as error:
                 raise Refused(f"authority {ca_file} cannot be used: {error}") from None
 
-    def ask(self, method: str, url: str, headers: Mapping[str, str], body: Any = None) -> Answer:
-        """A request that changes nothing, such as a sign-in. Raises `Away` and `Refused`."""
-        return self._send(method, url, headers, body)
+    def ask(
+        self, method: str, url: str, headers: Mapping[str, str], body: Any = None, accepted: Sequence[int] = ()
+    ) -> Answer:
+        """A request that changes nothing, such as a sign-in or a dry run. accepted: further statuses to return.
+
+        Raises `Away` and `Refused`.
+        """
+        try:
+            return self._send(method, url, headers, body, accepted)
+        except Away as away:
+            raise Away(str(away), away.after_s) from None  # Whether it arrived does not matter.
 
     def change(
         self, method: str, url: str, headers: Mapping[str, str], body: Any = None, done: Sequence[int] = ()
     ) -> Answer:
-        """A request that does something. done: statuses by which the target says that it was done before.
+        """A request that does something. done: further statuses to return, for the caller to interpret.
 
         Raises `Away`; `Refused` for every other answer that is no success.
         """
@@ -114,9 +139,22 @@ class Http:
             raise Away(str(error), is_unsure=isinstance(error, PossiblySent)) from None
         if response.is_success and response.body_error:
             raise Away(response.body_error, is_unsure=True)
-        found = Answer(response.status, response.body)
+        found = Answer(response.status, response.body, response.headers.get("location", ""))
         if response.is_success or found.status in done:
             return found
+        if found.status in (403, 429) and (pause_s := _rate_limit_s(response)) is not None:
+            raise Away(found.text, pause_s)
         if found.status in (408, 425, 429) or found.status >= 500:
             raise Away(found.text, response.retry_after_s or 0, found.status >= 500)
         raise Refused(found.text)
+
+
+def _rate_limit_s(response: Response) -> float | None:
+    """How long to wait if the response reports a rate limit."""
+    if response.retry_after_s is not None:
+        return response.retry_after_s
+    if response.headers.get("x-ratelimit-remaining") == "0":
+        reset = response.headers.get("x-ratelimit-reset", "")
+        left_s = float(reset) - time.time() if reset.isascii() and reset.isdigit() else 0
+        return min(left_s + 1, 86_400) if left_s > 0 else _RATE_LIMIT_S
+    return _RATE_LIMIT_S if b"rate limit" in response.body.lower() else None

@@ -31,7 +31,7 @@ from finality.core.errors import FinalityError, Retry
 from finality.core.figures import Figure, by_label
 from finality.core.interfaces import Clock, GroupReader, Level, Log, SourcePartition, StepHook
 from finality.executor.action import Action
-from finality.executor.http_client import Away
+from finality.executor.http_client import Away, InDoubt
 from finality.executor.limits import Limits
 from finality.executor.memory import Memory
 from finality.executor.order import Order, read_order
@@ -233,7 +233,6 @@ class Executor:
             self._hook.at("order.begun", -1)
             task.tries += 1
             task.running = self._pool.submit(self._carry_out, action, task.order, task.is_again)
-            task.is_again = True
 
     def _collect(self) -> int:
         """Remember what targets have answered."""
@@ -247,8 +246,11 @@ class Executor:
                 result = task.running.result()
             except Away as away:
                 task.running = None
-                self._log.begins("target_away", f"action {order.action}: {away}", about, _CALM_S)
-                if away.is_unsure and not may_repeat(self._actions[order.tenant, order.action]):
+                task.is_again |= away.is_unsure
+                is_final = isinstance(away, InDoubt)
+                if not is_final:
+                    self._log.begins("target_away", f"action {order.action}: {away}", about, _CALM_S)
+                if is_final or (away.is_unsure and not may_repeat(self._actions[order.tenant, order.action])):
                     ended[ident] = self._note(task, "in doubt", answer=f"{away}; it is not sent twice")
                     continue
                 pause = max(away.after_s, _PAUSES_S[min(task.tries - 1, len(_PAUSES_S) - 1)])

@@ -58,9 +58,11 @@ class Route(NamedTuple):
         """Reads the CAs each time, so that a rotated file needs no restart. Raises `OSError` for an unusable file."""
         import ssl
 
+        context = ssl.create_default_context(cafile=None if self.system_cas else self.ca_file or None)
+        if self.ca_file:  # Python 3.13 would reject private CAs that lack key identifiers, as in older EKS clusters.
+            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if not self.system_cas:
-            return ssl.create_default_context(cafile=self.ca_file or None)
-        context = ssl.create_default_context()
+            return context
         if self.ca_file:
             context.load_verify_locations(self.ca_file)
         if self.cert_file:

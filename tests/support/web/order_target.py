@@ -21,9 +21,12 @@ class Seen(NamedTuple):
 
 
 class OrderTarget:
-    """answer: status and document for a request; default 200, 0 hangs up. effects: what was done, by key, once."""
+    """answer: status, document and optionally headers for a request. The default is 200, and 0 hangs up.
 
-    def __init__(self, answer: Callable[[Seen], tuple[int, Any]] = lambda seen: (200, {"ok": True})) -> None:
+    effects: what was done, by key, once.
+    """
+
+    def __init__(self, answer: Callable[[Seen], tuple[Any, ...]] = lambda seen: (200, {"ok": True})) -> None:
         self.answer = answer
         self.seen: list[Seen] = []
         self.effects: dict[str, Any] = {}
@@ -35,7 +38,7 @@ class OrderTarget:
                 body = json.loads(self.rfile.read(length)) if length else None
                 seen = Seen(self.command, self.path, {k.lower(): v for k, v in self.headers.items()}, body)
                 target.seen.append(seen)
-                status, document = target.answer(seen)
+                status, document, *headers = target.answer(seen)
                 if status < 300 and "idempotency-key" in seen.headers:
                     target.effects.setdefault(seen.headers["idempotency-key"], body)
                 if not status:
@@ -43,6 +46,8 @@ class OrderTarget:
                 content = json.dumps(document).encode()
                 self.send_response(status)
                 self.send_header("Content-Length", str(len(content)))
+                for name, text in dict(*headers).items():
+                    self.send_header(name, text)
                 self.end_headers()
                 self.wfile.write(content)
 

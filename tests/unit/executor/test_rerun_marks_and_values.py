@@ -27,7 +27,7 @@ MARK = {"finality.dev/order": ID}
 @pytest.fixture
 def target() -> Iterator[OrderTarget]:
     with closing(OrderTarget()) as made:
-        made.answer = lambda seen: (200, {})
+        made.answer = lambda seen: (200, {"is_paused": False})
         yield made
 
 

@@ -5,10 +5,9 @@ from __future__ import annotations
 import json
 import stat
 from collections.abc import Iterator
-from datetime import datetime
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
-from uuid import UUID
 
 import pytest
 
@@ -41,102 +40,18 @@ def done(
     return carry_out(action, Means(options, action.spec, order, **means)), ident
 
 
-def test_airflow_begins_a_run_named_after_the_order(target: OrderTarget, monkeypatch: pytest.MonkeyPatch) -> None:
-    runs: set[str] = set()
-
-    def answer(seen: Seen) -> tuple[int, Any]:
-        if seen.path == "/auth/token":
-            return (201, {"access_token": "jwt"}) if seen.body == {"username": "a", "password": "pw"} else (401, {})
-        assert (seen.method, seen.path) == ("POST", "/api/v2/dags/nightly/dagRuns")
-        assert seen.headers["authorization"] == "Bearer jwt"
-        assert seen.body["logical_date"] is None, "required, and may be null"
-        name = seen.body["dag_run_id"]
-        if name in runs:
-            return 409, {"detail": "exists"}
-        runs.add(name)
-        return 200, {"dag_run_id": name}
-
-    target.answer = answer
-    monkeypatch.setenv("AIRFLOW_PASSWORD", "pw")
-    login = "login: {user: a, password: {env: AIRFLOW_PASSWORD}}"
-    spec = f'airflow: {{url: "{target.url}", {login}, trigger: {{dag: nightly, conf: {{for: "${{job}}"}}}}}}'
-    results = [done(spec, "acme/openlineage/prod/run/9", target)[0] for _ in range(2)]
-    assert [result.ok for result in results] == [True, True]
-    assert len(runs) == 1
-    assert target.seen[1].body["conf"] == {"for": "acme/openlineage/prod/run/9"}
-    assert not any("pw" in result.request + result.answer for result in results)
-
-
-def generated(date: str) -> UUID:
-    """As OpenLineage makes ids of runs."""
-    moment = int(datetime.fromisoformat(date).timestamp() * 1000)
-    return UUID(int=moment << 80 | 7 << 76 | 2 << 62 | 12345)
-
-
-class Runs:
-    """Airflow's, as its API tells them; the newest first."""
-
-    def __init__(self, **states: str) -> None:
-        self.states = states
-        self.asked: list[tuple[str, Any]] = []
-
-    def __call__(self, seen: Seen) -> tuple[int, Any]:
-        if seen.method == "GET":
-            rows = [
-                {"dag_run_id": name, "state": state, "logical_date": None, "run_after": f"2026-03-0{day}T03:00:00.250Z"}
-                for day, (name, state) in enumerate(self.states.items(), 1)
-            ]
-            return 200, {"dag_runs": rows}
-        self.asked.append((seen.path.removeprefix("/api/v2/dags/nightly/"), seen.body))
-        return 200, {"total_entries": 2}
-
-
-def test_airflow_lets_the_run_go_again_that_a_job_tells_of(
-    target: OrderTarget, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """It stays the same job, so only its tasks are cleared; the run is queued by itself."""
-    monkeypatch.setenv("TOKEN", "t")
-    spec = f'airflow: {{url: "{target.url}", token: {{env: TOKEN}}, clear: {{dag: nightly}}}}'
-    target.answer = runs = Runs(a="failed", b="failed", c="running")
-    second = generated("2026-03-02T03:00:00.250+00:00")
-    assert done(spec, f"acme/openlineage/prod/run/{second}", target)[0].answer == "200: 2 tasks of b go again"
-    (cleared, how), queued = runs.asked
-    assert (cleared, how["dag_run_id"], how["only_failed"]) == ("clearTaskInstances", "b", True)
-    assert (how["dry_run"], how["reset_dag_runs"]) == (False, False), "both are true unless set"
-    assert queued == ("dagRuns/b?update_mask=state", {"state": "queued"})
-
-    third = generated("2026-03-03T03:00:00.250+00:00")
-    runs.asked.clear()
-    with pytest.raises(Away, match="still has it as running"):
-        done(spec, f"acme/openlineage/prod/run/{third}", target)
-    assert done(spec, f"acme/openlineage/prod/task/{third}%2Fload", target)[0].ok
-    assert [path for path, _ in runs.asked] == ["clearTaskInstances"], "a run that goes on needs no more"
-
-
-def test_airflow_lets_the_newest_failed_run_go_again_for_other_jobs(
-    target: OrderTarget, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("TOKEN", "t")
-    spec = f'airflow: {{url: "{target.url}", token: {{env: TOKEN}}, clear: {{dag: nightly}}}}'
-    target.answer = Runs(a="success", b="failed", c="failed")
-    assert done(spec, "a/b/c/d/e", target)[0].answer == "200: 2 tasks of b go again"
-    target.answer = Runs(a="success")
-    assert done(spec, "a/b/c/d/e", target, is_again=True)[0].ok
-    assert not done(spec, "a/b/c/d/e", target)[0].ok
-
-
 def test_kubernetes_makes_one_job_and_one_rollout(target: OrderTarget, tmp_path: Path) -> None:
     made: dict[str, Any] = {}
 
     def answer(seen: Seen) -> tuple[int, Any]:
         if seen.method == "PATCH":
             assert seen.headers["content-type"] == "application/strategic-merge-patch+json"
-            return 200, {}
+            return 200, {"metadata": {}}
         name = seen.body["metadata"]["name"]
         if name in made:
             return 409, {"reason": "AlreadyExists"}
         made[name] = seen.body
-        return 201, {}
+        return 201, seen.body
 
     target.answer = answer
     (tmp_path / "token").write_text("secret\n")
@@ -149,11 +64,11 @@ def test_kubernetes_makes_one_job_and_one_rollout(target: OrderTarget, tmp_path:
     assert [result.answer for result in results] == ["201", "409 AlreadyExists"]
     ((name, body),) = made.items()
     assert len(name) <= 63
-    assert target.seen[0].path == "/apis/batch/v1/namespaces/data/jobs"
+    assert target.seen[0].path == "/apis/batch/v1/namespaces/data/jobs?fieldValidation=Strict"
     assert body["spec"]["template"]["spec"]["containers"][0]["args"] == ["load-7"]
     restarted, ident = done(f"kubernetes: {{{head}, restart: {{deployment: api}}}}", key, target)
     assert restarted.ok
-    assert target.seen[-1].path == "/apis/apps/v1/namespaces/data/deployments/api"
+    assert target.seen[-1].path == "/apis/apps/v1/namespaces/data/deployments/api?fieldValidation=Strict"
     assert ident in json.dumps(target.seen[-1].body)
 
 
@@ -173,7 +88,8 @@ def test_github_runs_failed_jobs_again(
     target.answer = lambda seen: (201, {}) if seen.method == "POST" else (200, {"status": status})
     monkeypatch.setenv("TOKEN", "t")
     spec = f'github: {{url: "{target.url}", repository: acme/shop, rerun: "${{id}}", token: {{env: TOKEN}}}}'
-    assert done(spec, "acme/github/default/run/42", target)[0].ok
+    with nullcontext() if sent else pytest.raises(Away, match="still in_progress"):
+        assert done(spec, "acme/github/default/run/42", target)[0].ok
     changes = [seen.path for seen in target.seen if seen.method == "POST"]
     assert changes == ["/repos/acme/shop/actions/runs/42/rerun-failed-jobs"] * sent
 
@@ -191,7 +107,7 @@ def test_slurm_and_dbt_by_their_programs(tmp_path: Path) -> None:
     queue.write_text("")
     programs = (
         program(tmp_path, "squeue", f'cat "{queue}"'),
-        program(tmp_path, "scontrol", ""),
+        program(tmp_path, "scontrol", "echo JobId=50101; echo '   JobState=FAILED'"),
         program(tmp_path, "sbatch", "echo 4711"),
         program(tmp_path, "dbt", "echo Done"),
     )

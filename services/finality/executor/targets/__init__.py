@@ -3,14 +3,14 @@
 | target | the same order twice |
 | --- | --- |
 | airflow trigger | one run: its id is the order's |
-| airflow clear | clears what has failed by then: nothing, while the run goes on |
-| kubernetes job | one Job: its name is the order's |
+| airflow clear | tasks that have started since the request are not cleared again |
+| kubernetes job, copy | one Job: its name is the order's |
 | kubernetes restart | one rollout: an annotation names the order |
-| argo | the workflow is asked first: one that runs is left alone |
+| argo | the workflow is asked first: one that runs or has run again is left alone |
 | github | likewise |
 | dbt | never run twice |
-| slurm requeue | a job that waits is left alone |
-| slurm submit | the queue is asked first: a comment names the order |
+| slurm requeue | a job that waits, runs or has run again is left alone |
+| slurm submit | the queue and accounting are searched first; in doubt if they cannot tell |
 | http, command | never sent twice, unless the action says `idempotent` |
 """
 

@@ -17,11 +17,12 @@ from finality.executor.action import (
     Slurm,
 )
 from finality.executor.fill import missing_names
-from finality.executor.http_client import Refused
+from finality.executor.http_client import Away, Refused
 from finality.executor.targets.airflow import airflow
 from finality.executor.targets.kubernetes import kubernetes
 from finality.executor.targets.means import Means
-from finality.executor.targets.programs import dbt, local_command, slurm
+from finality.executor.targets.programs import dbt, local_command
+from finality.executor.targets.slurm import slurm
 from finality.executor.targets.workflows import argo, github
 
 __all__ = ["Means", "Result", "carry_out", "may_repeat"]
@@ -39,7 +40,8 @@ def _http(target: HttpRequest, means: Means) -> str:
     headers = {name: means.text(text) for name, text in target.headers.items()}
     headers |= {"Idempotency-Key": means.order.id, **means.bearer(target.token)}
     body = None if target.json is None else means.tree(target.json)
-    return means.http().change(target.method, means.part(target.url), headers, body).text
+    see_other = () if target.method == "GET" else (303,)  # It points to the result of a request that was carried out.
+    return means.http().change(target.method, means.part(target.url), headers, body, see_other).text
 
 
 _TARGETS: dict[type, Callable[[Any, Means], str]] = {
@@ -57,9 +59,7 @@ _TARGETS: dict[type, Callable[[Any, Means], str]] = {
 def may_repeat(action: Action) -> bool:
     """An order that was perhaps carried out may be sent again."""
     target = action.target
-    if isinstance(
-        target, Dbt
-    ):  # dbt cannot tell whether it has run for this order, so a repeat could be a second rerun.
+    if isinstance(target, Dbt):  # dbt cannot tell whether it has already run for this request.
         return False
     return target.idempotent if isinstance(target, HttpRequest | LocalCommand) else True
 
@@ -72,6 +72,9 @@ def carry_out(action: Action, means: Means) -> Result:
         return Result(False, "", reason)
     try:
         answer = _TARGETS[type(target)](target, means)
+    except Away as away:
+        away.is_unsure |= len(means.told) > 1  # An earlier step has already changed something.
+        raise
     except Refused as refusal:
         return Result(False, "; ".join(means.told), str(refusal))
     return Result(True, "; ".join(means.told), answer)

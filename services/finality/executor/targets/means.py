@@ -6,10 +6,10 @@ import os
 import signal
 import subprocess
 from collections.abc import Mapping, Sequence
+from datetime import datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from finality.core.contracts.quantity import parse_duration
 from finality.executor.action import Secret, Spec
 from finality.executor.fill import fill, fill_address, fill_tree, values_of
 from finality.executor.http_client import Http, Refused
@@ -17,11 +17,10 @@ from finality.executor.order import Order
 from finality.outbound.route import Route
 from finality.settings import ActionOptions
 
-__all__ = ["Means", "Ran", "secret_text"]
+__all__ = ["Means", "Ran", "TimedOut", "secret_text"]
 
 _SHOWN = 300
 _KEPT = ("HOME", "LANG", "LC_ALL", "PATH", "TZ", "USER")  # of the environment: a secret of the executor is nobody's
-_LARGEST = 1_000_000
 
 
 class Ran(NamedTuple):
@@ -29,6 +28,15 @@ class Ran(NamedTuple):
 
     code: int | None
     text: str
+
+    @property
+    def tail(self) -> str:
+        """The end of the output, for people."""
+        return self.text[-_SHOWN:]
+
+
+class TimedOut(Refused):
+    """A program was killed because it exceeded the action's timeout."""
 
 
 def secret_text(secret: Secret | None) -> str:
@@ -60,7 +68,7 @@ class Means:
         self.is_again = is_again
         self.is_rerun = spec.rerun
         self.mark = f"finality-{order.id}"
-        self.timeout_s = parse_duration(spec.timeout) / 1e9
+        self.timeout_s = spec.timeout_s
         self._options = options
         self.told: list[str] = []
 
@@ -85,35 +93,57 @@ class Means:
 
     def bearer(self, secret: Secret | None) -> dict[str, str]:
         """The header that carries a token, none without one."""
-        text = secret_text(secret)
+        text = secret_text(secret).removeprefix("Bearer ")  # Argo's guide puts the scheme into ARGO_TOKEN.
         return {"Authorization": f"Bearer {text}"} if text else {}
 
-    def look(self, words: Sequence[str]) -> Ran:
-        """Run a program that changes nothing."""
-        return self._run(words, "", {})
+    def is_since_request(self, moment: object) -> bool:
+        """Whether a target's RFC 3339 time lies in or after the second in which the request was made."""
+        try:
+            return datetime.fromisoformat(str(moment)).timestamp() >= int(self.order.time) // 10**9
+        except ValueError:
+            return False
 
-    def run(
-        self, words: Sequence[str], folder: str = "", env: Mapping[str, Secret] | None = None, marks: Sequence[str] = ()
-    ) -> Ran:
-        """Run a program. marks: the environment variables that carry the mark of a rerun.
+    def may_run(self, program: str) -> bool:
+        """Whether the configuration allows a program."""
+        return program in self._options.commands
 
-        Raises `Refused` for one that may not run, or ends with an error.
-        """
+    def look(self, words: Sequence[str], env: Mapping[str, str] | None = None) -> Ran:
+        """Run a program that changes nothing, and return its whole output."""
+        return self._run(words, "", env or {})
+
+    def attempt(self, words: Sequence[str], folder: str, env: Mapping[str, str], keeps_open: Sequence[int] = ()) -> Ran:
+        """Run a program that changes something, whatever its exit code. keeps_open: descriptors that it inherits."""
         self.told.append(" ".join([repr(word) if " " in word or not word else word for word in words]))
         if self.is_rehearsal:
             self._require(words[0])
             return Ran(None, "not run")
-        secrets = {name: secret_text(secret) for name, secret in (env or {}).items()}
-        ran = self._run(words, folder, secrets | dict.fromkeys(marks if self.is_rerun else (), self.mark))
+        return self._run(words, folder, env, keeps_open)
+
+    def run(
+        self,
+        words: Sequence[str],
+        folder: str = "",
+        env: Mapping[str, Secret] | None = None,
+        marks: Sequence[str] = (),
+        keeps_open: Sequence[int] = (),
+    ) -> Ran:
+        """Run a program, and return the end of its output. marks: the variables that carry the mark of a rerun.
+
+        Raises `Refused` for one that may not run, or ends with an error.
+        """
+        secrets = {} if self.is_rehearsal else {name: secret_text(secret) for name, secret in (env or {}).items()}
+        ran = self.attempt(
+            words, folder, secrets | dict.fromkeys(marks if self.is_rerun else (), self.mark), keeps_open
+        )
         if ran.code:
-            raise Refused(f"exit code {ran.code}: {ran.text}")
-        return ran
+            raise Refused(f"exit code {ran.code}: {ran.tail}")
+        return Ran(ran.code, ran.tail)
 
     def _require(self, program: str) -> None:
-        if program not in self._options.commands:
+        if not self.may_run(program):
             raise Refused(f"{program} may not run here: add it to actions.commands in the configuration")
 
-    def _run(self, words: Sequence[str], folder: str, env: Mapping[str, str]) -> Ran:
+    def _run(self, words: Sequence[str], folder: str, env: Mapping[str, str], keeps_open: Sequence[int] = ()) -> Ran:
         self._require(words[0])
         usual = {name: os.environ[name] for name in _KEPT if name in os.environ}
         try:
@@ -124,6 +154,7 @@ class Means:
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,
+                pass_fds=keeps_open,
                 start_new_session=True,
             )
         except (OSError, ValueError) as error:
@@ -133,5 +164,5 @@ class Means:
         except subprocess.TimeoutExpired:
             os.killpg(process.pid, signal.SIGKILL)
             process.communicate()
-            raise Refused(f"it took more than {self.timeout_s:g} s and was ended") from None
-        return Ran(process.returncode, output[-_LARGEST:].decode("utf-8", "replace").strip()[-_SHOWN:])
+            raise TimedOut(f"it took more than {self.timeout_s:g} s and was ended") from None
+        return Ran(process.returncode, output.decode("utf-8", "replace").strip())

@@ -1,17 +1,42 @@
-"""Programs of this machine: any command, dbt, Slurm. No shell reads their words.
+"""Local programs: any command, and dbt. No shell reads their arguments.
 
-Source: `dbt retry`; Slurm's `scontrol requeue`, `sbatch --comment`, `squeue --format`.
+Source: `dbt retry`, which builds whatever the project's `run_results.json` lists as unsuccessful.
 """
 
 from __future__ import annotations
 
-from finality.executor.action import Dbt, LocalCommand, Slurm
-from finality.executor.targets.means import Means
+import fcntl
+import os
+import re
+from pathlib import Path
+
+import msgspec
+
+from finality.executor.action import Dbt, LocalCommand
+from finality.executor.http_client import Away, Refused
+from finality.executor.targets.means import Means, secret_text
+from finality.executor.targets.slurm import slurm
 
 __all__ = ["dbt", "local_command", "slurm"]
 
 # dbt copies the first into its log lines and artifacts. The OpenLineage client turns the second into a tag.
 _DBT_MARKS = ("DBT_ENV_CUSTOM_ENV_FINALITY_ORDER", "OPENLINEAGE__TAGS__RUN__FINALITY_ORDER")
+_NOT_RETRIED = ("success", "pass", "warn", "no-op", "reused")
+_INVOCATION = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+
+
+class _Metadata(msgspec.Struct):
+    invocation_id: str
+    env: dict[str, str] = {}
+
+
+class _Node(msgspec.Struct):
+    status: str
+
+
+class _Results(msgspec.Struct):
+    metadata: _Metadata
+    results: list[_Node]
 
 
 def local_command(target: LocalCommand, means: Means) -> str:
@@ -21,25 +46,38 @@ def local_command(target: LocalCommand, means: Means) -> str:
 
 
 def dbt(target: Dbt, means: Means) -> str:
-    """Retry what failed in the last command of a project."""
+    """Retry what failed in the last command of a project, one retry at a time."""
+    project = Path(target.project).absolute()
     more = ["--profiles-dir", target.profiles] if target.profiles else []
-    words = [target.program, "retry", "--project-dir", target.project, *more]
-    return means.run(words, target.project, target.env, _DBT_MARKS).text
+    words = [target.program, "retry", "--project-dir", str(project), *more]
+    if means.is_rehearsal:
+        return means.run(words).text
+    try:
+        lock = os.open(project, os.O_RDONLY | os.O_DIRECTORY)
+    except OSError as error:
+        raise Refused(f"the dbt project {project} cannot be opened: {error.strerror}") from None
+    try:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)  # dbt inherits it, so it outlives a killed executor.
+        except BlockingIOError:
+            raise Away(f"another dbt retry is running in {project}") from None
+        except OSError as error:
+            raise Refused(f"the dbt project {project} cannot be locked: {error.strerror}") from None
+        _require_failure(project / (secret_text(target.env.get("DBT_TARGET_PATH")) or "target"), means)
+        return means.run(words, str(project), target.env, _DBT_MARKS, (lock,)).text
+    finally:
+        os.close(lock)
 
 
-def slurm(target: Slurm, means: Means) -> str:
-    """Put a job back into the queue, or submit a script."""
-    folder = f"{target.programs.rstrip('/')}/" if target.programs else ""
-    mark = f"finality:{means.order.id}"
-    if target.requeue:
-        job = means.text(target.requeue)
-        if (
-            means.is_again
-            and means.look([f"{folder}squeue", "--noheader", "--format=%T", f"--jobs={job}"]).text == "PENDING"
-        ):
-            return "it waits in the queue"
-        return means.run([f"{folder}scontrol", "requeue", job]).text
-    if means.is_again and mark in means.look([f"{folder}squeue", "--noheader", "--format=%k"]).text.split():
-        return "it was submitted before"
-    name = [f"--job-name={means.mark}"] if means.is_rerun else []  # Accounting stores comments only if configured to.
-    return means.run([f"{folder}sbatch", "--parsable", f"--comment={mark}", *name, *means.tree(target.submit)]).text
+def _require_failure(folder: Path, means: Means) -> None:
+    """A retry of nothing, or of another command, would succeed and so satisfy a job that it has not repaired."""
+    try:
+        last = msgspec.json.decode((folder / "run_results.json").read_bytes(), type=_Results)
+    except (OSError, msgspec.DecodeError):
+        return  # dbt finds the file elsewhere, or reports the error itself.
+    if all(node.status in _NOT_RETRIED for node in last.results):
+        raise Refused("the project's last dbt command left nothing to retry")
+    wanted = _INVOCATION.match(means.values["id"]) if means.values["source"] == "dbt" else None
+    is_retry = "FINALITY_ORDER" in last.metadata.env or not means.is_rerun
+    if wanted and last.metadata.invocation_id != wanted[0] and not is_retry:
+        raise Refused(f"run_results.json belongs to another dbt command, {last.metadata.invocation_id}")
