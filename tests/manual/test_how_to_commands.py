@@ -49,6 +49,8 @@ SAMPLE_JOB = "acme/canonical/nightly/training/ranking-0309"
 FILES = f"""
 ln -s {ROOT}/tests tests; cp {packaged("models.ndjson")} events.ndjson; echo 'r1 a-password' > voters.txt
 python -c 'from backports import zstd; zstd.open("run.ndjson.zst", "wb").write(open("events.ndjson", "rb").read())'
+echo '{{"job_id": "a1", "status": "COMPLETED", "ts": 1796075725532}}' > jobs.ndjson
+cp {packaged("contracts/models.yaml")} contract.yaml
 echo 'import time; time.sleep(1)' > worker.py
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key.pem -out cert.pem -subj /CN=test \\
   -addext subjectAltName=IP:127.0.0.1
