@@ -23,7 +23,7 @@ and the attempt is 1. Some truths are in no run event, and the facets of Airflow
 *An ending is the last word on a run*, for another try has another id. So it has a revision, and wins over whatever says
 that the run goes on. Spark sends two of them where a query fails: FAIL, and COMPLETE at the same time or later, since
 the end of a query does not say how it went. FAIL counts before ABORT, and that before COMPLETE. DAG runs of Airflow are
-left out of this: old providers keep the id of one that is cleared and runs again.
+left out of this: one that is cleared and runs again can keep its id.
 
 Other OTHER and events without a type change no phase. Datasets give row counts as metrics, summed over one event:
 rows_in, rows_out, bytes_out. The name is `namespace.job`, labels come from jobType, dbt and tags facets.
@@ -44,6 +44,8 @@ from collections.abc import Iterator
 from datetime import UTC
 from pathlib import Path
 from typing import Any, NamedTuple
+
+from msgspec.structs import replace
 
 from finality.core.errors import Rejected
 from finality.core.event import MAX_ATTEMPT, Event
@@ -190,6 +192,8 @@ class OpenLineage:
             trigger=trigger,
         )
         events = [self._run(seen, event)]
+        if is_version_3 and events[0].job == self._key("run", run_id):
+            events[0] = self._as_dag_run(events[0], object_at(facets, "airflowDagRun", "dagRun"))
         words = object_at(facets, "airflowState", "tasksState")
         if kind in ("COMPLETE", "FAIL", "ABORT"):
             events += self._last_words(seen, words, unknown)
@@ -255,6 +259,19 @@ class OpenLineage:
             url=run_url(seen.facets),
             word=clip(seen.kind, 64),
         )
+
+    def _as_dag_run(self, event: Event, dag_run: dict[str, Any]) -> Event:
+        """A DAG run whose tasks are cleared starts again under its ID. Each start is an attempt, and the latest counts.
+
+        Only Airflow 3, which has `run_after`, is known to put this facet into every event of a run.
+        """
+        if not (event.at and text_at(dag_run, "run_after")):
+            return event
+        start = iso(text_at(dag_run, "start_date"), self._zone)[0] or event.start
+        revision = int(event.at)
+        if start and event.phase in _LAST_WORDS:  # Another scheduler, with a slower clock, may end the run.
+            revision = max(revision, int(start) + 1)
+        return replace(event, attempt=0 if start else 1, start=start, revision=str(max(revision, 1)))
 
     def _last_words(self, seen: _Seen, words: dict[str, Any], unknown: list[str]) -> Iterator[Event]:
         """One event for each task of a DAG run that Airflow says did not simply succeed."""
