@@ -37,8 +37,10 @@ SUITES = {
         ("tests/monitoring/test_dashboard.py", "tests/monitoring/test_drill_page.py"), ("api/pages", "drills/page")
     ),
     "celery": Suite(("tests/systems/celery",), ("data/presets", "client/celery_relay.py")),
+    "dbt": Suite(("tests/systems/dbt",), ("executor/targets", "sources/dbt")),
     "keycloak": Suite(("tests/systems/keycloak",), ("api/access", "api/http/path_prefix.py", "api/pages")),
     "kubernetes": Suite(("tests/systems/kubernetes",), ("kube", "sources/kubernetes", "../../deploy/helm/templates")),
+    "kubernetes-actions": Suite(("tests/systems/kubernetes_actions",), ("executor", "sources/kubernetes")),
     "old-airflow": Suite(("tests/systems/old_airflow",), ("client/airflow.py",)),
     "registry": Suite(("tests/systems/registry",), ("topics",)),
     "slurm": Suite(("tests/systems/slurm",), ("collectors", "sources/slurm", "executor/targets")),
