@@ -1,121 +1,82 @@
-"""What contracts order is done in a real Airflow: a failed run goes again, and one that never came is begun."""
+"""Actions on a real Airflow: a failed run is cleared, reruns share one budget, and a missed run is made up."""
 
 from __future__ import annotations
 
 import json
 import shutil
-import time
-from collections.abc import Iterator
+from contextlib import closing
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from finality.lab.stack import Stack
 from finality.lab.stack.tcp_ports import choose_ports
-from support.api.served_site import ServedSite
-from support.command import finality
+from serve.conftest import serve
 from support.servers.airflow_home import PATIENCE_S, AirflowHome
+from support.systems.acting_site import ActingSite
 from support.waiting import until
+
+__all__ = ["serve"]
 
 pytestmark = pytest.mark.chaos
 DAGS = Path(__file__).parent / "acting"
-CONTRACTS = """
-apiVersion: finality.dev/v1alpha1
-kind: StatefulJob
-metadata: {{name: nightly}}
-spec:
-  selector: {{source: openlineage, kind: run, job: airflow.nightly}}
-  settle: none
-  compensations: [{{on: VIOLATED, action: rerun-nightly, backoff: 0s, expires: 10m}}]
----
-apiVersion: finality.dev/v1alpha1
-kind: StatefulJob
-metadata: {{name: report}}
-spec:
-  selector: {{source: openlineage, kind: run, job: airflow.report}}
-  expect: {{cron: "{cron}", grace: 1s}}
-  deadline: 1d
-  settle: none
-  compensations: [{{on: VIOLATED, action: begin-report, backoff: 0s, expires: 10m}}]
-"""
 ACTIONS = {
-    "rerun-nightly": "clear: {dag: nightly}",
-    "begin-report": "trigger: {dag: report}",
+    "nightly": {"clear": {"tasks": ["load"]}},
+    "hopeless": {"trigger": {"dag": "hopeless"}},
+    "report": {"trigger": {"dag": "report"}},
+}
+SETTINGS = {
+    "AIRFLOW__CORE__SIMPLE_AUTH_MANAGER_USERS": "finality:admin",
+    "AIRFLOW__CORE__PARALLELISM": "3",
+    "AIRFLOW__OPENLINEAGE__NAMESPACE": "airflow",
 }
 
 
-class Acting:
-    """Airflow tells the site by HTTP what its runs do, and an executor asks Airflow."""
-
-    def __init__(self, stack: Stack, folder: Path) -> None:
-        (port,) = choose_ports(1)
-        targets = f'[actions]\ntargets = ["http://127.0.0.1:{port}"]\n'
-        home = folder / "airflow"
-        shutil.copytree(DAGS, home / "dags")
-        self.site = ServedSite(stack, folder, targets, "ticks")
-        where = {"type": "http", "url": self.site.address, "endpoint": "api/v1/events/openlineage"}
-        users = {"AIRFLOW__CORE__SIMPLE_AUTH_MANAGER_USERS": "finality:admin"}
-        self.airflow = AirflowHome(home, where, port, AIRFLOW__OPENLINEAGE__NAMESPACE="airflow", **users)
-        self.airflow.serve()
-        login = home / "simple_auth_manager_passwords.json.generated"
-        until(login.exists, "the password of Airflow's user", patience_s=PATIENCE_S)
-        (folder / "password").write_text(json.loads(login.read_text())["finality"])
-        (folder / "actions").mkdir()
-        access = f"url: {self.airflow.url}, login: {{user: finality, password: {{file: {folder / 'password'}}}}}"
-        for name, does in ACTIONS.items():
-            text = f"apiVersion: finality.dev/v1alpha1\nkind: Action\nmetadata: {{name: {name}}}\n"
-            (folder / "actions" / f"{name}.yaml").write_text(f"{text}spec:\n  airflow: {{{access}, {does}}}\n")
-        until(lambda: self.airflow.dags() == {"nightly", "report"}, "the DAGs", patience_s=PATIENCE_S)
-
-    def runs(self, dag: str) -> list[tuple[str, ...]]:
-        return self.airflow.rows("select run_id, state from dag_run where dag_id = ?", dag)
-
-    def job(self, contract: str, kind: str) -> dict[str, Any]:
-        """The only job of a contract and kind, {} where there is none."""
-        found = self.site.ask(f"jobs?contract={contract}") or {"jobs": []}
-        (job,) = [row for row in found["jobs"] if row["kind"] == kind] or [{}]
-        return job
-
-    def fails(self) -> str:
-        return f"{self.site.outcomes()}; {self.runs('nightly')}, {self.runs('report')}; {self.site.services[-1]}"
-
-    def close(self) -> None:
-        try:
-            self.airflow.close()
-        finally:
-            self.site.close()
+def start_airflow(airflow: AirflowHome, password: Path) -> None:
+    airflow.serve()
+    login = airflow.folder / "simple_auth_manager_passwords.json.generated"
+    until(lambda: login.exists() and "finality" in login.read_text(), "Airflow's password", patience_s=PATIENCE_S)
+    password.write_text(json.loads(login.read_text())["finality"])
+    until(lambda: airflow.dags() == set(ACTIONS), "the DAGs", patience_s=PATIENCE_S)
 
 
-@pytest.fixture
-def acting(stack1: Stack, tmp_path: Path) -> Iterator[Acting]:
-    made = Acting(stack1, tmp_path)
-    yield made
-    made.close()
+def job_of(site: ActingSite, contract: str) -> str:
+    """The key of a contract's only job."""
+    (job,) = until(lambda: site.served.get(f"jobs?contract={contract}")["jobs"], contract, patience_s=PATIENCE_S)
+    return job["key"]
 
 
-def test_a_failed_run_goes_again_and_a_missing_one_is_begun(acting: Acting) -> None:
-    site = acting.site
-    slot = datetime.now(UTC) + timedelta(minutes=2)
-    (site.folder / "contracts.yaml").write_text(CONTRACTS.format(cron=f"{slot.minute} {slot.hour} * * *"))
-    site.command("contracts", "apply", str(site.folder / "contracts.yaml"))
-    site.services += [site.run("projector"), site.run("validator", "--listen", "127.0.0.1:0"), site.run("executor")]
+def test_runs_are_cleared_triggered_and_made_up(serve, stack1: Stack, tmp_path: Path) -> None:
+    (port,) = choose_ports(1)
+    url, home, password = f"http://127.0.0.1:{port}", tmp_path / "airflow", tmp_path / "password"
+    access = {"url": url, "login": {"user": "finality", "password": {"file": str(password)}}}
+    actions = {name: {"airflow": access | does, "timeout": "2m"} for name, does in ACTIONS.items()}
+    site = ActingSite(stack1, tmp_path, f'[actions]\ntargets = ["{url}"]\n', actions)
+    site.start(serve)
+    shutil.copytree(DAGS, home / "dags")
+    transport = {"type": "http", "url": site.served.url, "endpoint": "api/v1/events/openlineage"}
+    with closing(AirflowHome(home, transport, port, **SETTINGS)) as airflow:
+        start_airflow(airflow, password)
+        slot = (datetime.now(UTC) + timedelta(seconds=75)).replace(second=0, microsecond=0)
+        expected = {"expect": {"cron": f"{slot.minute} {slot.hour} * * *", "grace": "1s"}, "deadline": "1d"}
+        for name in reversed(ACTIONS):
+            selector = {"source": "openlineage", "kind": "run", "job": f"airflow.{name}"}
+            site.contract(name, selector, name, **(expected if name == "report" else {}))
+        for trigger in [airflow.run("dags", "trigger", name) for name in ("nightly", "hopeless")]:
+            airflow.ends(trigger, 0)
 
-    acting.airflow.ends(acting.airflow.run("dags", "trigger", "nightly"), 0)
-    until(lambda: acting.job("nightly", "run").get("outcome") == "SATISFIED", acting.fails, patience_s=PATIENCE_S)
-    assert [state for _, state in acting.runs("nightly")] == ["success"], "the same run went again"
-    job = acting.job("nightly", "run")["key"]
-    shown = finality("--config", site.config, "jobs", "show", job, "--json", folder=site.folder).document
-    assert [row["kind"] for row in shown["history"]].count("command") == 1
-    (order,) = shown["orders"]
-    assert (order["action"], order["state"]) == ("rerun-nightly", "done")
+        for name, outcome, attempts, requests, states in (
+            ("nightly", "SATISFIED", 2, 1, ["success"]),
+            ("hopeless", "VIOLATED", 3, 2, ["failed"] * 3),
+            ("report", "SATISFIED", 1, 1, ["success"]),
+        ):
+            job = job_of(site, name)
+            site.ends(job, outcome, attempts, PATIENCE_S)
+            assert [row["state"] for row in site.requests(job)] == ["done"] * requests
+            assert [state for (state,) in airflow.rows("select state from dag_run where dag_id = ?", name)] == states
 
-    until(lambda: [state for _, state in acting.runs("report")] == ["success"], acting.fails, patience_s=PATIENCE_S)
-    missed = [row for row in site.ask("jobs?contract=report")["jobs"] if "/expected/" in row["key"]]
-    assert len(missed) == 1
-    told = site.ask(f"jobs/{missed[0]['key']}/history")[0]["time"]
-    late = datetime.fromisoformat(told) - slot.replace(second=0, microsecond=0)
-    assert timedelta(0) < late < timedelta(minutes=1), f"told {late} after its time at {time.ctime()}"
-    (order,) = site.ask(f"jobs/{missed[0]['key']}/orders")
-    assert (order["action"], order["state"]) == ("begin-report", "done")
+        ((date,),) = airflow.rows("select logical_date from dag_run where dag_id = 'report'")
+        assert datetime.fromisoformat(date).replace(tzinfo=UTC) == slot
+        missed = datetime.fromisoformat(site.served.get(f"jobs/{job}/history")[0]["time"])
+        assert timedelta(0) < missed - slot < timedelta(minutes=1)

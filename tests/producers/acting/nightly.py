@@ -1,4 +1,4 @@
-"""Two DAGs: one whose task succeeds at its second try only, and one that nobody begins."""
+"""Three DAGs: one whose task succeeds at its second try only, one that always fails, and one that nobody begins."""
 
 from __future__ import annotations
 
@@ -16,13 +16,25 @@ def load(**context: Any) -> None:
 
 
 @task
-def write() -> None:
+def finish() -> None:
     """Succeeds."""
+
+
+@task
+def write(**context: Any) -> str:
+    """Succeeds if its run has a logical date."""
+    return context["ds"]
 
 
 @dag(schedule=None, start_date=datetime(2026, 1, 1), catchup=False)
 def nightly() -> None:
     """Fails first."""
+    load() >> finish()
+
+
+@dag(schedule=None, start_date=datetime(2026, 1, 1), catchup=False)
+def hopeless() -> None:
+    """Fails in each new run."""
     load()
 
 
@@ -33,4 +45,5 @@ def report() -> None:
 
 
 nightly()
+hopeless()
 report()
