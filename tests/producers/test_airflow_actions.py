@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
-from contextlib import closing
+from contextlib import closing, suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -13,6 +13,7 @@ import pytest
 from finality.lab.stack import Stack
 from finality.lab.stack.tcp_ports import choose_ports
 from serve.conftest import serve
+from serve.served import request
 from support.servers.airflow_home import PATIENCE_S, AirflowHome
 from support.systems.acting_site import ActingSite
 from support.waiting import until
@@ -23,6 +24,7 @@ pytestmark = pytest.mark.chaos
 DAGS = Path(__file__).parent / "acting"
 ACTIONS = {
     "nightly": {"clear": {"tasks": ["load"]}},
+    "stubborn": {"clear": {}},
     "hopeless": {"trigger": {"dag": "hopeless"}},
     "report": {"trigger": {"dag": "report"}},
 }
@@ -33,12 +35,19 @@ SETTINGS = {
 }
 
 
+def is_listening(url: str) -> bool:
+    with suppress(OSError):
+        return request(f"{url}/api/v2/version")[0] == 200
+    return False
+
+
 def start_airflow(airflow: AirflowHome, password: Path) -> None:
     airflow.serve()
     login = airflow.folder / "simple_auth_manager_passwords.json.generated"
     until(lambda: login.exists() and "finality" in login.read_text(), "Airflow's password", patience_s=PATIENCE_S)
     password.write_text(json.loads(login.read_text())["finality"])
     until(lambda: airflow.dags() == set(ACTIONS), "the DAGs", patience_s=PATIENCE_S)
+    until(lambda: is_listening(airflow.url), "the API, without which tasks cannot start", patience_s=PATIENCE_S)
 
 
 def job_of(site: ActingSite, contract: str) -> str:
@@ -63,11 +72,12 @@ def test_runs_are_cleared_triggered_and_made_up(serve, stack1: Stack, tmp_path: 
         for name in reversed(ACTIONS):
             selector = {"source": "openlineage", "kind": "run", "job": f"airflow.{name}"}
             site.contract(name, selector, name, **(expected if name == "report" else {}))
-        for trigger in [airflow.run("dags", "trigger", name) for name in ("nightly", "hopeless")]:
+        for trigger in [airflow.run("dags", "trigger", name) for name in ("nightly", "stubborn", "hopeless")]:
             airflow.ends(trigger, 0)
 
         for name, outcome, attempts, requests, states in (
             ("nightly", "SATISFIED", 2, 1, ["success"]),
+            ("stubborn", "VIOLATED", 3, 2, ["failed"]),
             ("hopeless", "VIOLATED", 3, 2, ["failed"] * 3),
             ("report", "SATISFIED", 1, 1, ["success"]),
         ):

@@ -1,4 +1,4 @@
-"""Three DAGs: one whose task succeeds at its second try only, one that always fails, and one that nobody begins."""
+"""Four DAGs: one whose task succeeds at its second try only, two that keep failing, and one that nobody begins."""
 
 from __future__ import annotations
 
@@ -13,6 +13,12 @@ def load(**context: Any) -> None:
     """Needs somebody who lets it go again."""
     if context["ti"].try_number == 1:
         raise RuntimeError("on purpose")
+
+
+@task(retries=0)
+def fail() -> None:
+    """Fails at every try."""
+    raise RuntimeError("on purpose")
 
 
 @task
@@ -39,6 +45,12 @@ def hopeless() -> None:
 
 
 @dag(schedule=None, start_date=datetime(2026, 1, 1), catchup=False)
+def stubborn() -> None:
+    """Fails again when it is cleared."""
+    fail()
+
+
+@dag(schedule=None, start_date=datetime(2026, 1, 1), catchup=False)
 def report() -> None:
     """Has no schedule of its own."""
     write()
@@ -46,4 +58,5 @@ def report() -> None:
 
 nightly()
 hopeless()
+stubborn()
 report()

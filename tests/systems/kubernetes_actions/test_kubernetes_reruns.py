@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import signal
 from collections.abc import Iterator
 from contextlib import closing
@@ -10,7 +11,11 @@ from typing import Any
 
 import pytest
 
+from finality.executor.order import Order
+from finality.executor.targets import Means, carry_out
+from finality.settings import ActionOptions
 from serve.conftest import serve
+from support.api.order_case import action_of
 from support.cases.running import launch
 from support.command import finality
 from support.servers.environments import conda_programs
@@ -139,3 +144,22 @@ def test_crashes_and_a_failover_add_no_rerun(serve, stack1, cluster: Cluster, tm
         space.end(1)
         site.ends(job, "VIOLATED", 3)
         assert len(space.reruns()) == 2
+
+
+def test_a_deployment_is_restarted_once_and_not_by_a_dry_run(cluster: Cluster, tmp_path: Path) -> None:
+    space = Space(cluster, "restarts", tmp_path)
+    for words in (
+        "deployment api --image=example.invalid/api:1",
+        "role restart --verb=patch --resource=deployments",
+        f"rolebinding restart --role=restart --serviceaccount={space.name}:default",
+    ):
+        cluster.kubectl("-n", space.name, "create", *words.split())
+    action = action_of(f"kubernetes: {json.dumps({**space.access, 'restart': {'deployment': 'api'}})}")
+    order = Order("rerun", 1, ("c", "v"), "1", "ab" * 16, "a/b/c/d/e", "1", labels={"namespace": space.name})
+    options, deployment = (
+        ActionOptions(targets=(cluster.url,)),
+        f"/apis/apps/v1/namespaces/{space.name}/deployments/api",
+    )
+    for is_rehearsal, generation in ((True, 1), (False, 2), (False, 2)):
+        until(lambda dry=is_rehearsal: carry_out(action, Means(options, action.spec, order, dry)).ok, "the restart")
+        assert cluster.ask("GET", deployment)["metadata"]["generation"] == generation
