@@ -6,6 +6,7 @@ import json
 import signal
 from collections.abc import Callable
 from contextlib import closing
+from datetime import UTC, datetime
 
 import pytest
 
@@ -21,7 +22,7 @@ from support.web.order_target import OrderTarget
 pytestmark = pytest.mark.chaos
 HEAD = "apiVersion: finality.dev/v1alpha1\nkind: {kind}\nmetadata: {{name: rerun, tenant: acme}}\nspec:\n  "
 RULE = "settle: none\n  compensations: [{on: VIOLATED, action: rerun, backoff: 0s, expires: 30m}]\n"
-FAILED = {"job": "acme/canonical/nightly/load/1", "phase": "FAILED", "attempt": 1, "at": "2026-03-12T01:00:00Z"}
+FAILED = {"job": "acme/canonical/nightly/load/1", "phase": "FAILED", "attempt": 1}
 
 
 def one_order(here: SiteCase, target: OrderTarget, knows_keys: bool) -> None:
@@ -30,7 +31,8 @@ def one_order(here: SiteCase, target: OrderTarget, knows_keys: bool) -> None:
     request = json.dumps({"url": f"{target.url}/run", "idempotent": knows_keys})
     (here.folder / "actions" / "rerun.yaml").write_text(HEAD.format(kind="Action") + f"http: {request}\n")
     (here.folder / "contract.yaml").write_text(HEAD.format(kind="StatefulJob") + RULE)
-    (here.folder / "failed.ndjson").write_text(json.dumps(FAILED) + "\n")
+    now = datetime.now(UTC).isoformat()  # An older failure would count as imported, and get no action.
+    (here.folder / "failed.ndjson").write_text(json.dumps(FAILED | {"at": now}) + "\n")
     here.config.write_text(f'{here.config.read_text()}\n[actions]\ntargets = ["{target.url}"]\n')
     for site in ("primary", "dr"):
         here.launch("reconciler", "--site", site, "--lease-ms", "1000")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import signal
 from collections.abc import Iterator
+from datetime import UTC, datetime
 from pathlib import Path
 from threading import Event
 from typing import Any
@@ -73,7 +74,8 @@ def test_each_order_counts_once_whoever_dies(site: ServedSite, target: OrderTarg
     site.command("contracts", "apply", str(site.folder / "nightly.yaml"))
     first, second = site.run("executor"), site.run("executor")
     jobs = [f"acme/canonical/nightly/load/{number}" for number in range(JOBS)]
-    lines = [{"job": job, "phase": "FAILED", "attempt": 1, "at": "2026-03-12T01:00:00Z"} for job in jobs]
+    now = datetime.now(UTC).isoformat()  # An older failure would count as imported, and get no action.
+    lines = [{"job": job, "phase": "FAILED", "attempt": 1, "at": now} for job in jobs]
     (site.folder / "failed.ndjson").write_text("".join(json.dumps(line) + "\n" for line in lines))
     site.command("replay", "--source", "canonical", str(site.folder / "failed.ndjson"))
     until(lambda: slow.seen >= 1, lambda: f"an order under way; {first}, {second}")
