@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from fnmatch import fnmatchcase
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Any
 
 import msgspec
@@ -20,6 +20,7 @@ from finality.sources.declared.document import SourceDocument, decode_document
 __all__ = ["KIND", "Applied", "Catalog", "Version", "catalog_of"]
 
 KIND = "source"
+_decoded = lru_cache(1_024)(decode_document)  # Every change of the notes builds a new catalog.
 Starts = dict[str, dict[str, list[int]]]
 
 
@@ -52,7 +53,7 @@ class Applied:
     def document(self) -> SourceDocument | None:
         """The document. Raises `UsageError` for one that a newer release stored."""
         stored = self.version.document
-        return None if stored is None else decode_document(msgspec.json.encode(stored))
+        return None if stored is None else _decoded(msgspec.json.encode(stored))
 
     def reads_from(self, cluster: str) -> bool:
         """Whether the document names any topic of a cluster."""

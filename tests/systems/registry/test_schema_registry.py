@@ -43,7 +43,8 @@ def test_each_format_is_read_and_a_registry_outage_pauses_only_its_topics(regist
         site.shows("acme/json-schema/default/job/r2", "VIOLATED")
         for form in ("avro", "protobuf"):
             assert "schema registry default" in site.logs("topic_paused", topic=topics[form])["message"]
-        assert {row["topic"] for row, _ in site.metric("finality_topic_paused")} == {topics["avro"], topics["protobuf"]}
+        paused = {topics["avro"], topics["protobuf"]}  # A rebalance for a new Source clears the gauge for a moment.
+        until(lambda: {row["topic"] for row, _ in site.metric("finality_topic_paused")} == paused, "both to pause")
         assert command(config, "dead-letters", "list", "--json").document["total"] == 0
 
         proxy.mode = Mode.CALM

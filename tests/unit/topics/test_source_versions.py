@@ -58,7 +58,7 @@ def test_a_cluster_that_did_not_respond_keeps_the_previous_version():
     assert orders([version(1, 0), version(2, 5, unreached=("dr",))], [0, 9], "dr") == [1, 1]
 
 
-@settings(STEADY, max_examples=60)
+@settings(STEADY, max_examples=100)
 @given(st.lists(st.tuples(st.sampled_from("ab"), st.booleans(), st.integers(0, 3), st.integers(0, 12)), max_size=8))
 def test_no_later_version_changes_how_a_record_was_read(steps):
     versions, end, read = [], 0, {}
