@@ -69,9 +69,18 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = (), prefix: st
         request_max_body_size=BODY,
         logging_config=None,
     )
+    _order_path_parameters(app)
     schemas = app.openapi_schema.components.schemas
     # Litestar leaves out that these forbid unknown members.
     for kind in (AcknowledgementAsked, ApprovalAsked, ContractText, RehearsalAsked, RerunAsked, SignIn, SilenceAsked):
         if kind.__name__ in schemas:
             schemas[kind.__name__].additional_properties = False
     return app
+
+
+def _order_path_parameters(app: KeyPaths) -> None:
+    """Litestar lists the path parameters that a handler does not name in the order of a set, which varies."""
+    for path, item in (app.openapi_schema.paths or {}).items():
+        for operation in filter(None, (item.get, item.head, item.post, item.put, item.delete)):
+            parameters: list[Any] = operation.parameters or []
+            parameters.sort(key=lambda row: path.index(f"{{{row.name}}}") if row.param_in == "path" else len(path))
