@@ -102,7 +102,7 @@ class Collectors:
         for name, worker in self._workers.items():
             position, saved = worker.poller.position, position_in(notes, name, now)
             # A second process, as during a rolling update, may be ahead. Overwriting its note would never end.
-            if saved is None or position.saved > saved.saved:
+            if saved is None or (position.saved, position.until) > (saved.saved, saved.until):
                 save_position(notes, name, position, now)
 
     def _lag_ns(self, worker: Worker) -> int:

@@ -78,8 +78,8 @@ class Worker:
             except _Stopped:
                 break
             except Exception as error:  # One system's unforeseen answer must not end the other collectors.
-                self.failures += 1
                 self.error = str(error) if isinstance(error, FinalityError) else repr(error)
+                self.failures += 1  # Another thread that sees the count must also see the reason.
         self.outlet.close()
 
     def _pause(self, seconds: float, reason: str) -> None:

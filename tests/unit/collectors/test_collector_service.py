@@ -18,7 +18,7 @@ from finality.components.collector import check
 from finality.core.errors import DependencyError, UsageError
 from finality.options import CollectorOptions
 from finality.settings import Context, load_context
-from finality.site.promises.collector_positions import position_in
+from finality.site.promises.collector_positions import Position, position_in
 from finality.sources.registry import build
 from support.api.kept_notes import KeptNotes
 from support.systems.polling import NOW, MemoryOutlet
@@ -133,3 +133,15 @@ def test_a_history_that_is_too_long_for_kafka_keeps_its_ending_and_has_no_metric
     (record,) = next(system_of("t", options, lambda seconds, why: None).runs(Window(NOW, NOW + 1))).records()
     ending = build({})["temporal"].map(*record).events[-1]
     assert (ending.phase, ending.metrics, len(record.value) < 1_000) == ("SUCCEEDED", {}, True)
+
+
+def test_a_later_position_is_saved_although_the_clock_has_not_moved(monkeypatch) -> None:
+    monkeypatch.setattr(service, "_STEP_S", 0)
+    poller, notes = SimpleNamespace(position=None), KeptNotes()
+    monkeypatch.setattr(service, "Worker", lambda *given: SimpleNamespace(poller=poller))
+    connections = Connections("primary", notes, lambda: 1, lambda name: None, {})
+    loop = Collectors({"ci": CollectorOptions("jenkins")}, connections, SimpleNamespace(wall_ns=lambda: NOW * 10**9))
+    for until_ms in (1_000, 2_000):
+        poller.position = Position(until_ms, 2_000, 1)
+        loop.step()
+    assert position_in(notes.notes, "ci", NOW * 10**9).until == 2_000
