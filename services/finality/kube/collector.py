@@ -82,9 +82,10 @@ class Collector:
         for name, job in self._ended:
             self._state.open[name].pop(job, None)
         self._has_changed = self._has_changed or bool(self._ended or self._versions)
+        is_first = not self._versions.keys() <= self._state.versions.keys()  # Without it, nothing could resume.
         self._state.versions |= self._versions
         self._ended, self._versions = set(), {}
-        if self._has_changed and time.monotonic() - self._saved_at > _SAVE_S:
+        if is_first or (self._has_changed and time.monotonic() - self._saved_at > _SAVE_S):
             self.save()
 
     def save(self) -> None:

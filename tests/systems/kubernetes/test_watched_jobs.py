@@ -104,6 +104,8 @@ def test_no_job_with_a_ttl_of_zero_is_lost_to_kills_and_a_restart_of_the_api_ser
 
     try:
         start()
+        checkpoint = f"/api/v1/namespaces/{space}/configmaps/finality-checkpoint"
+        until(lambda: cluster.http.get(checkpoint).is_success, "the collector's first position")
         run(names[:200])
         started[-1].kill()
         run(names[200:300])  # These come and go without a finalizer, so only the resumed watch shows them.
