@@ -1,0 +1,94 @@
+"""Internal. What the node agent reports about its machine, and how components read those reports.
+
+The API stores the latest report of each node as a note, so reports never enter the input log. A report contains its
+own history. A value that the agent could not measure is None, never zero.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+import msgspec
+
+from finality.core.notes import Notes
+
+__all__ = ["KEPT_NS", "MAX_POINTS", "NODE", "NODE_NAME", "STALE_MS", "NodeReport", "Point", "Pressure", "nodes_in"]
+
+NODE = "node"  # the kind of note; its ID is the node's name, or TENANT/NAME if the agent's token is limited to tenants
+NODE_NAME = r"^[A-Za-z0-9][A-Za-z0-9._-]{0,252}\Z"
+KEPT_NS = 86_400 * 10**9
+STALE_MS = 180_000
+MAX_POINTS = 60
+
+_Share = Annotated[float, msgspec.Meta(ge=0, le=1)]
+_Amount = Annotated[float, msgspec.Meta(ge=0, le=1e12)]
+_Count = Annotated[int, msgspec.Meta(ge=0, le=2**53 - 1)]
+_Text = Annotated[str, msgspec.Meta(max_length=200)]
+
+
+class Pressure(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The share of time, from 0 to 1, in which at least one task waited for each resource."""
+
+    cpu: _Share | None = None
+    memory: _Share | None = None
+    io: _Share | None = None
+
+
+class Point(msgspec.Struct, frozen=True, array_like=True):
+    """The means of one minute. at: its end, in seconds since the Unix epoch. The others are shares from 0 to 1."""
+
+    at: _Count
+    cpu: _Share | None = None
+    memory: _Share | None = None
+    cpu_pressure: _Share | None = None
+    memory_pressure: _Share | None = None
+    io_pressure: _Share | None = None
+
+
+class NodeReport(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
+    """The state of one node.
+
+    at: when the API received the report, in milliseconds since the Unix epoch. cpu, memory: the shares in use, from 0
+    to 1. load: the one-minute load average for each core. cpu_drift: the standard deviation of CPU use divided by its
+    mean, over `history`. history: the last hour, oldest first.
+
+    stable_seconds: the length of the current stable period, which is 0 during a disturbance. mean_stable_seconds: the
+    mean length of the stable periods in the last seven days, including the current one. disturbances: their number in
+    those days. disturbance: the cause of the current or latest one.
+
+    jobs, frozen: how many jobs the agent watches and has frozen. is_short_of_memory: the guard's memory breaker is
+    open.
+    """
+
+    node: Annotated[str, msgspec.Meta(pattern=NODE_NAME)]
+    at: _Count = 0
+    cores: _Count | None = None
+    memory_bytes: _Count | None = None
+    cpu: _Share | None = None
+    memory: _Share | None = None
+    load: _Amount | None = None
+    pressure: Pressure = Pressure()
+    cpu_drift: _Amount | None = None
+    history: Annotated[tuple[Point, ...], msgspec.Meta(max_length=MAX_POINTS)] = ()
+    stable_seconds: _Count | None = None
+    mean_stable_seconds: _Count | None = None
+    disturbances: _Count = 0
+    disturbance: _Text = ""
+    jobs: _Count = 0
+    frozen: _Count = 0
+    guard: Literal["off", "advise", "on"] = "off"
+    is_short_of_memory: bool = False
+    has_ebpf: bool = False
+
+    def is_stale(self, now: int) -> bool:
+        """Whether the agent has stopped reporting, which makes the node's state unknown. now: in nanoseconds."""
+        return now // 10**6 - self.at > STALE_MS
+
+
+def nodes_in(notes: Notes, now: int) -> dict[str, NodeReport]:
+    """The latest report of each node by name, including stale ones. now: nanoseconds since the Unix epoch.
+
+    Reports from tokens that are limited to tenants are left out, so that one tenant cannot steer another's jobs. This
+    decodes every report, so call it only when `notes.changes_of(NODE)` has changed.
+    """
+    return {name: report for name, report in notes.all(NODE, NodeReport, now).items() if "/" not in name}

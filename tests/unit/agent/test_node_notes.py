@@ -1,0 +1,27 @@
+"""Components read node reports from the notes."""
+
+import msgspec
+
+from finality.core.notes import Notes, note_key
+from finality.core.results.nodes import KEPT_NS, NODE, NodeReport, Point, nodes_in
+
+NOW = 1_800_000_000 * 10**9
+
+
+def notes_with(ident, report):
+    notes = Notes()
+    notes.say(note_key(NODE, ident), msgspec.to_builtins(report), NOW, NOW + KEPT_NS)
+    return notes
+
+
+def test_a_report_is_read_with_its_history_then_becomes_stale_and_disappears():
+    report = NodeReport(node="n1", at=NOW // 10**6, cpu_drift=0.2, history=(Point(1, 0.5), Point(61, None, 0.25)))
+    notes = notes_with("n1", report)
+    assert nodes_in(notes, NOW) == {"n1": report}
+    assert not report.is_stale(NOW + 180 * 10**9)
+    assert report.is_stale(NOW + 181 * 10**9)
+    assert nodes_in(notes, NOW + KEPT_NS) == {}
+
+
+def test_the_report_of_one_tenant_does_not_describe_a_shared_node():
+    assert nodes_in(notes_with("acme/n1", NodeReport(node="n1")), NOW) == {}
