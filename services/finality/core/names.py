@@ -75,6 +75,11 @@ class Names(NamedTuple):
         return f"{self.namespace}.progress"
 
     @property
+    def placement(self) -> str:
+        """The topic of the placer: its claims in partition 0, and its decisions in partition 1."""
+        return f"{self.namespace}.placement"
+
+    @property
     def snapshots(self) -> str:
         """The topic of this generation that keeps older states, from which `finality verify` recomputes."""
         return self.topic("snapshots")
@@ -86,6 +91,7 @@ class Names(NamedTuple):
         return (
             self.snapshots,
             self.progress,
+            self.placement,
         )
 
     def raw(self, source: str) -> str:

@@ -35,6 +35,7 @@ def test_each_topic_is_planned_once_with_the_partitions_of_the_genesis() -> None
         "alerts",
         "notes",
         "progress",
+        "placement",
         "raw.borg",
         "input",
         "log",
@@ -47,6 +48,7 @@ def test_each_topic_is_planned_once_with_the_partitions_of_the_genesis() -> None
         "alerts": 1,
         "notes": 1,
         "progress": 1,
+        "placement": 2,
     }
 
 

@@ -43,6 +43,7 @@ _TOPIC_LIMITS = {
     "alerts": _RAW,
     "notes": _RAW,
     "progress": _RAW,
+    "placement": _RAW,
     "input": _RAW + 2 * _STEP,
     "log": _RAW + _STEP,
     "state": _RAW + 2 * _STEP,
@@ -109,6 +110,7 @@ def topics(names: Names, partitions: int, copies: int, sources: Iterable[str] = 
     plans.append(_plan(names.alerts, "alerts", 1, replication))
     plans.append(_plan(names.notes, "notes", 1, replication))
     plans.append(_plan(names.progress, "progress", 1, replication))
+    plans.append(_plan(names.placement, "placement", 2, replication))
     plans += [_plan(names.raw(source), "raw", partitions, replication) for source in sources]
     for kind in ("input", "log", "state", "snapshots", *PLAIN_TOPICS):
         plans.append(_plan(names.topic(kind), kind, partitions, replication))
@@ -117,7 +119,7 @@ def topics(names: Names, partitions: int, copies: int, sources: Iterable[str] = 
 
 def generation_steps(names: Names, partitions: int, copies: int) -> tuple[list[TopicPlan], list[TopicPlan]]:
     """The topics of a later generation, in the two steps that they are made in: `input`, by which it counts, last."""
-    once = (names.control, names.alerts, names.notes, names.progress)
+    once = (names.control, names.alerts, names.notes, names.progress, names.placement)
     own = [plan for plan in topics(names, partitions, copies) if plan.name not in once]
     last = names.topic("input")
     return [plan for plan in own if plan.name != last], [plan for plan in own if plan.name == last]
