@@ -220,7 +220,8 @@ class ApiOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Who is told of alerts. url: "" = PagerDuty's own. key, or what stands in key_file: PagerDuty's routing key, or
     the secret that signs a webhook. tenants, contracts (patterns), causes: which alerts, () = all. For email, url is
-    the SMTP server, the key is its password, and sender and recipients are addresses."""
+    the SMTP server, the key is its password, and sender and recipients are addresses. Only a receiver that names the
+    cause CHANGE gets the audit trail."""
 
     kind: Literal["pagerduty", "alertmanager", "slack", "webhook", "teams", "email"]
     url: str = ""
@@ -228,7 +229,7 @@ class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     key_file: str = ""
     tenants: tuple[str, ...] = ()
     contracts: tuple[str, ...] = ()
-    causes: tuple[Literal["VIOLATED", "EXPIRED", "UNPROVEN", "DRIFT", "PROBE", "AT_RISK", "BUDGET"], ...] = ()
+    causes: tuple[Literal["VIOLATED", "EXPIRED", "UNPROVEN", "DRIFT", "PROBE", "AT_RISK", "BUDGET", "CHANGE"], ...] = ()
     sender: str = ""
     recipients: tuple[str, ...] = ()
 

@@ -8,6 +8,7 @@ from secrets import token_hex
 import msgspec
 
 from finality.alerting.listing import Listing
+from finality.alerting.news import iso
 from finality.alerting.recurrence import every_of
 from finality.alerting.silences import SILENCE, Silence
 from finality.core.errors import UsageError
@@ -17,9 +18,10 @@ from finality.core.notes import note_key
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import SharedNotes
 from finality.settings import Context
+from finality.site.audit.notes import record_change
 from finality.sources.reading.times import zone_of
 
-__all__ = ["AlertNotes", "check_silence"]
+__all__ = ["AlertNotes", "audited", "check_silence"]
 
 _LONGEST = 200  # characters of a reason or name
 _WEEK_MS = 7 * 86_400_000
@@ -42,6 +44,7 @@ class AlertNotes:
         ident = token_hex(4)
         says = msgspec.to_builtins(silence)
         self._shared.notes.say(note_key(SILENCE, ident), says, time.time_ns(), silence.ends * 10**6)
+        record_change(self._shared.notes, SILENCE, ident, None, audited(silence), tenant=silence.tenant)
         self._shared.write()
         return ident
 
@@ -50,7 +53,15 @@ class AlertNotes:
         if ident not in self.listing.silences:
             raise UsageError(f"silence {ident!r} does not exist; run 'finality alerts silences' to list them")
         self._shared.notes.say(note_key(SILENCE, ident), None, time.time_ns())
+        silence = self.listing.silences[ident]
+        record_change(self._shared.notes, SILENCE, ident, audited(silence), None, tenant=silence.tenant)
         self._shared.write()
+
+
+def audited(silence: Silence) -> dict[str, object]:
+    """What the audit trail shows of a silence."""
+    times = {name: iso(at) for name, at in (("begins", silence.begins), ("ends", silence.ends)) if at}
+    return {**msgspec.to_builtins(silence), **times}
 
 
 def check_silence(silence: Silence, now: int) -> None:

@@ -10,6 +10,7 @@ from finality.alerting.problem import ENDINGS
 from finality.alerting.standing import ANY_CONTRACT, KNOWN, BrokenJob, Standing
 from finality.core.contracts.quantity import format_duration
 from finality.core.plurals import counted
+from finality.site.audit.changes import Change
 
 __all__ = ["News", "iso", "moment", "news_of", "text_of", "words_of"]
 
@@ -29,6 +30,7 @@ class News(NamedTuple):
     of jobs, at the end the most that there were; jobs: the worst. opened, ended: ms UTC. base: where the dashboard is.
     mark: stands before the title. series: set if the alert is grouped by series. reminder: its number, 0 for none.
     part: tells alerts apart that differ only in their route, or are summaries. top_cause: see `top_causes.py`.
+    change: set if this is no alert, but an entry of the audit trail.
     """
 
     id: str
@@ -47,6 +49,12 @@ class News(NamedTuple):
     reminder: int = 0
     part: str = ""
     top_cause: str = ""
+    change: Change | None = None
+
+    @property
+    def details(self) -> list[str]:
+        """Further lines below the title."""
+        return [] if self.change is None else self.change.lines
 
     @property
     def name(self) -> str:
@@ -56,6 +64,8 @@ class News(NamedTuple):
     @property
     def title(self) -> str:
         """One line without a mark-up."""
+        if self.change is not None:
+            return "".join(letter if letter.isprintable() else " " for letter in self.change.summary)
         jobs = counted(self.number, "job", grouped=True)
         jobs = f"more than {KNOWN:,} jobs" if self.number > KNOWN else jobs
         said = (_ONE if self.number == 1 else _MANY).get(self.cause, f"ended {self.cause}")

@@ -160,6 +160,7 @@ FIGURES: Mapping[str, Meaning] = {
     "finality_alert_requests_total": Meaning(
         "counter", "Responses from receivers of job alerts", ("receiver", "result")
     ),
+    "finality_unsent_changes": Meaning("gauge", "Audit trail entries that a receiver has not accepted", ("receiver",)),
     "finality_waiting_orders": Meaning("gauge", "Action requests that the executor has not finished"),
     "finality_orders_total": Meaning("counter", "Action requests that finished", ("state",)),
     "finality_drifting_jobs": Meaning("gauge", "Open jobs with overdue requirements and no action in progress"),

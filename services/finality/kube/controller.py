@@ -16,6 +16,7 @@ from finality.kube.job_events import instance_of
 from finality.kube.owners import Owner, Owners
 from finality.kube.resources import checked_contract, source_of, tree_of_resource
 from finality.kube.streams import Item, Stream
+from finality.site.audit.actor import acting_as
 from finality.site.contracts import applied_contracts, apply_contract, remove_contract
 from finality.site.open_site import OpenSite
 from finality.sources.declared.document import encode_document
@@ -107,7 +108,9 @@ class Controller:
                 if not may_go_on():
                     return
                 try:
-                    yield step(found)
+                    with acting_as(f"{_name_of(found)} in cluster {self._instance}"):
+                        result = step(found)
+                    yield result
                 except UsageError as error:
                     yield Result(found, "Conflict" if isinstance(error, _Conflict) else "Invalid", str(error))
 
@@ -176,7 +179,8 @@ class Controller:
             of, namespace, _ = [*self._resource_of(ident).split("/"), "", ""][:3]
             has_moved = ident.split("/")[1] != self._options.tenant_of(namespace)
             if of == kind and (self._resource_of(ident) not in existing or has_moved):
-                self._release(ident)
+                with acting_as(f"{self._resource_of(ident)} in cluster {self._instance}"):
+                    self._release(ident)
 
     def _release(self, ident: str) -> None:
         kind, tenant, name = ident.split("/")

@@ -144,6 +144,8 @@ def _check_alerts(context: Context) -> None:
     for name, row in alerts.receivers.items():
         if wrong := _wrong_receiver(name, row):
             raise UsageError(f"{place}.receivers.{name}: {wrong}")
+        if "CHANGE" in row.causes and row.kind in ("pagerduty", "alertmanager"):
+            raise UsageError(f"{place}.receivers.{name}: a change is not an incident; send CHANGE to another kind")
 
 
 def _check_topics(context: Context) -> None:

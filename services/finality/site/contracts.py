@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from difflib import get_close_matches
 from functools import lru_cache
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -17,6 +17,7 @@ from finality.core.contracts.read_yaml import MAX_FILE, load_contract, load_cont
 from finality.core.contracts.resource_form import TenantOf
 from finality.core.errors import DependencyError, UsageError
 from finality.core.log.commands import CommandRecord
+from finality.site.audit.changes import tree_differences
 from finality.site.leading import give_command
 from finality.site.open_site import OpenSite
 from finality.site.promises.admission import admit, faults_alone
@@ -224,24 +225,3 @@ def removal_of(site: OpenSite, tenant: str, name: str) -> tuple[int, int] | None
 def differences(old: Contract | None, new: Contract) -> list[tuple[str, str, str]]:
     """(path, old, new) of each field that differs; "" = not there."""
     return tree_differences(old and msgspec.json.decode(old.document), msgspec.json.decode(new.document))
-
-
-def tree_differences(old: Any, new: Any) -> list[tuple[str, str, str]]:
-    """The same for any two documents, of which one may be None."""
-    before, after = ({} if tree is None else _fields(tree) for tree in (old, new))
-    return [
-        (path, before.get(path, ""), after.get(path, ""))
-        for path in sorted({*before, *after})
-        if before.get(path) != after.get(path)
-    ]
-
-
-def _fields(tree: Any, path: str = "") -> dict[str, str]:
-    """The leaves of a document, each with its path and its JSON text."""
-    if isinstance(tree, dict) and tree:
-        parts = [_fields(item, f"{path}.{name}" if path else name) for name, item in tree.items()]
-    elif isinstance(tree, list) and tree:
-        parts = [_fields(item, f"{path}[{number}]") for number, item in enumerate(tree)]
-    else:
-        return {path: tree if isinstance(tree, str) else msgspec.json.encode(tree).decode()}
-    return {name: text for part in parts for name, text in part.items()}

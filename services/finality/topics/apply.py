@@ -28,6 +28,7 @@ from finality.kafka.client.read_to_end import describe, end_offsets, offsets_at,
 from finality.kafka.notes_topic import SharedNotes, read_notes, write_notes
 from finality.settings import Context
 from finality.settings.tables import nearest
+from finality.site.audit.notes import record_change
 from finality.sources.declared.document import SourceDocument, encode_document
 from finality.sources.reading.times import iso
 from finality.topics.catalog import KIND, Applied, Catalog, Version, catalog_of
@@ -96,6 +97,10 @@ def apply_changes(context: Context, active: str, changes: Sequence[Change]) -> l
             write_notes(sites, names, notes)
         raise
     _say(notes, dict(new), 0)
+    for row in new.values():
+        last = next((one.version.document for one in reversed(before.sources.get((row.tenant, row.name), ()))), None)
+        if last != row.document:
+            record_change(notes, KIND, row.name, last, row.document, tenant=row.tenant)
     write_notes(sites, names, notes)
     stored = {(row.tenant, row.name): row for row in new.values()}
     return [row._replace(version=stored.get((row.version.tenant, row.version.name), row.version)) for row in results]

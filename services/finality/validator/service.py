@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from itertools import chain, islice
 
+from finality.alerting.changes import ChangeSender
 from finality.alerting.service import Alerting
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.quantity import parse_duration
@@ -28,6 +29,7 @@ from finality.index.read_index import Row
 from finality.index.write_index import Change
 from finality.runtime.kept_answers import KeptAnswer
 from finality.runtime.service_log import SERVICE_LOG
+from finality.site.audit.trail import Trail
 from finality.site.contracts import applied_contracts
 from finality.site.open_site import OpenSite
 from finality.validator.across_runs.input_link import InputLink
@@ -116,6 +118,7 @@ class Validator:
         self._probes = Probes(alerts.probes, self._pool, alerts.probe_proxy, alerts.ca_file)
         self._failing: dict[tuple[str, str], str] = {}
         self._contracts = KeptAnswer("contracts", self._read_contracts, self._pool, _FRESH_S)
+        self._changes: ChangeSender | None = None
         self.tells = False
         self._unjudged = 0  # by earlier minders
         self._look_at = 0.0
@@ -144,6 +147,8 @@ class Validator:
             count += self._problems.step()
             count += self._minder.step() if self._minder is not None else 0
             self._budgets.step()
+            if self._changes is not None:
+                self._changes.step()
             self._probe()
             if time.monotonic() >= self._look_at:
                 self._look_at = time.monotonic() + self._look_s
@@ -158,6 +163,7 @@ class Validator:
             Figure("finality_unjudged_slots_total", self._unjudged + (minder.unjudged if minder is not None else 0)),
             *self._index.figures(),
             *self._alerting.figures(),
+            *(changes.figures() if (changes := self._changes) is not None else ()),
             *((*self._collectors.figures(), *self._budgets.figures()) if self.tells else ()),
             Figure("finality_drifting_jobs", len(self._drifting)),
             Figure("finality_at_risk_jobs", self._at_risk if self.tells else 0),
@@ -169,7 +175,7 @@ class Validator:
         self._index.unsubscribe(self._inbox)
         if self._minder is not None:
             self._minder.close()
-        self._stop_evidence()
+        self._stop_senders()
         self._alerting.close()
         self._shared.release()
         self._pool.shutdown(wait=False, cancel_futures=True)
@@ -180,6 +186,8 @@ class Validator:
             self._drift.heard(entry, self._clock.wall_ns())
             if _CONTROL in entry:  # A contract may have changed, and its schedule counts from when it is first seen.
                 self._is_outdated = True
+                if self._changes is not None:
+                    self._changes.commands_changed()
                 self._look_at = min(self._look_at, time.monotonic() + _SOON_S)
         if self._starts != self._inbox.starts:  # The index started over, so alerts resume from the saved position.
             self._starts = self._inbox.starts
@@ -187,13 +195,16 @@ class Validator:
 
     def _stand_by(self) -> None:
         self.tells = False
-        self._stop_evidence()
+        self._stop_senders()
         if self._minder is not None:
             minder, self._minder = self._minder, None
             self._unjudged += minder.unjudged
             minder.close()
 
-    def _stop_evidence(self) -> None:
+    def _stop_senders(self) -> None:
+        changes, self._changes = self._changes, None
+        if changes is not None:
+            changes.close()
         evidence, self._inbox.evidence = self._inbox.evidence, None
         if evidence is not None:
             evidence.close()
@@ -212,10 +223,15 @@ class Validator:
             self._budgets = self._new_budgets()
             link = InputLink(self._index.opened())
             self._inbox.evidence = EvidenceSender(self._index.jobs, link, self._clock, self._collectors.known_until)
+            self._changes = self._change_sender()
             SERVICE_LOG.event(
                 "alerts_begin", f"{self._name} is active: job alerts are sent from this site", site=self._name
             )
         return self.tells
+
+    def _change_sender(self) -> ChangeSender:
+        trail, notes, clock = Trail(self._index.opened()), self.notes.notes, self._clock
+        return ChangeSender(self._shared.context.alerts, notes, clock, lambda: trail.changes(notes, clock.wall_ns()))
 
     def _new_budgets(self) -> Budgets:
         return Budgets(self._index.jobs, self._alerting, self._clock, self._problems.problem, self._now)

@@ -54,7 +54,7 @@ class Mail:
 
 
 def _body(news: News) -> str:
-    parts = ["\n".join(filter(None, (news.title, news.link)))]
+    parts = ["\n".join(filter(None, (news.title, news.link, *news.details)))]
     for job in news.jobs:
         unmet, rest = words_of(job)
         rows = {"Error": job.message, "Unmet": unmet, "Run": job.url, "Details": news.link_of(job.job), "Key": job.job}

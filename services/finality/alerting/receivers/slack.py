@@ -21,6 +21,7 @@ __all__ = ["Slack"]
 _ENTITIES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _LONGEST = 230  # characters of one text between backticks; there are up to sixteen of them
 _MOST = 3_900
+_DETAILS = 12
 
 
 class Slack:
@@ -34,6 +35,8 @@ class Slack:
     def post(self, news: News, now: int) -> Post:
         """See `Kind`."""
         lines = [_linked(news.link, _code(news.title))]
+        lines += [f"• {_code(line)}" for line in news.details[:_DETAILS]]
+        lines += [f"and {len(news.details) - _DETAILS} more"] * (len(news.details) > _DETAILS)
         for job in news.jobs if news.is_open else ():
             lacks, rest = words_of(job)
             line = " ".join(filter(None, ("•", _code(job.title), _code(job.message), _code(lacks), _code(rest))))

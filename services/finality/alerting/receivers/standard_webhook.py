@@ -18,6 +18,7 @@ from finality.alerting.news import News, iso
 from finality.alerting.receivers.kind import Rhythm, Verdict
 from finality.core.errors import UsageError
 from finality.core.hashing import encode
+from finality.site.audit.changes import Change
 
 __all__ = ["StandardWebhook"]
 
@@ -45,7 +46,7 @@ class StandardWebhook:
         """See `Kind`."""
         ident, second = f"{news.id}-{news.turn}", now // 1000
         ident += f"-{news.reminder}" if news.reminder else ""
-        body = _body(news)
+        body = _body(news) if news.change is None else _change_body(news.change)
         signed = hmac.digest(self._secret, f"{ident}.{second}.".encode() + body, sha256)
         headers = {
             "webhook-id": ident,
@@ -59,6 +60,16 @@ class StandardWebhook:
         if answer.status == 410:
             return Verdict.GONE
         return Verdict.TAKEN if 200 <= answer.status < 300 else Verdict.LATER
+
+
+def _change_body(change: Change) -> bytes:
+    """An entry of the audit trail, with as many of its fields as fit."""
+    while True:
+        data = {**msgspec.to_builtins(change), "at": iso(change.at), "summary": change.summary}
+        body = encode({"type": "finality.change", "timestamp": iso(change.at), "data": data})
+        if len(body) < _LARGEST or not change.differences:
+            return body
+        change = msgspec.structs.replace(change, differences=change.differences[:-1], more=change.more + 1)
 
 
 def _body(news: News) -> bytes:

@@ -33,7 +33,7 @@ class Teams:
     def post(self, news: News, now: int) -> Post:
         """See `Kind`."""
         title = _text(news.title, weight="Bolder", color="Attention" if news.is_open else "Good")
-        jobs = [_job(news, job) for job in news.jobs]
+        jobs = [_job(news, job) for job in news.jobs] + [_text(line) for line in news.details]
         while True:
             card = {
                 "type": "AdaptiveCard",

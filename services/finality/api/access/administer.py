@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from finality.alerting.news import iso
 from finality.api.access.lockdown import lock
 from finality.api.access.register import Register
 from finality.api.access.tokens import SESSION, TOKEN, Grade, Made, Token, make
@@ -16,6 +17,7 @@ from finality.core.notes import note_key
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import SharedNotes
 from finality.settings import Context
+from finality.site.audit.notes import record_change
 
 __all__ = ["ALL", "Tokens"]
 
@@ -54,6 +56,7 @@ class Tokens:
         token = Token(made.hash, name, role, seen, str(now), str(ends))
         lock(self._notes, now)
         self._notes.say(note_key(TOKEN, made.id), msgspec.to_builtins(token), now, ends)
+        record_change(self._notes, "token", name, None, _audited(token))
         self._shared.write()
         return made
 
@@ -67,7 +70,14 @@ class Tokens:
         lock(self._notes, time.time_ns())
         for ident in found:
             self._notes.say(note_key(TOKEN, ident), None, time.time_ns())
+            record_change(self._notes, "token", register.tokens[ident].name, _audited(register.tokens[ident]), None)
         for ident, session in register.sessions.items():
             if session.token in found:
                 self._notes.say(note_key(SESSION, ident), None, time.time_ns())
         self._shared.write()
+
+
+def _audited(token: Token) -> dict[str, str]:
+    """What the audit trail shows of a token. It leaves out the hash."""
+    expires = iso(int(token.ends) // 10**6) if int(token.ends) else "never"
+    return {"role": token.role, "tenants": ", ".join(token.tenants or (ALL,)), "expires": expires}

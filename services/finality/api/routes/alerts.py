@@ -14,7 +14,7 @@ from litestar.exceptions import NotFoundException, PermissionDeniedException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody, Parameter
 
-from finality.alerting.administer import check_silence
+from finality.alerting.administer import audited, check_silence
 from finality.alerting.listing import Listed, Listing, alert_row, silence_row
 from finality.alerting.silences import SILENCE, Silence
 from finality.api.documents import Acknowledged, AcknowledgementAsked, JobAlert, SilenceAsked, SilenceRow
@@ -28,6 +28,7 @@ from finality.api.routes.jobs import Word
 from finality.api.visitor import Access, Visitor
 from finality.core.contracts.glob import Glob
 from finality.core.errors import UsageError
+from finality.site.audit.notes import audit_note
 from finality.site.promises.acknowledgements import ACKNOWLEDGEMENT, Acknowledgement
 
 __all__ = ["NoteWriter", "alert_routes"]
@@ -87,6 +88,7 @@ def _silence_routes(listing: Listing, notes: NoteWriter) -> tuple[HTTPRouteHandl
             raise UsageError(f"tenant {data.tenant} already has {SILENCES} silences; end some of them first")
         ident = token_hex(4)
         notes.say(SILENCE, ident, msgspec.to_builtins(silence), silence.ends * 10**6)
+        notes.say(*audit_note(SILENCE, ident, None, audited(silence), tenant=silence.tenant, by=visitor.name))
         return msgspec.convert(silence_row(ident, silence, now), SilenceRow)
 
     @delete("/silences/{ident:str}", summary="End a silence", responses=may_answer(403, 404), sync_to_thread=True)
@@ -98,6 +100,7 @@ def _silence_routes(listing: Listing, notes: NoteWriter) -> tuple[HTTPRouteHandl
         if visitor.tenants is not None and not (Glob(row.tenant).exact or row.tenant in map(_exactly, visitor.tenants)):
             raise PermissionDeniedException("this silence can cover other tenants; ask an operator of all tenants")
         notes.say(SILENCE, ident, None)
+        notes.say(*audit_note(SILENCE, ident, audited(row), None, tenant=row.tenant, by=visitor.name))
 
     return add_silence, end_silence
 

@@ -24,6 +24,7 @@ from finality.api.http.visitors import must_be, visitor_of
 from finality.api.routes.dry_runs import dry_run_routes, sound_contract
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.contracts.read_yaml import load_contract, load_contracts
+from finality.site.audit.actor import acting_as
 from finality.site.contracts import Applied
 from finality.site.promises.admission import faults_alone, faults_beside
 
@@ -66,7 +67,8 @@ def contract_routes(given: Given) -> Sequence[HTTPRouteHandler]:
             raise PermissionDeniedException(
                 f"{visitor.name} does not have permission to apply contracts for tenant {contract.tenant}"
             )
-        number, warnings = given.apply(contract)
+        with acting_as(visitor.name):
+            number, warnings = given.apply(contract)
         return _row(Applied(contract, number), warnings)
 
     return [*with_options(contracts, apply), check, *dry_run_routes(given)]

@@ -15,10 +15,10 @@ from msgspec.structs import replace
 
 from finality.core.log.commands import CommandRecord, decode_command
 
-__all__ = ["bare", "matter_of", "to_give_again"]
+__all__ = ["bare", "contract_named", "matter_of", "to_give_again"]
 
 _Place = tuple[int, int]
-_LASTING = ("contract", "contract-delete", "voters", "fold", "namespace", "limit")
+_LASTING = ("contract", "contract-delete", "voters", "fold", "namespace", "limit", "rollout", "rollout-end")
 
 
 class _Metadata(msgspec.Struct):
@@ -57,16 +57,22 @@ def bare(value: bytes) -> CommandRecord | None:
     return None if command is None else replace(command, epoch=0, number=0, if_version=None)
 
 
+def contract_named(command: CommandRecord) -> tuple[str, str] | None:
+    """The tenant and the name in a command's document, or None if it has none."""
+    try:
+        named = msgspec.json.decode(command.document, type=_Named).metadata
+    except msgspec.DecodeError:
+        return None
+    return named.tenant, named.name
+
+
 def matter_of(command: CommandRecord) -> object:
     """What a command rules. Of those on the same matter the last one holds."""
-    if command.op == "contract":
-        try:
-            named = msgspec.json.decode(command.document, type=_Named).metadata
-        except msgspec.DecodeError:
-            return bytes(command.document)
-        return "contract", named.tenant, named.name
-    if command.op == "contract-delete":
-        return "contract", command.tenant, command.name
+    if command.op in ("contract", "rollout"):
+        place = contract_named(command)
+        return bytes(command.document) if place is None else (command.op, *place)
+    if command.op in ("contract-delete", "rollout-end"):
+        return command.op.partition("-")[0], command.tenant, command.name
     if command.op in ("quarantine", "release"):
         return "job", command.job
     if command.op == "limit":

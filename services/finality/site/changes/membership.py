@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
 
 from finality.core.errors import DependencyError, Failed, FinalityError, UsageError
@@ -28,6 +29,7 @@ from finality.kafka.setup.topic_plan import topics
 from finality.kafka.unread_sources import unread_sources
 from finality.redis.remove_keys import remove_keys
 from finality.settings import Context
+from finality.site.audit.actor import actor_header
 from finality.site.open_site import OpenSite, open_site, redis_options, vote_store_names
 
 __all__ = ["Change", "active_site", "add_site", "control_at", "rebuild_site", "remove_site"]
@@ -188,6 +190,5 @@ def _change_members(active: OpenSite, control: ControlLog, sites: Sequence[Voter
             f"adding or removing a site needs fold version {_FIRST_FOLD}; upgrade all voters, then run 'finality site "
             f"fold {_FIRST_FOLD}'"
         )
-    return append_command(
-        active.kafka, active.names, lambda epoch, number: CommandRecord(epoch, number, "voters", sites=tuple(sites))
-    )
+    command = partial(CommandRecord, op="voters", sites=tuple(sites))
+    return append_command(active.kafka, active.names, command, headers=(actor_header(),))

@@ -21,6 +21,7 @@ from finality.core.quorum.state_topic import Contents, decode_commit
 from finality.core.records import COMMAND, KIND
 from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.send_command import append_command, read_control
+from finality.site.audit.actor import actor_header
 from finality.site.fork.opening import find_opening
 from finality.site.fork.parting import follow_new
 from finality.site.fork.partition import KafkaPartition
@@ -49,7 +50,7 @@ def give_again(site: OpenSite, epoch: int) -> list[str]:
             folded.append(_commands(inputs, max(inputs.start, upto - _BACK), upto))
     given = []
     for command in to_give_again(_saved(site), folded, [row.value for row in takeover.given]):
-        append_command(site.kafka, site.names, partial(_placed, command))
+        append_command(site.kafka, site.names, partial(_placed, command), headers=(actor_header(),))
         given.append(command.op)
     return given
 
@@ -69,10 +70,10 @@ def _commands(inputs: KafkaPartition, first: int, upto: int) -> dict[tuple[int, 
 
 
 def _saved(site: OpenSite) -> list[CommandRecord]:
-    """What the saved state of a partition says of contracts, voters, limits and fold version, as commands."""
+    """What the saved state of a partition says of contracts, rollouts, voters, limits and fold version, as commands."""
     contents = Contents()
     for record in read_to_end(site.kafka, site.names.topic("state"), 0, isolation="read_committed"):
-        if record.key is not None and record.key[:2] in (b"c/", b"l/", b"ma"):
+        if record.key is not None and record.key[:2] in (b"c/", b"l/", b"o/", b"ma"):
             contents.read(record.key, record.value)
     marker = decode_commit(contents.marker or b"")
     if marker is None:
@@ -82,11 +83,13 @@ def _saved(site: OpenSite) -> list[CommandRecord]:
     sites = tuple([Voters(quorum, name, tuple(voters), *map(tuple, keys)) for name, voters, quorum, *keys in header[7]])
     if sites != site.genesis.sites:
         found.append(CommandRecord(0, 0, "voters", sites=sites))
-    for item in sorted(contents.items()):
-        key, _, body = item.partition(b"\0")
-        row = msgspec.json.decode(body)
+    rows = {key: msgspec.json.decode(body) for key, _, body in (item.partition(b"\0") for item in contents.items())}
+    for key, row in sorted(rows.items()):
         if key.startswith(b"l/"):
             found.append(CommandRecord(0, 0, "limit", tenant=key[2:].decode(), upto=row[0]))
+        elif key.startswith(b"o/"):
+            document = msgspec.Raw(rows[b"c/%b/%b" % (key[2:], row[0].encode())][1].encode())
+            found.append(CommandRecord(0, 0, "rollout", document=document, upto=row[1], job=row[2]))
         elif row[0]:  # the newest version of its contract
             found.append(CommandRecord(0, 0, "contract", document=msgspec.Raw(row[1].encode())))
     return found

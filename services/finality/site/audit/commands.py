@@ -1,0 +1,68 @@
+"""Internal. The part of the audit trail that follows from the control topic. It does no I/O.
+
+The actor travels as a header of the command itself, so a contract cannot change without an entry in the trail.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from finality.core.log.commands import CommandRecord
+from finality.core.log.given_again import contract_named
+from finality.site.audit.changes import Change, change_of
+from finality.site.audit.control_tail import GivenCommand
+
+__all__ = ["CommandChanges"]
+
+_Subject = tuple[str, str, str]  # kind, tenant and name
+
+
+class CommandChanges:
+    """Remembers the latest document of everything that commands set, to compare the next one with it."""
+
+    def __init__(self) -> None:
+        self._documents: dict[_Subject, Any] = {}
+
+    def take(self, given: GivenCommand) -> Change | None:
+        """The change that the next command makes. One that repeats the current state makes none."""
+        command = given.command
+        found = _set_by(command)
+        if found is None:
+            return None
+        subject, after = found
+        before, self._documents[subject] = self._documents.get(subject), after
+        kind, tenant, name = subject
+        rollout = self._documents.pop(("rollout", tenant, name), None) if kind == "contract" else None
+        if before == after:
+            return None
+        comment = command.job if command.op == "rollout-end" else ""
+        if rollout is not None:
+            comment = command.job or "this ended its rollout"
+        fields = {"id": f"{command.epoch}.{command.number}", "at": given.at, "by": given.by, "comment": comment}
+        return change_of(before, after, kind=kind, tenant=tenant, name=name, **fields)
+
+
+def _set_by(command: CommandRecord) -> tuple[_Subject, Any] | None:
+    if command.op in ("contract", "rollout"):
+        place = contract_named(command)
+        if place is None:
+            return None
+        spec = msgspec.json.decode(command.document).get("spec", {})
+        if command.op == "contract":
+            return ("contract", *place), {"spec": spec}
+        return ("rollout", *place), {"percent": command.upto, "spec": spec}
+    if command.op in ("contract-delete", "rollout-end"):
+        return (command.op.partition("-")[0], command.tenant, command.name), None
+    if command.op == "limit":
+        return ("setting", command.tenant, "limit"), {"open_jobs": command.upto} if command.upto else None
+    settings = {
+        "voters": ("voters", {row.site: {"voters": row.voters, "quorum": row.quorum} for row in command.sites}),
+        "fold": ("fold", {"version": command.fold}),
+        "epoch": ("active-site", {"site": command.site, "epoch": command.epoch}),
+    }
+    if command.op not in settings:
+        return None
+    name, document = settings[command.op]
+    return ("setting", "", name), document

@@ -1,0 +1,26 @@
+"""Internal. Joins the two parts of the audit trail."""
+
+from __future__ import annotations
+
+from finality.core.notes import Notes
+from finality.site.audit.changes import Change
+from finality.site.audit.commands import CommandChanges
+from finality.site.audit.control_tail import ControlTail
+from finality.site.audit.notes import noted_changes
+from finality.site.open_site import OpenSite
+
+__all__ = ["Trail"]
+
+
+class Trail:
+    """The audit trail of a site. It reads each command once, however often it is asked."""
+
+    def __init__(self, site: OpenSite) -> None:
+        self._site = site
+        self._tail, self._commands = ControlTail(), CommandChanges()
+        self._known: list[Change] = []
+
+    def changes(self, notes: Notes, now: int) -> list[Change]:
+        """All changes, oldest first. now: ns UTC. Raises `DependencyError`."""
+        self._known += filter(None, map(self._commands.take, self._tail.read(self._site)))
+        return sorted([*self._known, *noted_changes(notes, now)], key=lambda change: change.at)
