@@ -17,6 +17,7 @@ from finality.core.contracts.contract import ContractError, compile_contract
 from finality.core.jobs.ageing.forgetting import switch_to_log_time
 from finality.core.jobs.entries import ControlEntry, Entry
 from finality.core.jobs.job import Job
+from finality.core.jobs.rollouts.commands import end_rollout, set_rollout
 from finality.core.jobs.state import State
 from finality.core.log.accept_input import EpochCommand, Home, read_epoch_command
 from finality.core.log.commands import MAX_DEPTH, CommandRecord, decode_command, is_gap, is_limit
@@ -87,6 +88,7 @@ class Control:
             entry.tenant, entry.name = command.tenant, command.name
             if command.name in state.latest.get(command.tenant, {}):
                 state.drop_contract(command.tenant, command.name)
+                end_rollout(state, command.tenant, command.name)
             else:
                 entry.error = "NO_SUCH_CONTRACT"
         elif command.op == "voters":
@@ -129,6 +131,11 @@ class Control:
             entry.closed = self._close(command.job.split("\n"))
         elif command.op == "rerun" and self._rerun is not None:
             entry.job, entry.error = command.job, self._rerun(command)
+        elif command.op == "rollout":
+            set_rollout(state, command, entry)
+        elif command.op == "rollout-end":
+            entry.tenant, entry.name = command.tenant, command.name
+            entry.error = "" if end_rollout(state, command.tenant, command.name) else "NO_SUCH_ROLLOUT"
         elif command.op == "limit":
             if is_limit(command):
                 state.touch_item("l/" + command.tenant)
@@ -153,6 +160,7 @@ class Control:
             entry.error = "NOT_THAT_VERSION"
             return
         state.add_contract(contract)
+        end_rollout(state, contract.tenant, contract.name)
 
 
 def _check_voters(sites: tuple[Voters, ...], state: State) -> str:

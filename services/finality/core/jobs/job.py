@@ -69,6 +69,8 @@ CLOSED = 128  # an operator closed it
 STALE = 256  # it was closed because it had been silent for too long
 RERUN = 512  # an action request started it, so it counts as an attempt of another job
 AWAITING = 1024  # its settle timer measures the wait for evidence about other runs
+CANARY = 2048  # a rollout chose it
+ON_TRIAL = 4096  # it has the version of a rollout
 
 
 class Extra:

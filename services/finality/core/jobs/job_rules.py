@@ -44,9 +44,10 @@ from finality.core.jobs.describing.outcome_entry import outcome_entry
 from finality.core.jobs.entries import DeltaEntry, Entry, OutcomeEntry
 from finality.core.jobs.families.cascades import leave_family, remember_family
 from finality.core.jobs.families.open_children import OpenChildren
-from finality.core.jobs.job import AWAITING, CASCADED, EXPIRED, QUARANTINED, RERUN, Job, OrderKey
+from finality.core.jobs.job import AWAITING, CANARY, CASCADED, EXPIRED, ON_TRIAL, QUARANTINED, RERUN, Job, OrderKey
 from finality.core.jobs.job_lease import fold_lease, lose
 from finality.core.jobs.outcome import finish_of
+from finality.core.jobs.rollouts.canaries import adopt_new_version, is_canary, return_to_stable
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import CASCADE, COMMAND, DEADLINE, HOLD, LEASE, SETTLE
 from finality.core.jobs.unmet_terms import Lack, lack_of
@@ -84,7 +85,9 @@ class JobRules:
         else:
             job = Job(event.job, self.contract_of(event.job, event.name, event.labels, event.series))
         contract = job.contract
-        if contract.cascade or contract.needs_labels:
+        if state.rollouts and is_canary(state, job.key, contract):
+            job.flags |= CANARY
+        if contract.cascade or contract.needs_labels or job.flags & CANARY:
             remember_family(state, job, event)
         state.add(job)
         if contract.deadline:
@@ -114,11 +117,13 @@ class JobRules:
         contract = job.contract
         before, size = self.outcome(job, contract, "outcome"), size_of(job)
         job.merge(event, at, version=state.fold_version, order=order)
-        after = self.outcome(job, contract, "amendment")
+        if job.flags & ON_TRIAL:
+            return_to_stable(state, job)
+        after = self.outcome(job, job.contract, "amendment")
         if not pending:
             state.rebury(job)
         is_fuller = size_of(job) > size and state.fold_version >= 3 and not state.timeline.is_before_switch(job.final)
-        if is_fuller or after.statement != before.statement:
+        if is_fuller or after.statement != before.statement or after.contract != before.contract:
             after.cls = "outcome" if after.verdict != before.verdict else "evidence"
             self.emit(after, job)
         return ""
@@ -211,6 +216,9 @@ class JobRules:
         here that has not ended, perhaps by way of compensations that did not help."""
         if job.phase not in ENDED:
             flag = EXPIRED
+        elif job.flags & CANARY and adopt_new_version(self.state, job):
+            self._finish(job, job.contract, flag)
+            return
         elif contract.terms is not None:
             is_unproven = self.outcome(job, contract, "outcome", flag).outcome == "UNPROVEN"
             if waiting.awaits_evidence(self.state, job, is_unproven):

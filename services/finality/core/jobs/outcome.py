@@ -13,6 +13,7 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED
 from finality.core.jobs.job import (
     AWAITING,
+    CANARY,
     CASCADED,
     CLOSED,
     EXPIRED,
@@ -108,6 +109,8 @@ def marks_of(job: Job) -> tuple[str, ...]:
     findings = job.extra.findings if job.extra is not None else None
     if findings is not None and any(row.verdict == "NO_HISTORY" for row in findings.items.values()):
         marks.append("NO_HISTORY")
+    if flags & CANARY:
+        marks.append("CANARY")
     return tuple(marks)
 
 

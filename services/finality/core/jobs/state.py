@@ -17,7 +17,7 @@ from typing import Any
 
 import msgspec
 
-from finality.core.contracts.contract import Contract, compile_contract, default_contract
+from finality.core.contracts.contract import Contract, default_contract
 from finality.core.contracts.selectors import TenantContracts
 from finality.core.hashing import DIGEST_BITS, encode, item_sum
 from finality.core.jobs.ageing.forgetting import forget_by_log_time, forget_by_source_time
@@ -25,9 +25,10 @@ from finality.core.jobs.ageing.tenant_limits import TenantLimits
 from finality.core.jobs.ageing.timeline import Timeline
 from finality.core.jobs.finished_jobs import FinishedJobs
 from finality.core.jobs.header_item import export_header, import_header
-from finality.core.jobs.job import CLOSED, NO_TIME, QUARANTINED, STALE, Job
-from finality.core.jobs.job_item import export_job, import_job, text
+from finality.core.jobs.job import CLOSED, QUARANTINED, STALE, Job
+from finality.core.jobs.job_item import export_job, import_job
 from finality.core.jobs.reruns.requests import Requests
+from finality.core.jobs.small_items import export_item, import_item
 from finality.core.jobs.sorted_runs import MANY, SortedRuns
 from finality.core.jobs.timers import CASCADE, COMMAND, DEADLINE, HOLD, LEASE, SETTLE, Timers
 from finality.core.log.accept_input import Home
@@ -73,6 +74,7 @@ class State:
         self.tombstones = FinishedJobs()  # in order of finality
         self.contracts: dict[tuple[str, str, str], Contract] = {}
         self.latest: dict[str, dict[str, Contract]] = {}  # tenant -> name -> newest version
+        self.rollouts: dict[str, tuple[str, int, str]] = {}  # tenant/name -> new version, percentage and plan
         self.marks: dict[tuple[str, int], Coordinate] = {}
         self.source_times: dict[str, int] = {}
         self.horizons: dict[str, int] = {}
@@ -241,31 +243,9 @@ class State:
                 return key.encode() + b"\0" + (self.tombstones[rest] if job is None else encode(export_job(job)))
             except KeyError:
                 return None
-        value: list[Any] | None = None
         if kind == "h":
             return export_header(self)
-        if kind == "t":
-            value = self.timeline.row()
-        elif kind == "r":
-            value = self.requests.row(rest)
-        elif kind == "l":
-            value = [self.tenants.limits[rest]] if rest in self.tenants.limits else None
-        elif kind == "m":
-            topic, _, partition = rest.rpartition("/")
-            mark = self.marks.get((topic, int(partition)))
-            value = None if mark is None else [str(mark.offset), mark.ordinal]
-        elif kind == "s":
-            if rest in self.source_times or rest in self.horizons:
-                value = [text(self.source_times.get(rest, NO_TIME)), text(self.horizons.get(rest, NO_TIME))]
-        elif kind == "b":
-            breaker = self.breakers.get(key)
-            value = None if breaker is None else [breaker[0], str(breaker[1])]
-        else:
-            tenant, name, version = rest.split("/")
-            contract = self.contracts.get((tenant, name, version))
-            if contract is not None:
-                newest = self.latest.get(tenant, {}).get(name)
-                value = [int(newest is contract), contract.document.decode()]
+        value = export_item(self, key)
         return None if value is None else key.encode() + b"\0" + encode(value)
 
     def digest(self) -> tuple[str, int]:
@@ -315,6 +295,7 @@ class State:
             *self.breakers,
             *(["t"] if self.timeline.row() else []),
             *["l/" + name for name in self.tenants.limits],
+            *["o/" + name for name in self.rollouts],
             *["r/" + key for key in self.requests.by_job],
         ]
         for key in self.tombstones:
@@ -335,8 +316,10 @@ class State:
             if key != b"h":
                 state._sum += item_sum(item)
                 state._count += 1
-            if key[:2] != b"j/":
-                state._restore_item(key.decode(), body)
+            if key == b"h":
+                import_header(state, _rows.decode(body))
+            elif key[:2] != b"j/":
+                import_item(state, key.decode(), _rows.decode(body))
             elif final := _first.decode(body).final:
                 finished.append((final, key[2:].decode(), body))
                 if len(finished) == MANY:
@@ -364,34 +347,6 @@ class State:
             state.timers.restore(root, CASCADE, timer)
         state.timers.rebuilt()
         return state
-
-    def _restore_item(self, key: str, body: bytes) -> None:
-        row = _rows.decode(body)
-        kind, _, rest = key.partition("/")
-        if kind == "h":
-            import_header(self, row)
-        elif kind == "t":
-            self.timeline.restore(row)
-        elif kind == "r":
-            self.requests.restore(rest, row)
-        elif kind == "l":
-            self.tenants.set(rest, row[0], ())
-        elif kind == "m":
-            topic, _, partition = rest.rpartition("/")
-            self.marks[topic, int(partition)] = Coordinate(int(row[0]), row[1])
-        elif kind == "s":
-            for value, into in zip(row, (self.source_times, self.horizons), strict=True):
-                if value:
-                    into[rest] = int(value)
-        elif kind == "b":
-            self.breakers[key] = (row[0], int(row[1]))
-        elif kind == "c":
-            contract = compile_contract(row[1].encode())
-            self.contracts[contract.tenant, contract.name, contract.version] = contract
-            if row[0]:
-                self.latest.setdefault(contract.tenant, TenantContracts())[contract.name] = contract
-        else:
-            raise ValueError(f"state item {key[:40]!r} is of no known kind")
 
 
 def _contract_key(contract: Contract) -> str:

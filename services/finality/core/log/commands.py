@@ -30,6 +30,7 @@ class CommandRecord(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkn
     · namespace: namespace · quarantine, release: job · gap: topic, partition, since, upto
     · from fold version 3 on: close: job (keys separated by line feeds) · limit: tenant, upto (0 = no limit)
     · rerun: job, name (the action, a line feed, and who asks), upto (seconds until the request expires)
+    · rollout: document, upto (percent), job (its plan) · rollout-end: tenant, name, job (the reason)
     if_version: a contract is changed only if this is its newest version ("" = must be new).
     """
 

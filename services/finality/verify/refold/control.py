@@ -91,6 +91,7 @@ class Control:
         self.sites: list[dict[str, Any]] = genesis["sites"]
         self.namespace = ""
         self.limits: dict[str, int] = {}  # open jobs of a tenant, in all partitions together
+        self.rollouts: dict[tuple[str, str], list[Any]] = {}  # the rows of the items `o`
         self.newest: dict[tuple[str, str], Contract] = {}
         self.versions: dict[tuple[str, str, str], Contract] = {}
 
@@ -134,14 +135,16 @@ class Control:
 
     def _apply(self, command: dict[str, Any], text: str) -> dict[str, Any]:
         op = command["op"]
-        if op == "contract":
+        if op == "contract" or (op == "rollout" and self.fold_version >= 3):
             return self._contract(command, text)
-        if op == "contract-delete":
+        if op == "contract-delete" or (op == "rollout-end" and self.fold_version >= 3):
             place = (command["tenant"], command["name"])
             named = {"name": command["name"], "tenant": command["tenant"]}
-            gone = self.newest.pop(place, None)
             found: dict[str, Any] = {key: item for key, item in named.items() if item}
-            return found if gone is not None else {**found, "error": "NO_SUCH_CONTRACT"}
+            ended = self.rollouts.pop(place, None)
+            if op == "rollout-end":
+                return found if ended else {**found, "error": "NO_SUCH_ROLLOUT"}
+            return found if self.newest.pop(place, None) else {**found, "error": "NO_SUCH_CONTRACT"}
         if op == "voters":
             return self._voters(command["sites"])
         if op == "fold":
@@ -203,11 +206,23 @@ class Control:
         place = (contract.tenant, contract.name)
         named = {"name": contract.name, "tenant": contract.tenant, "version": contract.version}
         newest = self.newest.get(place)
+        if command["op"] == "rollout":
+            return named | self._rollout(contract, newest, command)
         asked = command["if_version"]
         if asked is not None and asked != (newest.version if newest is not None else ""):
             return {**named, "error": "NOT_THAT_VERSION"}
         self.newest[place] = self.versions[(*place, contract.version)] = contract
+        self.rollouts.pop(place, None)
         return named
+
+    def _rollout(self, new: Contract, stable: Contract | None, command: dict[str, Any]) -> dict[str, Any]:
+        if stable is None:
+            return {"error": "NO_SUCH_CONTRACT"}
+        if command["upto"] not in range(1, 101) or new.version == stable.version:
+            return {"error": "BAD_ROLLOUT"}
+        self.versions.setdefault((new.tenant, new.name, new.version), new)
+        self.rollouts[new.tenant, new.name] = [new.version, command["upto"], command["job"]]
+        return {"upto": command["upto"]}
 
     def header(self) -> list[Any]:
         """Its part of the header item."""
@@ -215,8 +230,9 @@ class Control:
         return [*self.turn, self.epoch, self.active, self.fold_version, sites, self.namespace]
 
     def items(self) -> list[bytes]:
-        """One item for each contract version and each limit."""
+        """One item for each contract version, each rollout and each limit."""
         found = [f"l/{tenant}\0".encode() + canonical([limit]) for tenant, limit in self.limits.items()]
+        found += [f"o/{tenant}/{name}\0".encode() + canonical(row) for (tenant, name), row in self.rollouts.items()]
         for (tenant, name, version), contract in self.versions.items():
             is_newest = self.newest.get((tenant, name)) is contract
             row = [int(is_newest), contract.bytes.decode()]

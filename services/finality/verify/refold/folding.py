@@ -117,6 +117,11 @@ class Folding:
         """Newest versions of all contracts of a tenant."""
         return [contract for (owner, _), contract in self.control.newest.items() if owner == tenant]
 
+    def rollout_of(self, contract: Contract) -> tuple[Contract, int] | None:
+        """The new version and the percentage of a rollout."""
+        row = self.control.rollouts.get((contract.tenant, contract.name)) if contract.version else None
+        return None if row is None else (self.control.versions[contract.tenant, contract.name, row[0]], row[1])
+
     def default_of(self, tenant: str) -> Contract:
         """The built-in contract."""
         if tenant not in self._defaults:

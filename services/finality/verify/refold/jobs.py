@@ -19,6 +19,7 @@ from finality.verify.refold.writing import canonical
 
 __all__ = [
     "AWAITING",
+    "CANARY",
     "CASCADED",
     "CLOSED",
     "DELETED",
@@ -26,6 +27,7 @@ __all__ = [
     "EXPIRED",
     "LEASE_LOST",
     "MANY",
+    "ON_TRIAL",
     "PASSED_GAP",
     "RERUN",
     "STALE",
@@ -33,7 +35,7 @@ __all__ = [
 ]
 
 EXPIRED, CASCADED, PASSED_GAP, LEASE_LOST, DELETED, MANY, DISPUTED = 1, 2, 4, 8, 16, 32, 64
-CLOSED, STALE, RERUN, AWAITING = 128, 256, 512, 1024
+CLOSED, STALE, RERUN, AWAITING, CANARY, ON_TRIAL = 128, 256, 512, 1024, 2048, 4096
 
 
 class Job:
@@ -153,6 +155,7 @@ class Job:
             "RERUN": RERUN in self.flags,
             "AWAITING_EVIDENCE": AWAITING in self.flags,
             "NO_HISTORY": "NO_HISTORY" in [row["verdict"] for row in self.findings.values()],
+            "CANARY": CANARY in self.flags,
         }
         return [name for name, holds in names.items() if holds]
 

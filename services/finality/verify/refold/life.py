@@ -9,9 +9,20 @@ from typing import Any
 from urllib.parse import unquote
 
 from finality.verify.refold.events import contents_of, read_event
-from finality.verify.refold.jobs import AWAITING, CASCADED, DISPUTED, EXPIRED, LEASE_LOST, PASSED_GAP, RERUN, Job
+from finality.verify.refold.jobs import (
+    AWAITING,
+    CANARY,
+    CASCADED,
+    DISPUTED,
+    EXPIRED,
+    LEASE_LOST,
+    PASSED_GAP,
+    RERUN,
+    Job,
+)
 from finality.verify.refold.orders import Orders
 from finality.verify.refold.owed.awaiting import must_wait, outdate, read_evidence
+from finality.verify.refold.owed.canaries import is_chosen, review_trial, try_new_version
 from finality.verify.refold.owed.contracts import Contract, most_specific
 from finality.verify.refold.owed.judging import finish_of
 from finality.verify.refold.owed.schedules import FINISH
@@ -45,7 +56,8 @@ class Life:
         )
         job = Job(key, contract or self.world.default_of(tenant))
         contract, job.flags = job.contract, {RERUN} if is_rerun else set()
-        if contract.cascade or contract.needs_labels:
+        job.flags |= {CANARY} if is_chosen(self.world, job) else set()
+        if contract.cascade or contract.needs_labels or CANARY in job.flags:
             self._meet_family(job, event)
         self.world.open_jobs[key] = job
         if contract.deadline:
@@ -66,6 +78,7 @@ class Life:
         """An event of a finished job."""
         before, size = outcome_entry(self.world, job), job.description.size
         job.observe(event, self.world.fold_version)
+        review_trial(self.world, job)
         after = outcome_entry(self.world, job)
         is_news = self.world.fold_version >= 3 and not self.world.became_final_earlier(job)
         if after != before or (is_news and job.description.size > size):
@@ -257,6 +270,9 @@ class Life:
     def conclude(self, job: Job, flag: int = 0) -> None:
         """Final, unless something can still be done about it. Only a deadline brings a job here that has not ended."""
         flag = flag if job.evidence.ended else EXPIRED
+        if CANARY in job.flags and job.evidence.ended and try_new_version(self.world, job):
+            self._finish(job, flag)
+            return
         outcome = outcome_entry(self.world, job, flag)["outcome"]
         if (job.evidence.ended and must_wait(self.world, job, outcome)) or (
             job.contract.compensations and self.orders.give(job, outcome)

@@ -75,6 +75,9 @@ def _load_item(fold: Folding, key: str, row: list[Any]) -> None:
         fold.breakers[key] = (row[0], int(row[1]))
     elif kind == "t":
         fold.ageing.load(row)
+    elif kind == "o":
+        tenant, name = rest.split("/")
+        fold.control.rollouts[tenant, name] = row
     elif kind == "l":
         fold.control.limits[rest] = row[0]
     else:

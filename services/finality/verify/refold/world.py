@@ -58,5 +58,8 @@ class World(Protocol):
     def contracts_of(self, tenant: str) -> list[Contract]:
         """Newest versions of all contracts of a tenant."""
 
+    def rollout_of(self, contract: Contract) -> tuple[Contract, int] | None:
+        """The new version and the percentage, if a rollout of this contract is running."""
+
     def default_of(self, tenant: str) -> Contract:
         """The built-in contract of a tenant."""

@@ -22,6 +22,7 @@ from finality.core.jobs.describing.in_entries import MAX_ENTRY, gains_of, is_int
 from finality.core.jobs.entries import Made
 from finality.core.jobs.job import ENDED_PLACE, NO_TIME, Job, OrderKey
 from finality.core.jobs.job_rules import JobRules
+from finality.core.jobs.rollouts.canaries import is_canary
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import DEADLINE
 from finality.core.jobs.usual.shapes import (
@@ -157,6 +158,8 @@ class UsualEvents:
             contract = group.contract or self._rules.contract_of(
                 key, event.name, event.labels or {}, described.series if described else ""
             )
+            if state.rollouts and is_canary(state, key, contract):
+                return None
         elif job.extra is not None or job.flags or job.rivals or job.order == order:
             return None
         else:

@@ -1,0 +1,1 @@
+"""Internal. Contract rollouts in the state machine; see docs/FOLD-ROLLOUTS.md."""
