@@ -18,6 +18,7 @@ from finality.outbound.allow_list import is_allowed
 from finality.outbound.route import DIRECT, ENVIRONMENT, is_proxy_url
 from finality.settings.collector_checks import check_collectors
 from finality.settings.kubernetes_checks import check_kubernetes
+from finality.settings.placement_table import check_placement
 from finality.settings.tables import Context
 
 __all__ = ["check_context", "is_private", "is_protected"]
@@ -53,6 +54,7 @@ def check_context(context: Context) -> None:
     _check_alerts(context)
     _check_outbound(context)
     _check_fleets(context)
+    check_placement(context.placement, context.path, context.fleets)
     _check_archive(context)
     _check_topics(context)
     check_collectors(context, is_protected)

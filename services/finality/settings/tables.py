@@ -26,12 +26,14 @@ from finality.options import (
     TenantOptions,
     TopicOptions,
 )
+from finality.settings.placement_table import PlacementOptions
 
 __all__ = ["Context", "RedisTable", "Site", "nearest"]
 
 _NOT_COMPUTED = (
     "archive",
     "collectors",
+    "placement",
     "kubernetes",
     "snapshots",
     "path",
@@ -99,6 +101,7 @@ class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     fleets: dict[str, FleetOptions] = {}
     tenants: dict[str, TenantOptions] = {}
     index: IndexOptions = IndexOptions()
+    placement: PlacementOptions = PlacementOptions()
     snapshots: SnapshotOptions = SnapshotOptions()
     archive: ArchiveOptions = ArchiveOptions()
     redact: RedactOptions = RedactOptions()
