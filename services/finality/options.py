@@ -21,13 +21,16 @@ __all__ = [
     "IndexOptions",
     "IssuerOptions",
     "KubernetesOptions",
+    "PluginOptions",
     "ReceiverOptions",
     "RedactOptions",
     "RegistryOptions",
+    "ReloadOptions",
     "SnapshotOptions",
     "SourceOptions",
     "TenantOptions",
     "TopicOptions",
+    "WatchdogOptions",
 ]
 
 GITHUB_URL = "https://api.github.com"  # for a collector that specifies no url
@@ -124,6 +127,31 @@ class KubernetesOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True)
     def tenant_of(self, namespace: str) -> str:
         """The tenant of everything in a namespace."""
         return self.tenants.get(namespace) or self.tenant or namespace or "default"
+
+
+class ReloadOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """How a running process takes new settings; see docs/RELOAD.md."""
+
+    watch: bool = True
+    drain: str = "30s"
+    probe: str = "10s"
+    rules_file: str = ""
+
+
+class WatchdogOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """timeout: how long a step of a component may take; see docs/WATCHDOG.md."""
+
+    enabled: bool = True
+    timeout: str = "1m"
+
+
+class PluginOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One installed plugin; see docs/PLUGINS.md. timeout: for each call. settings: passed to the plugin."""
+
+    kind: Literal["source", "target", "receiver"]
+    enabled: bool = True
+    timeout: str = "10s"
+    settings: dict[str, Any] = {}
 
 
 class IndexOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -223,7 +251,7 @@ class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     the SMTP server, the key is its password, and sender and recipients are addresses. Only a receiver that names the
     cause CHANGE gets the audit trail."""
 
-    kind: Literal["pagerduty", "alertmanager", "slack", "webhook", "teams", "email"]
+    kind: Literal["pagerduty", "alertmanager", "slack", "webhook", "teams", "email", "plugin"]
     url: str = ""
     key: str = ""
     key_file: str = ""
@@ -232,6 +260,7 @@ class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     causes: tuple[Literal["VIOLATED", "EXPIRED", "UNPROVEN", "DRIFT", "PROBE", "AT_RISK", "BUDGET", "CHANGE"], ...] = ()
     sender: str = ""
     recipients: tuple[str, ...] = ()
+    plugin: str = ""
 
 
 class AlertOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -312,8 +312,7 @@ class Alerting:
 
 
 def _settings(options: ReceiverOptions) -> str:
-    """The settings of email are left out, so that the hash is the one that earlier releases stored."""
-    hashed = {
-        name: value for name, value in msgspec.to_builtins(options).items() if name not in ("sender", "recipients")
-    }
+    """Newer settings are left out, so that the hash is the one that earlier releases stored."""
+    newer = ("sender", "recipients", "plugin")
+    hashed = {name: value for name, value in msgspec.to_builtins(options).items() if name not in newer}
     return sha256(msgspec.json.encode(hashed)).hexdigest()

@@ -206,6 +206,20 @@ FIGURES: Mapping[str, Meaning] = {
         "counter", "Records that a collector could not write, because they were too large or invalid", ("collector",)
     ),
     "finality_collector_failed_polls_total": Meaning("counter", "Polls that ended with an error", ("collector",)),
+    # settings, plugins and the watchdog, for each process
+    "finality_settings_info": Meaning(
+        "gauge", "1 for the fingerprint of each section of the settings in use", ("section", "fingerprint")
+    ),
+    "finality_settings_reloads_total": Meaning("counter", "Reloads: applied, rejected or rolled_back", ("result",)),
+    "finality_settings_reload_failed": Meaning("gauge", "1 while the process cannot use the settings in its files"),
+    "finality_settings_restart_needed": Meaning("gauge", "Changed settings that apply only after a restart"),
+    "finality_plugin_up": Meaning("gauge", "0 if the last call of a plugin failed", ("plugin", "kind")),
+    "finality_plugin_calls_total": Meaning(
+        "counter", "Calls of a plugin: ok, rejected, retry, failed, hung or skipped", ("plugin", "result")
+    ),
+    "finality_plugin_value": Meaning("gauge", "A number that a plugin reports itself", ("plugin", "name")),
+    "finality_watchdog_stuck": Meaning("gauge", "1 while a step of a component is overdue", ("component",)),
+    "finality_watchdog_interrupts_total": Meaning("counter", "Steps that the watchdog interrupted", ("component",)),
     # archive
     "finality_archive_age_seconds": Meaning(
         "gauge", "Time since the archive last held everything that the active site had"

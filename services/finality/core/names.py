@@ -78,6 +78,9 @@ class Names(NamedTuple):
     def placement(self) -> str:
         """The topic of the placer: its claims in partition 0, and its decisions in partition 1."""
         return f"{self.namespace}.placement"
+    def processes(self) -> str:
+        """The topic in which running processes report their settings. It has no generations."""
+        return f"{self.namespace}.processes"
 
     @property
     def snapshots(self) -> str:
@@ -92,6 +95,7 @@ class Names(NamedTuple):
             self.snapshots,
             self.progress,
             self.placement,
+            self.processes,
         )
 
     def raw(self, source: str) -> str:

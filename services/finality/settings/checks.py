@@ -19,6 +19,7 @@ from finality.outbound.route import DIRECT, ENVIRONMENT, is_proxy_url
 from finality.settings.collector_checks import check_collectors
 from finality.settings.kubernetes_checks import check_kubernetes
 from finality.settings.placement_table import check_placement
+from finality.settings.process_checks import check_process_tables
 from finality.settings.tables import Context
 
 __all__ = ["check_context", "is_private", "is_protected"]
@@ -50,6 +51,7 @@ def check_context(context: Context) -> None:
             raise UsageError(
                 f"{context.path}: topic {topic!r} may contain only a-z, 0-9, '.' and '-'; omit the prefix 'raw.'"
             )
+    check_process_tables(context)
     _check_api(context)
     _check_alerts(context)
     _check_outbound(context)
@@ -184,7 +186,7 @@ def _check_outbound(context: Context) -> None:
     urls = {
         f"alerts.receivers.{name}": row.url or PAGERDUTY_URL
         for name, row in alerts.receivers.items()
-        if row.kind != "email"
+        if row.kind not in ("email", "plugin")
     }
     for name, url in urls.items():
         parts = urlsplit(url)
@@ -220,6 +222,8 @@ def _wrong_receiver(name: str, row: ReceiverOptions) -> str:
     """What is wrong with it, ""; never a part of its address, which may be a secret."""
     if not _NAME.fullmatch(name):
         return "the name may contain only letters, digits, '-' and '_'"
+    if row.kind == "plugin":
+        return ""
     if not row.url and row.kind != "pagerduty":
         return "url is missing"
     if row.kind == "email":

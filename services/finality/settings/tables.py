@@ -20,11 +20,14 @@ from finality.options import (
     FleetOptions,
     IndexOptions,
     KubernetesOptions,
+    PluginOptions,
     RedactOptions,
+    ReloadOptions,
     SnapshotOptions,
     SourceOptions,
     TenantOptions,
     TopicOptions,
+    WatchdogOptions,
 )
 from finality.settings.placement_table import PlacementOptions
 
@@ -39,6 +42,9 @@ _NOT_COMPUTED = (
     "path",
     "log_format",
     "log_level",
+    "reload",
+    "watchdog",
+    "plugins",
     "api",
     "alerts",
     "actions",
@@ -95,6 +101,9 @@ class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     path: str = ""
     log_format: Literal["auto", "text", "json"] = "auto"
     log_level: Level = "info"
+    reload: ReloadOptions = ReloadOptions()
+    watchdog: WatchdogOptions = WatchdogOptions()
+    plugins: dict[str, PluginOptions] = {}
     api: ApiOptions = ApiOptions()
     alerts: AlertOptions = AlertOptions()
     actions: ActionOptions = ActionOptions()

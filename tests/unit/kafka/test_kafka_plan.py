@@ -36,6 +36,7 @@ def test_each_topic_is_planned_once_with_the_partitions_of_the_genesis() -> None
         "notes",
         "progress",
         "placement",
+        "processes",
         "raw.borg",
         "input",
         "log",
@@ -49,6 +50,7 @@ def test_each_topic_is_planned_once_with_the_partitions_of_the_genesis() -> None
         "notes": 1,
         "progress": 1,
         "placement": 2,
+        "processes": 1,
     }
 
 

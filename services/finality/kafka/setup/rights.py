@@ -24,6 +24,7 @@ __all__ = ["Right", "missing_rights", "refuse_missing", "require_rights", "requi
 
 _TIMEOUT_S = 15.0
 _WITHOUT_GENERATION = ("control", "alerts", "notes", "progress", "placement")
+_WITHOUT_GENERATION = ("control", "alerts", "notes", "progress", "processes")
 
 
 class Right(NamedTuple):

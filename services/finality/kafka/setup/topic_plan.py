@@ -44,6 +44,7 @@ _TOPIC_LIMITS = {
     "notes": _RAW,
     "progress": _RAW,
     "placement": _RAW,
+    "processes": _RAW,
     "input": _RAW + 2 * _STEP,
     "log": _RAW + _STEP,
     "state": _RAW + 2 * _STEP,
@@ -54,7 +55,7 @@ _TOPIC_LIMITS = {
     "dead-letters": _RAW + 3 * _STEP,
 }
 _DAY_MS = 86_400_000
-_RETENTION_MS = {"input": 7 * _DAY_MS, "snapshots": 8 * _DAY_MS, "log": 400 * _DAY_MS, "control": -1}
+_RETENTION_MS = {"input": 7 * _DAY_MS, "snapshots": 8 * _DAY_MS, "log": 400 * _DAY_MS, "control": -1, "processes": _DAY_MS}
 _PLAIN_RETENTION_MS = 7 * _DAY_MS
 _AT_LEAST = ("retention.ms", "min.compaction.lag.ms", "max.message.bytes")
 _EXACT = ("cleanup.policy", "retention.bytes", "unclean.leader.election.enable", "message.timestamp.type")
@@ -111,6 +112,7 @@ def topics(names: Names, partitions: int, copies: int, sources: Iterable[str] = 
     plans.append(_plan(names.notes, "notes", 1, replication))
     plans.append(_plan(names.progress, "progress", 1, replication))
     plans.append(_plan(names.placement, "placement", 2, replication))
+    plans.append(_plan(names.processes, "processes", 1, replication))
     plans += [_plan(names.raw(source), "raw", partitions, replication) for source in sources]
     for kind in ("input", "log", "state", "snapshots", *PLAIN_TOPICS):
         plans.append(_plan(names.topic(kind), kind, partitions, replication))
@@ -120,6 +122,7 @@ def topics(names: Names, partitions: int, copies: int, sources: Iterable[str] = 
 def generation_steps(names: Names, partitions: int, copies: int) -> tuple[list[TopicPlan], list[TopicPlan]]:
     """The topics of a later generation, in the two steps that they are made in: `input`, by which it counts, last."""
     once = (names.control, names.alerts, names.notes, names.progress, names.placement)
+    once = (names.control, names.alerts, names.notes, names.progress, names.processes)
     own = [plan for plan in topics(names, partitions, copies) if plan.name not in once]
     last = names.topic("input")
     return [plan for plan in own if plan.name != last], [plan for plan in own if plan.name == last]
@@ -142,7 +145,7 @@ def _plan(name: str, kind: str, partitions: int, replication: int) -> TopicPlan:
     else:
         retention = _RETENTION_MS.get(kind, _PLAIN_RETENTION_MS)
         config |= {"cleanup.policy": "delete", "retention.ms": str(retention)}
-    if kind == "snapshots":
+    if kind in ("snapshots", "processes"):
         config["segment.ms"] = str(_DAY_MS)  # Kafka deletes whole segments, which otherwise span up to a week.
     return TopicPlan(name, partitions, replication, config, kind == "raw")
 
