@@ -233,11 +233,12 @@ class IssuerOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 class ApiOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Options of the HTTP API. webhooks: secrets by source, or by raw topic.
-    path_prefix: where a proxy publishes the API."""
+    path_prefix: where a proxy publishes the API. bundle_key_file: the private key that signs bundles."""
 
     webhooks: dict[str, tuple[str, ...]] = {}
     oidc: IssuerOptions = IssuerOptions()
     path_prefix: str = ""
+    bundle_key_file: str = ""
 
     @property
     def prefix(self) -> str:

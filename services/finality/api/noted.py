@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from finality.alerting.listing import Listing
 from finality.core.notes import Notes
+from finality.rollouts.status import RolloutNotes, rollout_notes
 from finality.site.promises.acknowledgements import Acknowledgement, acknowledgements_in
 from finality.site.promises.decisions import DECISION, FLEET, Decision, FleetState, decisions_in
 from finality.site.promises.expected_runs import Decided, decided_in
@@ -34,6 +35,7 @@ class Noted:
         self.fleets: Mapping[str, FleetState] = {}
         self.decisions: Sequence[tuple[str, int, Decision]] = ()
         self.sources = Catalog((), ())
+        self.rollouts = RolloutNotes()
         self._seen = (0, 0)
         self._seen_sources = 0
 
@@ -44,6 +46,7 @@ class Noted:
         self.timetables = decided_in(notes, now)
         if notes.changes_of(KIND) != self._seen_sources:
             self.sources, self._seen_sources = catalog_of(notes, (), now), notes.changes_of(KIND)
+        self.rollouts = rollout_notes(notes, now)
         self.actions = actions_in(notes, now)
         orders = notes.changes_of(ORDER) + notes.changes_of(APPROVAL)
         decisions = notes.changes_of(DECISION)  # There may be many of both.

@@ -13,6 +13,7 @@ from contextlib import suppress
 from functools import partial
 from heapq import nlargest
 from pathlib import Path
+from threading import Lock
 from typing import Any, NamedTuple
 
 from finality.api.change_feed import ChangeFeed
@@ -31,6 +32,8 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.dead_letter import Letter
 from finality.host.shared import Shared
 from finality.kafka.resend import source_topics
+from finality.rollouts.commands import Build, send
+from finality.rollouts.ledger import Ledger, Standing
 from finality.runtime.kept_answers import KeptAnswer
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.telemetry.serve_pages import Address
@@ -94,6 +97,8 @@ class ApiService:
         self._pool = ThreadPoolExecutor(4, "ask")
         self._verify = VerifyBeside(context, site, VERIFY_S)
         self._contracts = KeptAnswer("contracts", self._read_contracts, self._pool, 5)
+        self._ledger, self._ledger_lock = Ledger(), Lock()
+        self._standing = KeptAnswer("rollouts", self._read_standing, self._pool, 1)
         given = Given(
             site=site,
             jobs=self._index.jobs,
@@ -112,6 +117,9 @@ class ApiService:
             rerun=lambda command: rerun_job(self._index.opened(), command, _RERUN_S),
             say=options.say,
             link=context.alerts.link,
+            standing=self._standing,
+            change_rollout=self._change_rollout,
+            bundle_key_file=context.api.bundle_key_file,
             tenant_of=context.kubernetes.tenant_of,
             takeovers=KeptAnswer("takeovers", self._read_takeovers, self._pool, _TAKEOVERS_S),
             letters=KeptAnswer("dead letters", self._read_letters, self._pool, 10),
@@ -182,6 +190,15 @@ class ApiService:
         _, (_, number) = apply_contract(self._index.opened(), contract, warnings.append)
         self._contracts.forget()
         return number, warnings
+
+    def _read_standing(self) -> Standing:
+        with self._ledger_lock:
+            return self._ledger.read(self._index.opened())
+
+    def _change_rollout(self, build: Build) -> None:
+        send(self._index.opened(), Ledger(), build)
+        self._standing.forget()
+        self._contracts.forget()
 
     def _read_takeovers(self) -> list[dict[str, Any]]:
         return takeovers_of(self._context, _TAKEOVERS)

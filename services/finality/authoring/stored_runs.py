@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import chain
 from typing import NamedTuple
 
 from finality.clock import moment_of
@@ -14,6 +15,7 @@ from finality.index.find_runs import RunQuery
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
 from finality.index.said import Said
+from finality.index.tables import changed_ms
 from finality.objectives.compliance import iso
 from finality.site.promises.begun_runs import selectors_of
 
@@ -75,6 +77,7 @@ class StoredRuns:
         self._jobs, self._contracts, self._effort = jobs, contracts, effort
         self._selectors = selectors_of(list(contracts))
         self._partly_read: set[_Series] = set()
+        self._read_whole: set[_Series] | None = None  # If it is set, all other series count as partly read.
         self.period = period
         self.runs: dict[str, Said] = {}
         self.seen = self.unnamed = 0
@@ -108,6 +111,21 @@ class StoredRuns:
                     self._partly_read.add((tenant_of(run), run.group))
             self._effort.report(self.seen, f"{self.seen:,} runs read")
 
+    def read_changed(self, query: JobQuery, wanted: Callable[[Said], bool]) -> None:
+        """Read the wanted runs of a query that have changed in the period, whenever they began, newest first."""
+        self._read_whole = set()
+        for row in chain.from_iterable(self._jobs.every(query, self._effort.seconds)):
+            changed = changed_ms(row.place) * 10**6
+            if changed < self.period.since:
+                return
+            if len(self.runs) == self._effort.runs:
+                self.period = self.period._replace(since=min(changed + 10**6, self.period.until))
+                self.notes.append(f"only the newest {len(self.runs):,} runs are included")
+                return
+            if wanted(row.said):
+                self.runs[row.said.job] = row.said
+                self._read_whole.add((tenant_of(row.said), row.said.group))
+
     def add_downstream(self) -> None:
         """Add the runs of the contracts that require one of the read series, directly or through others."""
         terms = [(one, one.terms) for one in self._contracts if one.terms is not None]
@@ -136,7 +154,7 @@ class StoredRuns:
                 continue
             done[series], since = earlier, self.period.since
             runs = self._add(RunQuery(series[0], earlier, series[1], until=since - 1, newest_first=True))
-            if series in self._partly_read:
+            if series in self._partly_read or (self._read_whole is not None and series not in self._read_whole):
                 runs += self._add(RunQuery(series[0], self._room(), series[1], since=since))
             for other, count in self._needs(runs).items():
                 needed[other] = max(count, needed.get(other, 0))

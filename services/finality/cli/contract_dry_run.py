@@ -31,7 +31,18 @@ from finality.site.open_site import OpenSite
 from finality.site.rehearsal import OPEN, Rehearsal
 from finality.sources.files import FileRecords
 
-__all__ = ["MOST_RUNS", "MOST_S", "EventFiles", "History", "Site", "Source", "check_input", "dry_run"]
+__all__ = [
+    "MOST_RUNS",
+    "MOST_S",
+    "EventFiles",
+    "History",
+    "Site",
+    "Source",
+    "check_input",
+    "dry_run",
+    "preview_from_api",
+    "unmet_text",
+]
 
 EventFiles = Annotated[
     list[Path] | None, typer.Argument(help="Files of job events, plain or compressed; - = standard input.")
@@ -80,7 +91,7 @@ def dry_run(
         counts = _on_files(contracts, records, limit, as_json)
     else:
         if api:
-            found, counts = _from_api(client_of(api, token_file), contracts, history)
+            found, counts = preview_from_api(client_of(api, token_file), contracts, history)
         else:
             found = _from_log(chosen_site(ctx, site), contracts, history)
             counts = Rehearsal.count(found.results)
@@ -138,7 +149,7 @@ def _from_log(site: OpenSite, contracts: Sequence[Contract], history: str) -> Pr
         return preview(jobs, contracts, applied, period, Effort(MOST_RUNS, MOST_S, bar.show))
 
 
-def _from_api(client: Finality, contracts: Sequence[Contract], history: str) -> tuple[Preview, dict[str, int]]:
+def preview_from_api(client: Finality, contracts: Sequence[Contract], history: str) -> tuple[Preview, dict[str, int]]:
     """The API lists only some of the results, so it also returns their counts."""
     text = b"---\n".join(msgspec.yaml.encode(msgspec.json.decode(one.document)) for one in contracts).decode()
     with Bar("waiting for the API"):
@@ -172,7 +183,7 @@ def _print_comparison(found: Comparison, limit: int) -> None:
     show_table(("outcome", "stored", "dry run"), rows)
     shown = found.changes[: limit or None]
     for run in shown:
-        why = "" if run.after == NONE else _owed(msgspec.structs.asdict(run))
+        why = "" if run.after == NONE else unmet_text(msgspec.structs.asdict(run))
         typer.echo(plain(f"{run.before:9} -> {run.after:9}  {run.key}{': ' if why else ''}{why}"))
     if len(shown) < found.changed:
         more = counted(found.changed - len(shown), "more change", grouped=True)
@@ -197,7 +208,7 @@ def _print_results(
         show_filled(("source", "kind", "series", "name", "jobs"), rehearsal.names()[:_NAMES])
     short = [row for row in results if row["outcome"] not in ("SATISFIED", OPEN)]
     for row in short[: limit or None]:
-        typer.echo(plain(f"{row['outcome']:9}  {row['job']}: {_owed(row)}"))
+        typer.echo(plain(f"{row['outcome']:9}  {row['job']}: {unmet_text(row)}"))
         if about := ": ".join(filter(None, (row["name"] or row["series"], first_line(row["message"])))):
             typer.echo(plain(f"{'':9}  {about}"))
     if 0 < limit < len(short):
@@ -216,7 +227,7 @@ def _print_results(
             note(f"{contract.name} is for tenant {contract.tenant}, but these jobs belong to {', '.join(tenants)}")
 
 
-def _owed(row: Mapping[str, Any]) -> str:
+def unmet_text(row: Mapping[str, Any]) -> str:
     """What a job lacks: item, what was owed, what was there."""
     items = [f"{item} {row['expected'][item]}, got {row['actual'].get(item, 'MISSING')}" for item in row["delta"]]
     return "; ".join(items) or str(row.get("reason") or row.get("phase", ""))

@@ -35,6 +35,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {  # in the order of help: where each 
     "contracts": ("contracts", "app"),
     "diff": ("folders", "diff"),
     "apply": ("folders", "apply"),
+    "rollouts": ("rollouts", "app"),
     "audit": ("audit", "audit"),
     "jobs": ("jobs", "app"),
     "series": ("series", "app"),

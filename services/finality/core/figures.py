@@ -161,6 +161,9 @@ FIGURES: Mapping[str, Meaning] = {
         "counter", "Responses from receivers of job alerts", ("receiver", "result")
     ),
     "finality_unsent_changes": Meaning("gauge", "Audit trail entries that a receiver has not accepted", ("receiver",)),
+    "finality_rollout_percent": Meaning("gauge", "The share of new runs in a running rollout", ("tenant", "contract")),
+    "finality_rollout_stuck": Meaning("gauge", "1 if a rollout cannot be judged or changed", ("tenant", "contract")),
+    "finality_rollout_rolled_back": Meaning("gauge", "1 for an hour after a rollback", ("tenant", "contract")),
     "finality_waiting_orders": Meaning("gauge", "Action requests that the executor has not finished"),
     "finality_orders_total": Meaning("counter", "Action requests that finished", ("state",)),
     "finality_drifting_jobs": Meaning("gauge", "Open jobs with overdue requirements and no action in progress"),

@@ -13,7 +13,7 @@ from finality.runtime.service_log import SERVICE_LOG
 from finality.site.open_site import OpenSite
 from finality.workers.learner import LearnerStart
 
-__all__ = ["learner_starts"]
+__all__ = ["is_certified", "learner_starts", "restored_state"]
 
 
 def learner_starts(site: OpenSite, partitions: list[int]) -> dict[int, LearnerStart]:
@@ -29,7 +29,7 @@ def learner_starts(site: OpenSite, partitions: list[int]) -> dict[int, LearnerSt
 
 def _oldest(site: OpenSite, partition: int) -> LearnerStart:
     for snapshot in continued_snapshots(site.kafka, site.names, partition):
-        state = _certified_state(site, partition, snapshot)
+        state = restored_state(site, snapshot) if is_certified(site, partition, snapshot) else None
         if state is not None:
             index = snapshot.marker.index
             text = f"partition {partition}: earlier input has expired, so the comparison starts after entry {index}"
@@ -41,14 +41,19 @@ def _oldest(site: OpenSite, partition: int) -> LearnerStart:
     )
 
 
-def _certified_state(site: OpenSite, partition: int, snapshot: Snapshot) -> State | None:
+def is_certified(site: OpenSite, partition: int, snapshot: Snapshot) -> bool:
+    """Whether the certified log has the block with the snapshot's digest."""
     marker = snapshot.marker
     assert marker.tip is not None
     block = read_to_end(
         site.kafka, site.names.topic("log"), partition, marker.block_offset, upto=marker.block_offset + 1
     )
-    if isinstance(find_block(block, marker.tip, marker.log_records, site.home, marker), str):
-        return None
+    return not isinstance(find_block(block, marker.tip, marker.log_records, site.home, marker), str)
+
+
+def restored_state(site: OpenSite, snapshot: Snapshot) -> State | None:
+    """The state in a snapshot, or None if this build cannot load it or computes another digest."""
+    marker = snapshot.marker
     try:
         state = State.restore(site.genesis, snapshot.items(), marker.index)
     except (ValueError, TypeError, LookupError, RecursionError, ContractError):

@@ -10,6 +10,7 @@ import time
 from collections import deque
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from itertools import chain, islice
 
 from finality.alerting.changes import ChangeSender
@@ -27,6 +28,9 @@ from finality.index.job_index import Subscriber
 from finality.index.job_query import OPEN, JobQuery
 from finality.index.read_index import Row
 from finality.index.write_index import Change
+from finality.rollouts.commands import send
+from finality.rollouts.controller import RolloutController, RolloutSite
+from finality.rollouts.ledger import Ledger
 from finality.runtime.kept_answers import KeptAnswer
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.audit.trail import Trail
@@ -119,6 +123,7 @@ class Validator:
         self._failing: dict[tuple[str, str], str] = {}
         self._contracts = KeptAnswer("contracts", self._read_contracts, self._pool, _FRESH_S)
         self._changes: ChangeSender | None = None
+        self._rollouts: RolloutController | None = None
         self.tells = False
         self._unjudged = 0  # by earlier minders
         self._look_at = 0.0
@@ -149,6 +154,8 @@ class Validator:
             self._budgets.step()
             if self._changes is not None:
                 self._changes.step()
+            if self._rollouts is not None:
+                self._rollouts.step(0 <= self._index.behind() <= _NEAR)
             self._probe()
             if time.monotonic() >= self._look_at:
                 self._look_at = time.monotonic() + self._look_s
@@ -163,6 +170,7 @@ class Validator:
             Figure("finality_unjudged_slots_total", self._unjudged + (minder.unjudged if minder is not None else 0)),
             *self._index.figures(),
             *self._alerting.figures(),
+            *(rollouts.figures() if (rollouts := self._rollouts) is not None else ()),
             *(changes.figures() if (changes := self._changes) is not None else ()),
             *((*self._collectors.figures(), *self._budgets.figures()) if self.tells else ()),
             Figure("finality_drifting_jobs", len(self._drifting)),
@@ -186,8 +194,9 @@ class Validator:
             self._drift.heard(entry, self._clock.wall_ns())
             if _CONTROL in entry:  # A contract may have changed, and its schedule counts from when it is first seen.
                 self._is_outdated = True
-                if self._changes is not None:
+                if self._changes is not None and self._rollouts is not None:
                     self._changes.commands_changed()
+                    self._rollouts.commands_changed()
                 self._look_at = min(self._look_at, time.monotonic() + _SOON_S)
         if self._starts != self._inbox.starts:  # The index started over, so alerts resume from the saved position.
             self._starts = self._inbox.starts
@@ -202,7 +211,7 @@ class Validator:
             minder.close()
 
     def _stop_senders(self) -> None:
-        changes, self._changes = self._changes, None
+        changes, self._changes, self._rollouts = self._changes, None, None
         if changes is not None:
             changes.close()
         evidence, self._inbox.evidence = self._inbox.evidence, None
@@ -223,7 +232,7 @@ class Validator:
             self._budgets = self._new_budgets()
             link = InputLink(self._index.opened())
             self._inbox.evidence = EvidenceSender(self._index.jobs, link, self._clock, self._collectors.known_until)
-            self._changes = self._change_sender()
+            self._changes, self._rollouts = self._change_sender(), self._rollout_controller()
             SERVICE_LOG.event(
                 "alerts_begin", f"{self._name} is active: job alerts are sent from this site", site=self._name
             )
@@ -232,6 +241,12 @@ class Validator:
     def _change_sender(self) -> ChangeSender:
         trail, notes, clock = Trail(self._index.opened()), self.notes.notes, self._clock
         return ChangeSender(self._shared.context.alerts, notes, clock, lambda: trail.changes(notes, clock.wall_ns()))
+
+    def _rollout_controller(self) -> RolloutController:
+        site, ledger = self._index.opened(), Ledger()
+        commands = partial(ledger.read, site), partial(send, site, ledger)
+        parts = RolloutSite(self._index.jobs, *commands, self._collectors.known_until)
+        return RolloutController(parts, self.notes.notes, self._clock, self._pool)
 
     def _new_budgets(self) -> Budgets:
         return Budgets(self._index.jobs, self._alerting, self._clock, self._problems.problem, self._now)

@@ -25,6 +25,8 @@ from finality.api.http.limits import BODY
 from finality.api.http.problems import HANDLERS
 from finality.api.http.visitors import doorkeeper
 from finality.api.http.ways_in import SCHEMES, VISITORS
+from finality.api.rollouts.opa_routes import opa_routes
+from finality.api.rollouts.routes import rollout_routes
 from finality.api.routes.actions import approval_routes, rerun_routes
 from finality.api.routes.causes import cause_routes
 from finality.api.routes.contracts import contract_routes
@@ -53,7 +55,8 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = (), prefix: st
     about_jobs = (series_routes, jobs_routes, job_routes, export_routes, stream_routes, summary_routes)
     parts = (*about_jobs, site_routes, drill_routes, contract_routes, expected_routes, scaling_routes)
     further = (rerun_routes, approval_routes, cause_routes, objective_routes, forecast_routes)
-    handlers = [handler for part in (*parts, *further) for handler in part(given)]
+    changes = (rollout_routes, opa_routes)
+    handlers = [handler for part in (*parts, *further, *changes) for handler in part(given)]
     app = KeyPaths(
         [Router(ROOT, route_handlers=handlers, guards=[doorkeeper(access)]), *page_routes(prefix), *more],
         exception_handlers=HANDLERS,

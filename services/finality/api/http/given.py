@@ -14,6 +14,8 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.dead_letter import Letter
 from finality.index.read_index import IndexReader
 from finality.options import FleetOptions
+from finality.rollouts.commands import Build
+from finality.rollouts.ledger import Ledger, Standing
 from finality.site.contracts import Applied
 from finality.sources.event_rules import RuleSettings
 
@@ -38,6 +40,7 @@ class Given(NamedTuple):
     contracts_soon: like `contracts`, but gives up quickly; None if `contracts` never waits. rules: for dry runs.
     rerun: sends the command `rerun` and waits for its result. say: writes a note, as `Gate.say` does.
     tenant_of: gives the tenant of a Kubernetes namespace. link: the dashboard's public address, if it is configured.
+    standing: the contracts and rollouts of about a second ago. change_rollout: sends a command about a rollout.
     """
 
     site: str
@@ -60,3 +63,6 @@ class Given(NamedTuple):
     say: Say = read_only
     tenant_of: Callable[[str], str] = str
     link: str = ""
+    standing: Callable[[], Standing] = Ledger().standing
+    change_rollout: Callable[[Build], None] = read_only
+    bundle_key_file: str = ""

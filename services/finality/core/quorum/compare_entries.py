@@ -65,6 +65,12 @@ class Comparison:
             position = min(heads)
             self._compare_at(position, _take(self._own, position), _take(self._certified, position))
 
+    def compare_last(self, position: int) -> None:
+        """Also compare the last certified position. Own entries beyond those in its block are left out."""
+        self.compare(position)
+        certified = _take(self._certified, position)
+        self._compare_at(position, _take(self._own, position)[: len(certified)], certified)
+
     def _compare_at(self, position: int, own: list[Said], certified: list[Said]) -> None:
         if [row[2] for row in own] == [row[2] for row in certified]:
             self.counts["EQUAL"] += len(own)

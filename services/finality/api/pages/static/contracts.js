@@ -4,6 +4,7 @@ import { contractEditor } from './contract_editor.js'
 import { button, dataOf } from './shared/alerts.js'
 import { askAll, pathOf, query, Refused } from './shared/api.js'
 import { element, facts, users } from './shared/elements.js'
+import { changeRollout, consumerCard, rolloutCards } from './shared/rollouts.js'
 import { run } from './shared/run.js'
 import { count, time } from './shared/words.js'
 
@@ -92,16 +93,17 @@ const add = () => element('p', {}, button('edit', 'New contract', []))
 
 const page = run({
   load: async () => {
-    const [rows, expected, statuses] = await askAll('/contracts', '/expected', '/objectives')
+    const [rows, expected, statuses, rollouts, session] = await askAll('/contracts', '/expected', '/objectives', '/rollouts', '/session')
     if (rows instanceof Refused) throw rows
     applied = rows
-    return { rows, expected: expected instanceof Refused ? [] : expected, statuses: statuses instanceof Refused ? [] : statuses }
+    return { rows, expected: expected instanceof Refused ? [] : expected, statuses: statuses instanceof Refused ? [] : statuses,
+      rollouts: rollouts instanceof Refused ? { rollouts: [], consumers: [] } : rollouts, session }
   },
-  draw: ({ rows, expected, statuses }) => (rows.length
-    ? [add(), rows.map((row) => contract(row, expected, statuses)), reports(), element('p', { class: 'note' }, 'A job that no contract selects only has to succeed. Filters and alerts call this the contract ', element('code', {}, 'default'), '.')]
+  draw: ({ rows, expected, statuses, rollouts, session }) => (rows.length
+    ? [add(), rolloutCards(rollouts, session), rows.map((row) => contract(row, expected, statuses)), consumerCard(rollouts), reports(), element('p', { class: 'note' }, 'A job that no contract selects only has to succeed. Filters and alerts call this the contract ', element('code', {}, 'default'), '.')]
     : element('div', { class: 'empty card' }, element('p', {}, element('strong', {}, 'No contract has been applied yet.')),
       element('p', {}, 'Every job only has to succeed. To require deadlines, schedules or metrics, write a contract here or run ', element('code', {}, 'finality contracts apply'), '. The command ',
         element('code', {}, 'finality contracts suggest --history 30d'), ' derives contracts from past runs.'), add())),
   concerns: () => false,
-  actions: { edit: (pressed) => edit(applied.find((row) => row.tenant === dataOf(pressed)[0] && row.name === dataOf(pressed)[1])?.document) },
+  actions: { rollout: changeRollout(() => page.reload()), edit: (pressed) => edit(applied.find((row) => row.tenant === dataOf(pressed)[0] && row.name === dataOf(pressed)[1])?.document) },
 })

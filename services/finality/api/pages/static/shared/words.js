@@ -65,6 +65,7 @@ const MARKS = {
   BREAKER_OPEN: 'An action is paused because it failed too often.',
   AWAITING_EVIDENCE: 'The run has ended, and waits for the validator to compare it with other runs.',
   NO_HISTORY: 'The series has too few earlier runs for a baseline, so that requirement was not applied.',
+  CANARY: 'A rollout chose this run. It gets the new version of its contract if it satisfies that version.',
   CASCADED: 'This job ended because its parent ended.',
   CONFLICT: 'The source sent contradictory events.',
   GAP: 'Some events from the source are missing.',

@@ -1,0 +1,82 @@
+// Contract rollouts and the consumers of bundles, for the Contracts page.
+
+import { button, dataOf, isOperator } from './alerts.js'
+import { ask, pathOf } from './api.js'
+import { element, facts, users } from './elements.js'
+import { badge } from './states.js'
+import { count, plural, relative } from './words.js'
+
+const STATES = {
+  running: ['running', 'Rolling out'],
+  promoted: ['succeeded', 'Promoted'],
+  'rolled-back': ['failed', 'Rolled back'],
+  aborted: ['cancelled', 'Aborted'],
+  superseded: ['cancelled', 'Superseded'],
+}
+const SHOWN = 7 * 86_400_000 // milliseconds after its end
+const SILENT = 300_000
+
+const ago = (ms) => relative(new Date(ms).toISOString())
+const place = (...parts) => element('span', { class: 'place' }, ...parts)
+const seconds = (value) => (value === null ? 'unknown' : `${count(value)} s`)
+
+function misses({ runs, stable_missed: stable, new_missed: tried }, tolerance) {
+  const most = Math.max(stable, tried, 1)
+  const bar = (name, missed) => element('div', {}, element('meter', { value: missed / most, 'aria-label': `Misses of the ${name} version` }),
+    ` ${count(missed)} under the ${name} version (${(100 * missed / Math.max(runs, 1)).toFixed(1)}%)`)
+  return [bar('stable', stable), bar('new', tried), place(`Both versions were evaluated on the same ${plural(runs, 'run')}. The tolerance is ${tolerance} points.`)]
+}
+
+function step({ plan, percent, measurement: found }) {
+  const runs = found?.step_started_ms === plan.step_started_ms ? found.step_runs : 0
+  return [element('progress', { value: runs, max: plan.step_runs, 'aria-label': 'Runs in this step' }), ` ${count(runs)} of ${plural(plan.step_runs, 'run')} at ${percent}%`,
+    place('One run is enough once the time for the step is over, which is ', ago(plan.step_started_ms + 1000 * plan.step_seconds), '.'),
+    Date.now() - (found?.at_ms ?? plan.started_ms) > SILENT ? place(element('strong', { class: 'missed' }, 'No recent evaluation.'), ' Check that the validator is running.') : null]
+}
+
+function rollout(row, session) {
+  const { plan, measurement: found } = row
+  const isRunning = row.state === 'running'
+  const example = (miss) => element('li', {}, miss.key.includes('/expected/') ? null : [element('a', { href: pathOf(miss.key) }, users(miss.key)), ': '], users(miss.reason))
+  return element('article', { class: 'card', 'data-key': `rollout ${row.tenant}/${row.name}/${plan.started_ms}` },
+    element('h2', {}, 'Rollout of ', users(row.name), place(' · tenant ', users(row.tenant))),
+    facts([
+      ['State', badge(...STATES[row.state]), place('Started ', ago(plan.started_ms), ' by ', users(plan.by)),
+        isRunning ? null : place('Ended ', ago(row.ended_ms), ' by ', users(row.ended_by), ': ', users(row.reason))],
+      ['Versions', element('code', {}, row.stable_version), ' to ', element('code', {}, row.new_version)],
+      ['Steps', plan.steps.map((one, at) => [at ? ', ' : '', one === row.percent ? element('strong', { 'aria-current': 'step' }, `${one}%`) : `${one}%`])],
+      isRunning ? ['Current step', step(row)] : null,
+      found ? ['Misses', misses(found, plan.tolerance), found.notes.map((line) => place(users(line)))] : null,
+      found ? ['p95 duration', `${seconds(found.canary_p95_seconds)} in ${plural(found.canary_runs, 'canary run')}, ${seconds(found.other_p95_seconds)} in the others`] : null,
+      found?.new_misses.length ? ['Only the new version misses', element('ul', { class: 'lacks' }, found.new_misses.map(example))] : null,
+    ]),
+    isRunning && isOperator(session) ? element('p', { class: 'buttons' },
+      button('rollout', row.percent === plan.steps.at(-1) ? 'Apply the new version' : 'Go to the next step', [row.tenant, row.name, 'promote']),
+      button('rollout', 'Abort', [row.tenant, row.name, 'abort'])) : null)
+}
+
+function consumers(rows) {
+  const line = (row) => element('li', { 'data-key': `consumer ${row.tenant}/${row.id}` }, row.current ? badge('succeeded', 'Current') : badge('overdue', 'Outdated'), ' ',
+    users([row.id.slice(0, 8), ...Object.entries(row.labels).map((pair) => pair.join('='))].join(' ')),
+    place('Tenant ', users(row.tenant), ' · revision ', users(row.revision || 'none'), ' · seen ', ago(row.seen_ms), row.error ? [' · ', users(row.error)] : null))
+  return element('article', { class: 'card', 'data-key': 'consumers' }, element('h2', {}, 'Bundle consumers'), element('ul', { class: 'lacks' }, rows.map(line)))
+}
+
+/** The cards of the running and the recent rollouts. */
+export const rolloutCards = (status, session) => status.rollouts.filter((row) => !row.ended_ms || Date.now() - row.ended_ms < SHOWN).map((row) => rollout(row, session))
+
+/** The card of the consumers, if there are any. */
+export const consumerCard = (status) => (status.consumers.length ? consumers(status.consumers) : null)
+
+/** The action of the two buttons. `done` reloads the page's data. */
+export const changeRollout = (done) => async (pressed) => {
+  pressed.disabled = true
+  try {
+    await ask(`/rollouts/${dataOf(pressed).map(encodeURIComponent).join('/')}`, { method: 'POST' })
+    done()
+  } catch (error) {
+    pressed.after(element('span', { role: 'alert', class: 'missed' }, users(error.detail || error.message)))
+  } finally {
+    pressed.disabled = false
+  }
+}

@@ -1,0 +1,56 @@
+"""Internal. The backtest that precedes a rollout: a dry run of both versions on the stored runs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import typer
+
+from finality.authoring.preview import preview
+from finality.authoring.stored_runs import Effort, period_of
+from finality.cli.contract_dry_run import MOST_RUNS, MOST_S, preview_from_api, unmet_text
+from finality.cli.output import note, plain
+from finality.cli.progress import Bar
+from finality.cli.site_index import site_index
+from finality.client import Finality
+from finality.core.contracts.contract import Contract
+from finality.core.errors import FinalityError
+from finality.objectives.budget import MISSED
+from finality.rollouts.judge import comparison, is_worse
+from finality.site.open_site import OpenSite
+from finality.site.rehearsal import OPEN
+
+__all__ = ["backtest"]
+
+_EXAMPLES = 5
+
+
+def backtest(
+    source: OpenSite | Finality, versions: Sequence[Contract], applied: Sequence[Contract], history: str, points: float
+) -> None:
+    """Print how the stable and the new version would have fared. Raises `FinalityError` if the new one is worse."""
+    period = period_of(history, is_live=True)
+    if isinstance(source, Finality):
+        stable, new = (preview_from_api(source, [one], history)[0] for one in versions)
+    else:
+        with site_index(source) as jobs, Bar("backtest") as bar:
+            stable, new = (
+                preview(jobs, [one], applied, period, Effort(MOST_RUNS, MOST_S, bar.show)) for one in versions
+            )
+    counts = [one.comparison.after for one in (stable, new)]
+    runs = max(sum(count for outcome, count in after.items() if outcome != OPEN) for after in counts)
+    stable_missed, new_missed = (sum(after.get(outcome, 0) for outcome in MISSED) for after in counts)
+    typer.echo(
+        f"backtest: {comparison(stable_missed, new_missed, runs) if runs else 'no run has ended in this period'}"
+    )
+    for line in new.notes:
+        note(plain(line))
+    if is_worse(stable_missed, new_missed, runs, points):
+        misses = [run for run in new.comparison.changes if run.after in MISSED and run.before not in MISSED]
+        for run in misses[:_EXAMPLES]:
+            why = unmet_text({"expected": run.expected, "actual": run.actual, "delta": run.delta})
+            typer.echo(plain(f"  {run.after:9}  {run.key}: {why}"))
+        raise FinalityError(
+            f"the rollout was not started, because the new version misses more by over {points:g} points; correct it, "
+            "raise --tolerance if it is meant to be stricter, or skip the backtest with --history none"
+        )

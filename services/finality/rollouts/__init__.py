@@ -1,0 +1,1 @@
+"""Internal. Canary rollouts of contracts and of builds, and the bundle of contracts for other runtimes."""

@@ -1,0 +1,90 @@
+"""Internal. What the commands and the API say about rollouts. Times are in ms since 1970, UTC."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+__all__ = ["BundleConsumer", "Measurement", "NewMiss", "Rollout", "RolloutPlan", "RolloutState", "RolloutStatus"]
+
+RolloutState = Literal["running", "promoted", "rolled-back", "aborted", "superseded"]
+
+
+class RolloutPlan(msgspec.Struct, frozen=True, kw_only=True):
+    """The steps in percent. Each ends after `step_runs` runs, or after `step_seconds` and at least one run. The new
+    version may miss `tolerance` percentage points more runs than the stable one."""
+
+    steps: tuple[int, ...] = (5, 20, 50, 100)
+    step_runs: int = 1_000
+    step_seconds: int = 3_600
+    tolerance: float = 0.1
+    started_ms: int = 0
+    step_started_ms: int = 0
+    by: str = ""
+
+
+class NewMiss(msgspec.Struct, frozen=True):
+    """A run or a scheduled run that misses only the new version."""
+
+    key: str
+    outcome: str
+    reason: str
+
+
+class Measurement(msgspec.Struct, frozen=True, kw_only=True):
+    """Both versions, evaluated on the same runs and scheduled runs. `step_runs` of them ended in the step that began
+    at `step_started_ms`. The p95 durations are those of the canary runs and of all others."""
+
+    at_ms: int
+    step_started_ms: int
+    runs: int
+    step_runs: int
+    stable_missed: int
+    new_missed: int
+    canary_runs: int
+    canary_p95_seconds: float | None
+    other_p95_seconds: float | None
+    new_misses: tuple[NewMiss, ...] = ()
+    notes: tuple[str, ...] = ()
+
+
+class Rollout(msgspec.Struct, frozen=True, kw_only=True):
+    """The rollout of a new version of one contract. `measurement` is null until the validator has evaluated it."""
+
+    tenant: str
+    name: str
+    state: RolloutState
+    stable_version: str
+    new_version: str
+    percent: int
+    plan: RolloutPlan
+    ended_ms: int | None = None
+    ended_by: str = ""
+    reason: str = ""
+    measurement: Measurement | None = None
+
+    @property
+    def id(self) -> str:
+        """Differs between two rollouts of the same contract."""
+        return f"{self.tenant}/{self.name}/{self.plan.started_ms}"
+
+
+class BundleConsumer(msgspec.Struct, frozen=True, kw_only=True):
+    """An instance of Open Policy Agent, as it last reported. `current` says whether it runs the newest revision."""
+
+    tenant: str
+    id: str
+    by: str
+    labels: dict[str, str]
+    revision: str
+    error: str
+    seen_ms: int
+    current: bool = False
+
+
+class RolloutStatus(msgspec.Struct, frozen=True):
+    """The running rollouts, then the latest ones that have ended, and the consumers of bundles."""
+
+    rollouts: list[Rollout]
+    consumers: list[BundleConsumer]
