@@ -78,6 +78,8 @@ class Names(NamedTuple):
     def placement(self) -> str:
         """The topic of the placer: its claims in partition 0, and its decisions in partition 1."""
         return f"{self.namespace}.placement"
+
+    @property
     def processes(self) -> str:
         """The topic in which running processes report their settings. It has no generations."""
         return f"{self.namespace}.processes"

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from finality.core.notes import Notes
+from finality.placement.policy import policies_in, policy_documents
 from finality.rollouts.bundles import bundle_data, revision_of
 from finality.rollouts.documents import BundleConsumer, Measurement, RolloutStatus
 from finality.rollouts.ledger import Standing
@@ -28,7 +29,11 @@ class RolloutNotes(NamedTuple):
 
 def rollout_notes(notes: Notes, now: int) -> RolloutNotes:
     """now: ns UTC."""
-    return RolloutNotes(notes.all(MEASUREMENT, Measurement, now), notes.all(CONSUMER, BundleConsumer, now))
+    policies = {
+        tenant: {document["metadata"]["name"]: document for document in policy_documents(notes, tenant, now)}
+        for tenant in {policy.tenant for policy in policies_in(notes, now)}
+    }
+    return RolloutNotes(notes.all(MEASUREMENT, Measurement, now), notes.all(CONSUMER, BundleConsumer, now), policies)
 
 
 def status_of(standing: Standing, noted: RolloutNotes, sees: Callable[[str], bool]) -> RolloutStatus:

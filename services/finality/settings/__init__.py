@@ -182,5 +182,5 @@ def _placed(context: Context, folder: Path) -> Context:
         collectors={name: resolved(resolved(row, "token_file"), "ca_file") for name, row in context.collectors.items()},
         archive=resolved(context.archive, "ca_file"),
         actions=resolved(context.actions, "ca_file"),
-        api=replace(context.api, oidc=resolved(context.api.oidc, "ca_file")),
+        api=replace(resolved(context.api, "bundle_key_file"), oidc=resolved(context.api.oidc, "ca_file")),
     )

@@ -71,8 +71,7 @@ def test_set_up_makes_every_topic_and_one_genesis_and_repeating_it_changes_nothi
     sites = two_sites(kafka)
     applied = set_up(sites, wish(), ["borg"])
     names = sites["primary"].names
-    kinds = ("input", "log", "state", "snapshots", "progress", "placement", *PLAIN_TOPICS)
-    kinds = ("input", "log", "state", "snapshots", "progress", "processes", *PLAIN_TOPICS)
+    kinds = ("input", "log", "state", "snapshots", "progress", "placement", "processes", *PLAIN_TOPICS)
     made = {names.control, names.alerts, names.notes, names.raw("borg"), *(names.topic(kind) for kind in kinds)}
     assert set(applied.created["primary"]) == made
     assert len(applied.created["dr"]) == len(made)

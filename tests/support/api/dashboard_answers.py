@@ -266,6 +266,7 @@ def _by_path(jobs: list[Job], **other: Any) -> Mapping[str, Any]:
         "/approvals": [],
         "/at-risk": [],
         "/objectives": [],
+        "/rollouts": {"rollouts": [], "consumers": []},
         "/series/dependencies": {"series": [], "dependencies": [], "truncated": False},
         "/session": {"name": "local", "role": "admin", "tenants": None},
         "/jobs": JobPage(jobs=jobs, next="older" if len(jobs) > 30 else None),

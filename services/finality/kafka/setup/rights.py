@@ -23,8 +23,7 @@ from finality.kafka.client.watch import ask
 __all__ = ["Right", "missing_rights", "refuse_missing", "require_rights", "required_rights", "rights_of", "services"]
 
 _TIMEOUT_S = 15.0
-_WITHOUT_GENERATION = ("control", "alerts", "notes", "progress", "placement")
-_WITHOUT_GENERATION = ("control", "alerts", "notes", "progress", "processes")
+_WITHOUT_GENERATION = ("control", "alerts", "notes", "progress", "placement", "processes")
 
 
 class Right(NamedTuple):

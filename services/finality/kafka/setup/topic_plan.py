@@ -55,7 +55,13 @@ _TOPIC_LIMITS = {
     "dead-letters": _RAW + 3 * _STEP,
 }
 _DAY_MS = 86_400_000
-_RETENTION_MS = {"input": 7 * _DAY_MS, "snapshots": 8 * _DAY_MS, "log": 400 * _DAY_MS, "control": -1, "processes": _DAY_MS}
+_RETENTION_MS = {
+    "input": 7 * _DAY_MS,
+    "snapshots": 8 * _DAY_MS,
+    "log": 400 * _DAY_MS,
+    "control": -1,
+    "processes": _DAY_MS,
+}
 _PLAIN_RETENTION_MS = 7 * _DAY_MS
 _AT_LEAST = ("retention.ms", "min.compaction.lag.ms", "max.message.bytes")
 _EXACT = ("cleanup.policy", "retention.bytes", "unclean.leader.election.enable", "message.timestamp.type")
@@ -121,8 +127,7 @@ def topics(names: Names, partitions: int, copies: int, sources: Iterable[str] = 
 
 def generation_steps(names: Names, partitions: int, copies: int) -> tuple[list[TopicPlan], list[TopicPlan]]:
     """The topics of a later generation, in the two steps that they are made in: `input`, by which it counts, last."""
-    once = (names.control, names.alerts, names.notes, names.progress, names.placement)
-    once = (names.control, names.alerts, names.notes, names.progress, names.processes)
+    once = (names.control, names.alerts, names.notes, names.progress, names.placement, names.processes)
     own = [plan for plan in topics(names, partitions, copies) if plan.name not in once]
     last = names.topic("input")
     return [plan for plan in own if plan.name != last], [plan for plan in own if plan.name == last]
