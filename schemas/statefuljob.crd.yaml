@@ -592,6 +592,38 @@ spec:
                     default: 30d
                 required:
                 - met
+              agent:
+                description: How the node agent treats the job. It is hung after hangTimeout without activity. Needs fold
+                  version 3.
+                type: object
+                properties:
+                  priorityClass:
+                    description: The job's share of a busy CPU, and the order in which jobs are frozen when memory runs short.
+                    enum:
+                    - batch
+                    - critical
+                    - normal
+                    default: normal
+                    type: string
+                  cpuQuota:
+                    description: The most CPU time that the job may use, where 100% is one core.
+                    type: string
+                    pattern: ^[1-9][0-9]{0,5}%$
+                  pinnedCores:
+                    description: The numbers of the only cores on which the job may run.
+                    type: array
+                    items:
+                      type: integer
+                      minimum: 0
+                      maximum: 8191
+                    maxItems: 256
+                    minItems: 1
+                  hangTimeout:
+                    description: A duration such as 1h30m, 800ms, 1.5h or PT90M. The units are d, h, m, s, ms, us and ns.
+                    type: string
+                    maxLength: 64
+                    minLength: 2
+                    pattern: ^P(?:([0-9]+(?:[.,][0-9]+)?)W)?(?:([0-9]+(?:[.,][0-9]+)?)D)?(?:T(?:([0-9]+(?:[.,][0-9]+)?)H)?(?:([0-9]+(?:[.,][0-9]+)?)M)?(?:([0-9]+(?:[.,][0-9]+)?)S)?)?$|^(?:([0-9]+(?:\.[0-9]+)?)d)?(?:([0-9]+(?:\.[0-9]+)?)h)?(?:([0-9]+(?:\.[0-9]+)?)m)?(?:([0-9]+(?:\.[0-9]+)?)s)?(?:([0-9]+(?:\.[0-9]+)?)ms)?(?:([0-9]+(?:\.[0-9]+)?)us)?(?:([0-9]+(?:\.[0-9]+)?)ns)?$
           status:
             type: object
             properties:

@@ -101,13 +101,14 @@ class Contract:
     items: each key of `expected` as (item, group, name). owes_times_only: nothing but a phase and durations is owed.
     expect: the schedule of its runs, from fold version 2 on.
     series, alerts: the pattern for the series and the rules for job alerts, from fold version 3 on; None if not given.
-    terms, objective: its terms across runs and its objective, from fold version 3 on; None if not given.
+    terms, objective, agent: its terms across runs, objective and node agent rules, likewise.
     is_simple: a job's events need nothing but to be merged and judged.
     needs_labels: evaluation looks at the job's labels or name, so the fold must keep them.
     verdicts: what `evaluate` says of each phase when nothing but the phase is owed, else None.
     """
 
     __slots__ = (
+        "agent",
         "alerts",
         "bounds",
         "cascade",
@@ -177,7 +178,7 @@ class Contract:
         self.predicates: dict[str, Predicate] = {row.name: predicates[row.cel] for row in spec.predicates}
         self.alerts = None if spec.alerts is None else _alert_rules(spec.alerts)
         self.terms = terms_of(spec, predicates)
-        self.objective = spec.objective
+        self.objective, self.agent = spec.objective, spec.agent
         newer = {"relative": spec.relative, "after": spec.after, "followedBy": spec.followed_by}
         self.newer_fields = [name for name, rows in {**newer, "objective": spec.objective}.items() if rows is not None]
         self._read_actions(spec)
@@ -266,6 +267,7 @@ def version_faults(contract: Contract, version: int) -> list[Fault]:
     fields = (
         (("spec", "selector", "series"), contract.series, 3),
         (("spec", "alerts"), contract.alerts, 3),
+        (("spec", "agent"), contract.agent, 3),
         *newer_fields(contract.expect),
         *[(("spec", field), True, 3) for field in contract.newer_fields],
         (("spec", "expect"), contract.expect, 2),

@@ -14,6 +14,7 @@ from typing import Annotated, Literal
 import msgspec
 from msgspec import Meta
 
+from finality.core.contracts.agent_fields import Cores, CpuQuota, PriorityClass
 from finality.core.contracts.schedule_fields import Dialect, FinishBy, Holidays, JenkinsJob, Lines, LocalTime, Pauses
 
 __all__ = [
@@ -339,6 +340,15 @@ class Objective(Level, frozen=True):
     over: Duration = "30d"
 
 
+class AgentRules(Level, frozen=True):
+    """How the node agent treats the job. It is hung after hangTimeout without activity. Needs fold version 3."""
+
+    priority_class: PriorityClass = "normal"
+    cpu_quota: CpuQuota | None = None
+    pinned_cores: Cores | None = None
+    hang_timeout: Duration | None = None
+
+
 class Metadata(Level, frozen=True):
     """Who this is."""
 
@@ -372,6 +382,7 @@ class Spec(Level, frozen=True):
     followed_by: Annotated[tuple[FollowedBy, ...], Meta(max_length=4)] | None = None
     evidence_wait: Duration | None = None
     objective: Objective | None = None
+    agent: AgentRules | None = None
 
 
 class Document(Level, frozen=True):

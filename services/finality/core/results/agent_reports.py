@@ -1,0 +1,116 @@
+"""Internal. What the node agent and the API exchange, and the record of what the guard and the watchdog did."""
+
+from __future__ import annotations
+
+from hashlib import sha256
+from typing import Annotated, Literal
+
+import msgspec
+from msgspec import Meta
+
+from finality.core.results.nodes import NODE_NAME, NodeReport
+
+__all__ = [
+    "INTERVENTION",
+    "INTERVENTIONS_KEPT_NS",
+    "MAX_DECISIONS",
+    "MAX_JOBS",
+    "Action",
+    "AgentReport",
+    "Intervention",
+    "Interventions",
+    "JobAnswer",
+    "JobPolicy",
+    "JobReference",
+    "JobReport",
+    "Priority",
+    "interventions_id",
+]
+
+INTERVENTION = "intervention"  # the kind of note; see `interventions_id`
+INTERVENTIONS_KEPT_NS = 7 * 86_400 * 10**9
+MAX_DECISIONS = 50  # for one job on one node; the newest are kept
+MAX_JOBS = 100  # in one request
+
+Priority = Literal["critical", "normal", "batch"]
+Action = Literal[
+    "limit", "release", "freeze", "thaw", "warn", "terminate", "kill", "cordon", "uncordon", "evict", "spare"
+]
+_Milliseconds = Annotated[int, Meta(ge=0, lt=10**14)]
+_Name = Annotated[str, Meta(pattern=r"^[A-Za-z0-9_@.+-]{0,253}\Z")]
+_Metrics = dict[
+    Annotated[str, Meta(pattern=r"^usage_[A-Za-z0-9_]{1,57}\Z")],
+    Annotated[str, Meta(pattern=r"^[0-9]{1,20}(\.[0-9]{1,9})?\Z")],
+]
+
+
+class Intervention(msgspec.Struct, frozen=True, omit_defaults=True):
+    """One decision. at: milliseconds since the Unix epoch. advised: it was only recorded, and not carried out."""
+
+    at: _Milliseconds
+    action: Action
+    reason: Annotated[str, Meta(max_length=300)]
+    advised: bool = False
+
+
+class Interventions(msgspec.Struct, frozen=True):
+    """The decisions about one job on one node, oldest first. job: its key, or "" for those about the node itself."""
+
+    job: str
+    node: str
+    decisions: tuple[Intervention, ...]
+
+
+def interventions_id(job: str, node: str, author: str) -> str:
+    """The ID of a note. Each author has its own, so that the agent and the controller never overwrite each other."""
+    return sha256(f"{job} {node} {author}".encode()).hexdigest()[:32]
+
+
+class JobReference(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What a node knows about the identity of a job.
+
+    id: NAME@ID of a script, the UID of a Pod, or the ID of a Slurm job. name: the Pod's name, or ARRAY_TASK for a task
+    of a Slurm array. namespace: the Pod's.
+    """
+
+    kind: Literal["script", "pod", "slurm"]
+    id: Annotated[str, Meta(pattern=r"^[A-Za-z0-9_@.-]{1,200}\Z")]
+    name: _Name = ""
+    namespace: _Name = ""
+
+
+class JobReport(msgspec.Struct, frozen=True, omit_defaults=True):
+    """key: from an earlier answer. seen: when the agent first saw the job. number: orders the summaries."""
+
+    reference: JobReference
+    key: Annotated[str, Meta(max_length=512)] = ""
+    seen: _Milliseconds = 0
+    number: _Milliseconds = 0
+    metrics: Annotated[_Metrics, Meta(max_length=32)] = {}
+    decisions: Annotated[tuple[Intervention, ...], Meta(max_length=MAX_DECISIONS)] = ()
+
+
+class AgentReport(msgspec.Struct, frozen=True, omit_defaults=True):
+    """One request of an agent. instance: the third part of its cluster's job keys, or "" for any."""
+
+    node: Annotated[str, Meta(pattern=NODE_NAME)]
+    instance: Annotated[str, Meta(max_length=256)] = ""
+    state: NodeReport | None = None
+    jobs: Annotated[tuple[JobReport, ...], Meta(max_length=MAX_JOBS)] = ()
+
+
+class JobPolicy(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The rules of a job's contract. cpu_percent: of one core. Zero and empty values mean that there is no limit."""
+
+    priority: Priority = "normal"
+    cpu_percent: int = 0
+    cores: tuple[int, ...] = ()
+    hang_seconds: float = 0
+
+
+class JobAnswer(msgspec.Struct, frozen=True, omit_defaults=True):
+    """key: "" if Finality does not know the job yet; nothing of its report was stored then."""
+
+    key: str = ""
+    policy: JobPolicy = JobPolicy()
+    has_ended: bool = False
