@@ -31,7 +31,7 @@ def rollout_notes(notes: Notes, now: int) -> RolloutNotes:
     """now: ns UTC."""
     policies = {
         tenant: {document["metadata"]["name"]: document for document in policy_documents(notes, tenant, now)}
-        for tenant in {policy.tenant for policy in policies_in(notes, now)}
+        for tenant in {owner for owner, _ in policies_in(notes, now)}
     }
     return RolloutNotes(notes.all(MEASUREMENT, Measurement, now), notes.all(CONSUMER, BundleConsumer, now), policies)
 

@@ -45,6 +45,7 @@ SUITES = {
     "kubernetes-actions": Suite(("tests/systems/kubernetes_actions",), ("executor", "sources/kubernetes")),
     "old-airflow": Suite(("tests/systems/old_airflow",), ("client/airflow.py",)),
     "registry": Suite(("tests/systems/registry",), ("topics",)),
+    "rollouts": Suite(("tests/systems/rollouts",), ("rollouts", "api/rollouts", "site/audit", "alerting/changes.py")),
     "schedules": Suite(("tests/systems/schedules",), ("site/schedules",)),
     "slurm": Suite(("tests/systems/slurm",), ("collectors", "sources/slurm", "executor/targets")),
     "stack": Suite(_STACK, ("lab/stack", "cli/stack.py")),
