@@ -211,6 +211,16 @@ _FOLLOWED = _level(
     {"when": _word("(?s:.*)", 1024), "sameLabels": _at_most(4, list_of(_word("[!-~]+", 128)))},
     {"sameLabels": []},
 )
+_AGENT = _level(
+    {},
+    {
+        "priorityClass": _one_of("critical", "normal", "batch"),
+        "cpuQuota": _word("[1-9][0-9]{0,5}%", 7),
+        "pinnedCores": _at_most(256, list_of(_between(0, 8191))),
+        "hangTimeout": _longer,
+    },
+    {"priorityClass": "normal"},
+)
 _SPEC = _level(
     {},
     {
@@ -220,6 +230,7 @@ _SPEC = _level(
         "evidenceWait": _longer,
         "objective": _level({"met": _word(r"[1-9][0-9]?(\.[0-9]{1,4})?%", 8)}, {"over": _longer}, {"over": "30d"}),
         "alerts": _ALERTS,
+        "agent": _AGENT,
         "expect": _EXPECT,
         "selector": _SELECTOR,
         "targetState": _TARGET,
@@ -344,7 +355,7 @@ def compiled(tree: Any, version: int = 3) -> Contract:
         raise BadJson("this version of the fold expects no runs")
     if "expect" in spec:
         check_schedule(spec, version)
-    if version < 3 and ("alerts" in spec or "series" in spec["selector"]):
+    if version < 3 and ("alerts" in spec or "agent" in spec or "series" in spec["selector"]):
         raise BadJson("this version of the fold does not know the field")
     check_terms(spec, len(canonical(document)), version)
     alerts = spec.get("alerts", {})
@@ -352,6 +363,8 @@ def compiled(tree: Any, version: int = 3) -> Contract:
         raise BadJson("the reminders are too frequent")
     if not all(route["receivers"] for route in alerts.get("routes", [])):
         raise BadJson("a route has no receiver")
+    if spec.get("agent", {}).get("pinnedCores") == []:
+        raise BadJson("the list of cores is empty")
     if document["metadata"]["name"] == "default":
         raise BadJson("the name is taken")
     predicates = {row["name"]: compile_predicate(row["cel"]) for row in spec["predicates"]}
