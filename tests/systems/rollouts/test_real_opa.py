@@ -35,7 +35,6 @@ def opa():
     return home / "opa"
 
 
-@pytest.mark.timeout(1_500)
 @pytest.mark.parametrize(
     ("algorithm", "key_options"), [("ES256", ("EC", "-pkeyopt", "ec_paramgen_curve:P-256")), ("RS256", ("RSA",))]
 )
