@@ -21,10 +21,12 @@ from finality.cli.site_option import chosen_site
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.errors import DependencyError, FinalityError, UsageError
 from finality.core.plurals import counted
+from finality.placement.admission import impossibility_of
 from finality.runtime.notes import note
 from finality.site.await_command import await_command
 from finality.site.contracts import (
     Applied,
+    FileContract,
     applied_contracts,
     apply_contract,
     differences,
@@ -62,11 +64,12 @@ Wait = Annotated[
 def check(ctx: typer.Context, files: Files, as_json: AsJson = False) -> None:
     """Validate contract files and show the next runs of their schedules.
 
-    Exits with 2 if there is an error; warnings alone do not fail.
+    Exits with 2 if there is an error; warnings alone do not fail. With the extra 'placement', a contract that no run
+    could satisfy is an error.
 
     Example: finality contracts check nightly.yaml
     """
-    checked = read_all(files, tenants_of(ctx))
+    checked = [_solved(found) for found in read_all(files, tenants_of(ctx))]
     if as_json:
         show_json({"files": [_row(*found) for found in checked]})
     else:
@@ -79,6 +82,13 @@ def check(ctx: typer.Context, files: Files, as_json: AsJson = False) -> None:
                     typer.echo(f"  {line}")
     if any(found.contract is None for found in checked):
         raise typer.Exit(2)
+
+
+def _solved(found: FileContract) -> FileContract:
+    if found.contract is None or (fault := impossibility_of(found.contract)) is None:
+        return found
+    fault = msgspec.structs.replace(fault, where=str(found.path), line=1)
+    return FileContract(found.path, found.contract if fault.warning else None, [*found.faults, fault])
 
 
 def _row(path: Path, contract: Contract | None, faults: list[Fault]) -> dict[str, Any]:

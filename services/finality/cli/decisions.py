@@ -1,45 +1,59 @@
-"""`finality decisions`: why fleets have their sizes."""
+"""`finality decisions`: why fleets have their sizes, and why jobs run where they do."""
 
 from __future__ import annotations
 
 import time
 from typing import Annotated
 
+import msgspec
 import typer
 
 from finality.cli.context import context_of
 from finality.cli.output import plain, show_json
+from finality.cli.placements import show_placement
 from finality.clock import show_moment
+from finality.core.errors import DependencyError, UsageError
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import read_notes
+from finality.placement.documents import Placement
+from finality.placement.history import SEARCHED, recent_placements
+from finality.runtime.notes import note
 from finality.site.promises.decisions import Decision, decisions_in
 
 __all__ = ["app"]
 
-app = typer.Typer(no_args_is_help=True, help="Explain the autoscaling decisions for fleets.")
+app = typer.Typer(no_args_is_help=True, help="Explain scaling and placement decisions.")
 
 
 @app.callback()
 def _group() -> None:
-    """Explain the autoscaling decisions for fleets."""
+    """Explain scaling and placement decisions."""
 
 
 @app.command("show")
 def show(
     ctx: typer.Context,
-    fleet: Annotated[str, typer.Argument(help="SITE/FLEET. Default: all fleets.")] = "",
+    fleet: Annotated[str, typer.Argument(help="SITE/FLEET. Default: all fleets, and all placements.")] = "",
+    job: Annotated[str, typer.Option(help="Only placements of this job key, claim ID or NAMESPACE/POD.")] = "",
+    tenant: Annotated[str, typer.Option(help="Only placements of this tenant.")] = "",
     limit: Annotated[int, typer.Option(help="Maximum number to show, newest first.", min=1)] = 10,
     as_json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Show the scaling decisions of the last seven days, with their inputs, rules and results.
+    """Show the scaling and placement decisions of the last seven days, with their inputs, rules and results.
 
     Example: finality decisions show primary/etl
     """
+    if fleet and (job or tenant):
+        raise UsageError("--job and --tenant select placements; leave out either them or the fleet")
     context = context_of(ctx)
     clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
-    notes, _ = read_notes(clusters, Names.of(context.namespace))
-    found = decisions_in(notes, time.time_ns(), fleet)[:limit]
+    names = Names.of(context.namespace)
+    notes, away = read_notes(clusters, names)
+    found = [] if job or tenant else decisions_in(notes, time.time_ns(), fleet)[:limit]
+    is_placed = (context.placement.enabled or job or tenant) and not fleet
+    reached = {name: kafka for name, kafka in clusters.items() if is_placed and name not in away}
+    placements = _placements(reached, names, job, tenant, limit)
     if as_json:
         rows = [
             {
@@ -50,12 +64,27 @@ def show(
             }
             for name, at, row in found
         ]
-        show_json({"decisions": rows})
+        show_json({"decisions": rows} | ({"placements": msgspec.to_builtins(placements)} if is_placed else {}))
         return
     for name, at, row in found:
-        plain(_picture(name, at, row))
-    if not found:
-        plain("no decision was made in the last seven days")
+        typer.echo("\n".join(map(plain, _picture(name, at, row).split("\n"))))
+    for placement in placements:
+        show_placement(placement)
+    if (job or tenant) and not placements:
+        typer.echo(f"none of the latest {SEARCHED:,} placements matches; try 'finality jobs explain'")
+    elif not found and not placements:
+        typer.echo("no decision was made in the last seven days")
+
+
+def _placements(sites: dict[str, KafkaSettings], names: Names, job: str, tenant: str, limit: int) -> list[Placement]:
+    found: list[Placement] = []
+    for site, kafka in sites.items():
+        try:
+            found += recent_placements(kafka, names, SEARCHED if job or tenant else min(limit, SEARCHED))
+        except DependencyError as error:
+            note(f"the placements of site {site} are missing: {error}")
+    found = [row for row in found if tenant in ("", row.tenant) and job in ("", row.job, row.id, row.name)]
+    return sorted(found, key=lambda row: row.at, reverse=True)[:limit]
 
 
 def _picture(name: str, at: int, row: Decision) -> str:

@@ -1,4 +1,4 @@
-"""`finality diff` and `finality apply`: keep a site equal to a folder of contracts and Sources."""
+"""`finality diff` and `finality apply`: keep a site equal to a folder of contracts, Sources and policies."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from finality.site.open_site import OpenSite
 
 __all__ = ["apply", "diff"]
 
-_Paths = Annotated[list[Path], typer.Option("--file", "-f", help="A folder or a file with contracts and Sources.")]
+_Paths = Annotated[list[Path], typer.Option("--file", "-f", help="A folder or file of contracts, Sources, policies.")]
 _Prune = Annotated[bool, typer.Option("--prune", help="Also remove what these tenants have, but the files do not.")]
 _Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 _SIGNS = {"new": "+", "changed": "~", "removed": "-"}
@@ -56,7 +56,7 @@ def apply(
     ] = 30,
     as_json: _Json = False,
 ) -> None:
-    """Apply the contracts and Sources in a folder. Changes nothing unless all of them are valid.
+    """Apply the contracts, Sources and policies in a folder. Changes nothing unless all of them are valid.
 
     Example: finality apply -f finality/ --prune
     """
@@ -76,7 +76,7 @@ def _plan(ctx: typer.Context, paths: list[Path], prune: bool) -> tuple[OpenSite,
     _reject(documents.errors)
     site = chosen_site(ctx, "")
     notes, _ = read_notes({site.name: site.kafka}, Names.of(site.context.namespace))
-    plan = Plan(site, documents, prune, owners_in(notes))
+    plan = Plan(site, documents, prune, owners_in(notes), notes)
     _reject(plan.errors)
     plan.warnings += documents.warnings
     return site, plan

@@ -1,1 +1,1 @@
-"""Internal. Compares a folder of contracts and Sources with a site, and makes the site match it."""
+"""Internal. Compares a folder of contracts, Sources and policies with a site, and makes the site match it."""

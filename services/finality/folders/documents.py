@@ -1,15 +1,16 @@
-"""Internal. Reads the contracts and Sources of files and folders."""
+"""Internal. Reads the contracts, Sources and policies of files and folders."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.resource_form import TenantOf
 from finality.core.errors import UsageError
-from finality.site.contracts import read_all
+from finality.placement.policy import Policy, load_policies
+from finality.site.contracts import _text_of, read_all
 from finality.sources.declared.document import SourceDocument, SourceError, read_source_documents
 
 __all__ = ["Documents", "read_documents"]
@@ -25,6 +26,7 @@ class Documents(NamedTuple):
     sources: dict[tuple[str, str], SourceDocument]
     errors: list[str]
     warnings: list[str]
+    policies: Mapping[tuple[str, str], Policy] = {}
 
 
 def read_documents(paths: Sequence[Path], tenant_of: TenantOf = str) -> Documents:
@@ -46,7 +48,23 @@ def read_documents(paths: Sequence[Path], tenant_of: TenantOf = str) -> Document
             (found.warnings if fault.warning else found.errors).append(fault.render())
         if row.contract is not None:
             found.contracts[row.contract.tenant, row.contract.name] = row.contract
-    found.errors[:] = dict.fromkeys(found.errors)  # Both readers report a file that is not YAML.
+    policies = _policies_in(files, tenant_of, found.errors)
+    found.errors[:] = dict.fromkeys(found.errors)  # All readers report a file that is not YAML.
+    return found._replace(policies=policies)
+
+
+def _policies_in(files: Sequence[Path], tenant_of: TenantOf, errors: list[str]) -> dict[tuple[str, str], Policy]:
+    found: dict[tuple[str, str], Policy] = {}
+    places: dict[tuple[str, str], Path] = {}
+    for file in files:
+        if isinstance(text := _text_of(file), str) and "Policy" in text:
+            policies, faults = load_policies(text, str(file), tenant_of)
+            errors += [fault.render() for fault in faults]
+            for policy in policies:
+                if policy.key in found:
+                    name = "/".join(policy.key)
+                    errors.append(f"{file}: policy {name} is also defined in {places[policy.key]}; rename one")
+                found[policy.key], places[policy.key] = policy, file
     return found
 
 

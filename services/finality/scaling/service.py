@@ -30,6 +30,7 @@ from finality.runtime.kept_answers import KeptAnswer
 from finality.runtime.service_log import SERVICE_LOG
 from finality.scaling.governor import Governor, Seen
 from finality.scaling.memory import FleetMemory
+from finality.scaling.pools import Pools
 from finality.scaling.view import limits_of, seen_by
 from finality.settings import Context
 from finality.site.promises.decisions import Decision, FleetState
@@ -145,8 +146,10 @@ class ScalingService:
             counted = workers.there()
             known = size if size is not None else counted if counted is not None else options.least
             self._fleets[name] = _Fleet(options, workers, Governor(limits_of(options), known))
-            if not options.advise:
-                workers.keep(self._fleets[name].governor.size)
+        self._pools = Pools(context.placement, context.fleets, {n: row.governor for n, row in self._fleets.items()})
+        for name, fleet in self._fleets.items():
+            if not fleet.options.advise:
+                fleet.workers.keep(self._pools.sizes[name])
 
     def answers(self, server: Server) -> None:
         """From now on this one tells the sizes, and ends with the service."""
@@ -175,7 +178,7 @@ class ScalingService:
         """Numbers for whoever watches."""
         found = [Figure("finality_streams", 0), *self._index.figures()]
         for name, fleet in self._fleets.items():
-            found.append(Figure("finality_fleet_workers", fleet.governor.size, (name,)))
+            found.append(Figure("finality_fleet_workers", self._pools.sizes[name], (name,)))
             found.append(Figure("finality_fleet_blind", float(fleet.governor.is_blind), (name,)))
             if fleet.governor.percent is not None:
                 found.append(Figure("finality_fleet_met_ratio", fleet.governor.percent / 100, (name,)))
@@ -217,27 +220,31 @@ class ScalingService:
 
     def _decide(self, trouble: str | None) -> None:
         now = self._clock.monotonic_ns() / 1e9
-        for name, fleet in self._fleets.items():
-            seen = self._seen(fleet) if trouble == "" else None
-            decision = fleet.governor.step(now, seen)
+        asked = {n: row.governor.step(now, self._seen(n) if trouble == "" else None) for n, row in self._fleets.items()}
+        for name, decision in self._pools.apply(now, asked).items():
+            fleet, size = self._fleets[name], self._pools.sizes[name]
             if decision is not None:
                 decision = msgspec.structs.replace(decision, advised=fleet.options.advise)
                 if self._memory.keep(name, decision):
                     self._say(name, decision)
             if not fleet.options.advise:
-                fleet.workers.keep(fleet.governor.size)
+                fleet.workers.keep(size)
             at = self._clock.wall_ns() // 10**6
-            state = FleetState(fleet.governor.size, fleet.governor.mode.value, at, fleet.options.advise)
+            state = FleetState(size, fleet.governor.mode.value, at, fleet.options.advise)
             self._memory.stands(name, state)
         if trouble:
             SERVICE_LOG.begins("sizes_stay", f"fleet sizes are frozen: {trouble}", calm_s=_CALM_S)
 
-    def _seen(self, fleet: _Fleet) -> Seen | None:
+    def _seen(self, name: str) -> Seen | None:
+        fleet = self._fleets[name]
         try:
             seen = seen_by(fleet.options, self._index.jobs, self._second, self._unread[fleet.options.service])
         except FinalityError:  # the index is busy
             return None
-        return seen._replace(there=fleet.workers.there(), late_s=self._delay.s if self._is_ticking else 0.0)
+        there = fleet.workers.there()
+        if there is None and self._pools.sizes[name] < fleet.governor.size:
+            there = self._pools.sizes[name]
+        return seen._replace(there=there, late_s=self._delay.s if self._is_ticking else 0.0)
 
     @property
     def _is_ticking(self) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Mapping
 from decimal import Decimal
 from math import ceil
 from typing import Annotated, Literal
@@ -12,6 +12,7 @@ import msgspec
 
 from finality.core.contracts.quantity import parse_duration
 from finality.core.errors import UsageError
+from finality.options import FleetOptions
 
 __all__ = [
     "ClusterOptions",
@@ -93,6 +94,7 @@ class PlacementOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     enabled: bool = False
     advise: bool = False
+    listen: str = "127.0.0.1:8092"
     url: str = "http://127.0.0.1:8092"
     cert_file: str = ""
     key_file: str = ""
@@ -111,8 +113,8 @@ class PlacementOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return parse_duration(getattr(self, name)) / 1e9
 
 
-def check_placement(options: PlacementOptions, path: str, fleets: Collection[str]) -> None:
-    """Raise `UsageError` for the first invalid setting. fleets: the names of the configured fleets."""
+def check_placement(options: PlacementOptions, path: str, fleets: Mapping[str, FleetOptions]) -> None:
+    """Raise `UsageError` for the first invalid setting."""
     place = f"{path}: placement"
     for name, (least, most) in _DURATIONS.items():
         try:
@@ -142,3 +144,6 @@ def check_placement(options: PlacementOptions, path: str, fleets: Collection[str
     for fleet in pooled:
         if fleet not in fleets or pooled.count(fleet) > 1:
             raise UsageError(f"{place}.pools: {fleet!r} must name a table [fleets.NAME], and may be in one pool only")
+    for name, pool in options.pools.items():
+        if len({bool(fleets[fleet].command) for fleet in pool.fleets}) > 1:
+            raise UsageError(f"{place}.pools.{name} mixes local fleets with fleets for KEDA; use one kind in a pool")

@@ -85,7 +85,7 @@ def read_all(paths: Sequence[Path], tenant_of: TenantOf = str, may_be_empty: boo
         if isinstance(text, Fault):
             found.append(FileContract(path, None, [text]))
             continue
-        for contract, faults in load_contracts(text, str(path), skip_kind="Source", tenant_of=tenant_of):
+        for contract, faults in load_contracts(text, str(path), skip_kind="Source Policy", tenant_of=tenant_of):
             if contract is not None:
                 faults = [*faults, *_misspelt(contract, text, path), *_placed(faults_alone(contract), text, path)]
                 name = (contract.tenant, contract.name)
@@ -100,7 +100,10 @@ def read_all(paths: Sequence[Path], tenant_of: TenantOf = str, may_be_empty: boo
             is_sound = all(fault.warning for fault in faults)
             found.append(FileContract(path, contract if is_sound else None, faults))
     if paths and not found and not may_be_empty:
-        raise UsageError(f"{paths[0]} has only Source documents; use it with --mapping or 'finality sources apply'")
+        raise UsageError(
+            f"{paths[0]} has only Source documents or policies; use it with --mapping, 'finality sources apply' or "
+            "'finality apply'"
+        )
     return found
 
 

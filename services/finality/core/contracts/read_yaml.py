@@ -85,7 +85,7 @@ def load_contracts(
 ) -> list[ReadContract]:
     """The contracts in a YAML text of one or several documents; at least one row. Arguments as for `load_contract`.
 
-    skip_kind: documents of this kind are left out, so there may be no row.
+    skip_kind: documents of these kinds, separated by spaces, are left out, so there may be no row.
     """
     return _read(text, where, parser, tenant_of, single=False, skip_kind=skip_kind)
 
@@ -124,7 +124,7 @@ def _read(
             if single and len(parts) > 1:
                 raise reader.refusal(reader.first_line, "is a list of several resources", "use a file for each one")
             for part in parts:
-                if skip_kind and isinstance(part.tree, dict) and part.tree.get("kind") == skip_kind:
+                if skip_kind and isinstance(part.tree, dict) and part.tree.get("kind") in skip_kind.split():
                     has_skipped = True
                 elif tree is not None or not (found or has_skipped):  # behind the last '---' there may be nothing
                     found.append(_compiled(part, reader, where))

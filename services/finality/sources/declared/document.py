@@ -105,7 +105,7 @@ def load_source_documents(text: str, where: str, tenant_of: TenantOf = str) -> l
         while reader.begin():
             tree = reader.document()
             for part in () if tree is None else reader.parts(tree, tenant_of):
-                if type(part.tree) is dict and part.tree.get("kind") == "StatefulJob":
+                if type(part.tree) is dict and part.tree.get("kind") in ("StatefulJob", "Policy"):
                     continue
                 document, own = _checked(part.tree)
                 if document is not None and found.setdefault(document.metadata, document) is not document:

@@ -1,0 +1,24 @@
+"""Internal. The factory for the component that advises schedulers on where to run jobs."""
+
+from __future__ import annotations
+
+from finality.components.launch import Launch
+from finality.core.errors import UsageError
+from finality.placer.service import PlacerService, logins_of
+from finality.runtime.run_loop import Loop
+from finality.runtime.telemetry.serve_pages import address_of
+from finality.settings import Context
+
+__all__ = ["build", "check"]
+
+
+def check(context: Context) -> None:
+    """Raise `UsageError` if the component is not enabled, or has no usable login for a cluster."""
+    if not context.placement.enabled:
+        raise UsageError(f"{context.path} does not enable this component; add [placement] with enabled = true")
+    logins_of(context)
+
+
+def build(launch: Launch) -> Loop:
+    """The component. It waits while another site is active."""
+    return PlacerService(launch.shared, address_of(launch.listen or launch.shared.context.placement.listen, "--listen"))

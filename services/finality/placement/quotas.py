@@ -1,0 +1,105 @@
+"""Internal. Divides a capacity among tenants by SLA class and risk. A quota is kept as a share of the capacity."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from finality.settings.placement_table import SlaClass
+
+__all__ = ["Move", "Quotas", "divide"]
+
+_BASES: dict[SlaClass, float] = {"gold": 1.5, "silver": 1.0, "bronze": 0.7}
+_LEAST_RISK = 0.1
+_HOT, _HOT_SAMPLES = 0.9, 3
+_FRAGMENTED = 0.25
+_CAP, _CAP_TO_BRONZE = 0.15, 0.08  # of the giver's quota, in one rebalancing
+_SMALLEST_MOVE = 1e-6
+
+
+class Move(NamedTuple):
+    """A share of the whole capacity that one rebalancing moved."""
+
+    giver: str
+    taker: str
+    share: float
+    cause: str
+
+
+class Quotas:
+    """classes, shares: by tenant; the shares add up to 1. met: each tenant's share of met contracts, where known."""
+
+    def __init__(self, classes: Mapping[str, SlaClass]) -> None:
+        self.classes = dict(classes)
+        self.met: Mapping[str, float] = {}
+        self.shares = self.targets()
+        self._samples: dict[str, deque[tuple[bool, float | None]]] = {}
+
+    def risk(self, tenant: str) -> float:
+        """The risk of missing the objective."""
+        return max(_LEAST_RISK, 1 - self.met.get(tenant, 1.0))
+
+    def weight(self, tenant: str) -> float:
+        """The base of the tenant's class, raised by its risk."""
+        return _BASES[self.classes[tenant]] * (1 + 0.5 * self.risk(tenant))
+
+    def targets(self) -> dict[str, float]:
+        """The shares that the current weights call for."""
+        total = sum(map(self.weight, self.classes))
+        return {tenant: self.weight(tenant) / total for tenant in self.classes}
+
+    def join(self, tenant: str) -> None:
+        """Add a Bronze tenant. All others give up the same part of their quotas."""
+        self.classes[tenant] = "bronze"
+        share = self.targets()[tenant]
+        self.shares = {name: own * (1 - share) for name, own in self.shares.items()} | {tenant: share}
+
+    def leave(self, tenant: str) -> None:
+        """Remove a tenant, and divide its quota in proportion to the others."""
+        del self.classes[tenant]
+        self._samples.pop(tenant, None)
+        rest = 1 - self.shares.pop(tenant)
+        self.shares = {name: own / rest for name, own in self.shares.items()}
+
+    def sample(
+        self, capacity: float, use: Mapping[str, float], met: Mapping[str, float], fragmentation: float = 0.0
+    ) -> list[Move]:
+        """Take one sample, and rebalance if it calls for that."""
+        self.met, cause = met, ""
+        for tenant, share in self.shares.items():
+            samples = self._samples.setdefault(tenant, deque(maxlen=_HOT_SAMPLES))
+            samples.append((use.get(tenant, 0) > _HOT * share * capacity, met.get(tenant)))
+            first, last = samples[0][1], samples[-1][1]
+            is_falling = first is not None and last is not None and last < first
+            if len(samples) == _HOT_SAMPLES and is_falling and all(is_hot for is_hot, _ in samples):
+                cause = "sustained load"
+                samples.clear()
+        cause = cause or ("fragmentation" if fragmentation > _FRAGMENTED else "")
+        return self._rebalance(cause) if cause else []
+
+    def _rebalance(self, cause: str) -> list[Move]:
+        """Move toward the targets, within the caps. The tenant that is furthest below its target is served first."""
+        gaps = {tenant: target - self.shares[tenant] for tenant, target in self.targets().items()}
+        moves = []
+        for giver in sorted(gaps, key=gaps.__getitem__):
+            left, left_to_bronze = _CAP * self.shares[giver], _CAP_TO_BRONZE * self.shares[giver]
+            for taker in sorted(gaps, key=gaps.__getitem__, reverse=True):
+                is_bronze = self.classes[taker] == "bronze"
+                share = min(-gaps[giver], gaps[taker], left, left_to_bronze if is_bronze else left)
+                if share > _SMALLEST_MOVE:
+                    left, left_to_bronze = left - share, left_to_bronze - share * is_bronze
+                    for tenant, change in ((giver, -share), (taker, share)):
+                        self.shares[tenant] += change
+                        gaps[tenant] -= change
+                    moves.append(Move(giver, taker, share, cause))
+        return moves
+
+
+def divide(total: int, wanted: Mapping[str, int], shares: Mapping[str, float]) -> dict[str, int]:
+    """Divide whole units in proportion to the shares, and lend what is not wanted. Each name gets one unit first."""
+    given = dict.fromkeys(wanted, 0)
+    for _ in range(min(total, sum(wanted.values()))):
+        short = (name for name in given if given[name] < wanted[name])
+        given[min(short, key=lambda name: (given[name] > 0, (given[name] + 0.5) / shares[name]))] += 1
+    return given
