@@ -31,6 +31,11 @@ setup: # makes the topics at each installation and upgrade; changes nothing wher
   enabled: true
   partitions: 8 # fixed for ever
 
+checkBuild: # stops an upgrade to an image that computes other results than the voters (docs/ROLLOUTS.md)
+  enabled: false
+  entries: 100000 # of each partition
+  resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 2Gi}}
+
 # The small setup: one pod runs `finality serve` instead of the workloads below. The site must have one voter. The pod
 # changes role after a failover, so `standby` and `copyFrom` are not needed. The dashboard is at the Service RELEASE-api.
 # `validator.enabled` and `scaler.enabled` add their gRPC Services, and `executor.enabled` mounts the action files.

@@ -32,6 +32,10 @@ redis: {url: ""}
 serve:
   enabled: false
   resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
+checkBuild:
+  enabled: false
+  entries: 100000
+  resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 2Gi}}
 index: {persistent: false, size: 2Gi, storageClass: ""}
 kubernetes:
   enabled: auto
