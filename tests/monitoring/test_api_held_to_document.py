@@ -31,6 +31,10 @@ not_a_server_error.expected-statuses = ["2xx", "3xx", "4xx", "503"]
 [[operations]]  # These have rules that a schema cannot state, such as the length of a report's period.
 include-path-regex = "^/api/v1/(contracts|events/.source|jobs/.key./rerun$|lineage|ping|report|script-runs|silences)"
 checks.positive_data_acceptance.enabled = false
+
+[[operations]]  # A policy must also be satisfiable, and stay within its tenant.
+include-path-regex = "^/v1/policy"
+checks.positive_data_acceptance.enabled = false
 """
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from finality.alerting.listing import Listing
+from finality.api.placement.noted import NotedPlacement
 from finality.core.notes import Notes
 from finality.rollouts.status import RolloutNotes, rollout_notes
 from finality.site.promises.acknowledgements import Acknowledgement, acknowledgements_in
@@ -35,6 +36,7 @@ class Noted:
         self.fleets: Mapping[str, FleetState] = {}
         self.decisions: Sequence[tuple[str, int, Decision]] = ()
         self.sources = Catalog((), ())
+        self.placement = NotedPlacement()
         self.rollouts = RolloutNotes()
         self._seen = (0, 0)
         self._seen_sources = 0
@@ -42,6 +44,7 @@ class Noted:
     def take(self, notes: Notes, now: int) -> None:
         """To be called whenever the notes have changed. now: ns UTC."""
         self.listing.take(notes, now)
+        self.placement.take(notes, now)
         self.acknowledgements = acknowledgements_in(notes, now)
         self.timetables = decided_in(notes, now)
         if notes.changes_of(KIND) != self._seen_sources:

@@ -23,6 +23,7 @@ from finality.api.http.limits import VERIFY_S
 from finality.api.http.path_prefix import BelowPrefix
 from finality.api.http.serve import Server
 from finality.api.noted import Noted
+from finality.api.placement.link import PlacerLink
 from finality.api.verify_beside import VerifyBeside
 from finality.api.visitor import Access
 from finality.core.contracts.contract import Contract, Fault
@@ -113,6 +114,7 @@ class ApiService:
             noted=options.noted,
             ticks=self._ticks,
             fleets=context.fleets,
+            placer=PlacerLink(context, site) if context.placement.enabled else None,
             rules=RuleSettings(context.redact, context.sources),
             rerun=lambda command: rerun_job(self._index.opened(), command, _RERUN_S),
             say=options.say,

@@ -7,6 +7,8 @@ from typing import Literal
 
 import msgspec
 
+from finality.placement.documents import Placement
+
 __all__ = [
     "Cause",
     "CauseReport",
@@ -159,3 +161,4 @@ class Explanation(msgspec.Struct, kw_only=True):
     threshold_s: float
     usual_runs: int
     unknown: list[str]
+    placements: list[Placement] = []

@@ -13,12 +13,14 @@ from finality.causes.graph import explain as graph_of
 from finality.causes.timing import span_text
 from finality.cli.cause_options import AsJson, Contracts, Files, Offline, Site, Source, Threshold, threshold_of
 from finality.cli.output import plain, show_json, show_table
+from finality.cli.placements import show_placement
 from finality.cli.site_index import Api, TokenFile, client_of, site_index
 from finality.cli.site_option import chosen_site
 from finality.cli.source_documents import MappingFile
 from finality.cli.sources import Zone
 from finality.core.errors import UsageError
 from finality.core.job_key import is_job_key
+from finality.placement.history import placements_of
 from finality.site.jobs import history_of
 from finality.site.open_site import OpenSite
 
@@ -66,7 +68,10 @@ def _at_site(site: OpenSite, key: str, threshold: int) -> Explanation:
         row = jobs.job(key)
         if row is None:
             raise UsageError(f"job {key} is not in the certified log; run 'finality jobs list' to list the jobs")
-        return graph_of(jobs, row, [one.entry for one in history_of(site, key, [row.partition])[1]], threshold)
+        found = graph_of(jobs, row, [one.entry for one in history_of(site, key, [row.partition])[1]], threshold)
+        if site.context.placement.enabled:
+            found.placements = placements_of(site.kafka, site.names, key, row.said.began)
+        return found
 
 
 def _show(found: Explanation) -> None:
@@ -94,6 +99,10 @@ def _show(found: Explanation) -> None:
         typer.echo(plain(f"  {gap.text}{took}: {verdict}" + (f" ({gap.evidence})" if gap.evidence else "")))
     for line in found.unknown:
         typer.echo(line)
+    if found.placements:
+        typer.echo("\nPlacement:")
+    for placement in reversed(found.placements):
+        show_placement(placement)
 
 
 def _bar(stretch: Stretch, times: dict[int, float]) -> str:

@@ -70,6 +70,10 @@ def _has_kubernetes(context: Context) -> bool:
     return context.kubernetes.enabled
 
 
+def _has_placement(context: Context) -> bool:
+    return context.placement.enabled
+
+
 def _has_collectors(context: Context) -> bool:
     return bool(context.collectors)
 
@@ -99,6 +103,7 @@ COMPONENTS: Mapping[str, Component] = {
     "collector": Component(
         "collector:build", ("collector",), "collector:check", is_served=_has_collectors, has_generation=False
     ),
+    "placer": Component("placer:build", ("placer",), "placer:check", is_served=_has_placement, has_generation=False),
     "scaler": Component(
         "scaling:build_scaler", ("scaler",), "scaling:check_scaler", 8091, _has_keda_fleet, has_generation=False
     ),

@@ -223,6 +223,21 @@ FIGURES: Mapping[str, Meaning] = {
     "finality_plugin_value": Meaning("gauge", "A number that a plugin reports itself", ("plugin", "name")),
     "finality_watchdog_stuck": Meaning("gauge", "1 while a step of a component is overdue", ("component",)),
     "finality_watchdog_interrupts_total": Meaning("counter", "Steps that the watchdog interrupted", ("component",)),
+    # placer
+    "finality_placer_ready": Meaning("gauge", "0 while the placer of the active site cannot grant every claim"),
+    "finality_placer_claims": Meaning("gauge", "Current claims"),
+    "finality_placer_decisions_total": Meaning(
+        "counter", "Placement decisions; unbound counts Pods that were left to the scheduler to bind", ("result",)
+    ),
+    "finality_placer_decision_seconds": Meaning("histogram", "Time to filter and score the nodes for one request"),
+    "finality_placer_binding_seconds": Meaning("histogram", "Time from a decision to the binding or the stored claim"),
+    "finality_placer_fragmentation_ratio": Meaning("gauge", "Share of the free CPU where a typical request cannot fit"),
+    "finality_placer_rebalancings_total": Meaning("counter", "Rebalancings that moved quota between tenants"),
+    "finality_placer_tenant_quota_cores": Meaning("gauge", "A tenant's quota", ("tenant", "sla")),
+    "finality_placer_tenant_used_cores": Meaning("gauge", "CPU that is committed for a tenant", ("tenant", "sla")),
+    "finality_placer_tenant_waiting_cores": Meaning("gauge", "CPU for which a tenant is waiting", ("tenant", "sla")),
+    "finality_placer_zone_capacity_cores": Meaning("gauge", "CPU that a zone can commit", ("cluster", "zone")),
+    "finality_placer_zone_used_cores": Meaning("gauge", "CPU that is committed in a zone", ("cluster", "zone")),
     # archive
     "finality_archive_age_seconds": Meaning(
         "gauge", "Time since the archive last held everything that the active site had"

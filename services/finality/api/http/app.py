@@ -25,6 +25,8 @@ from finality.api.http.limits import BODY
 from finality.api.http.problems import HANDLERS
 from finality.api.http.visitors import doorkeeper
 from finality.api.http.ways_in import SCHEMES, VISITORS
+from finality.api.placement.policy_routes import PolicyAsked, policy_routes
+from finality.api.placement.routes import placement_routes
 from finality.api.rollouts.opa_routes import opa_routes
 from finality.api.rollouts.routes import rollout_routes
 from finality.api.routes.actions import approval_routes, rerun_routes
@@ -44,6 +46,8 @@ from finality.api.routes.sites import site_routes
 from finality.api.routes.streams import stream_routes
 from finality.api.routes.summary import summary_routes
 from finality.api.visitor import Access
+from finality.placement.claims import ClaimAsked
+from finality.placement.policy import PolicyConstraints, PreemptibleFallback, TopologyAware
 
 __all__ = ["ROOT", "build_app"]
 
@@ -55,10 +59,11 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = (), prefix: st
     about_jobs = (series_routes, jobs_routes, job_routes, export_routes, stream_routes, summary_routes)
     parts = (*about_jobs, site_routes, drill_routes, contract_routes, expected_routes, scaling_routes)
     further = (rerun_routes, approval_routes, cause_routes, objective_routes, forecast_routes)
-    changes = (rollout_routes, opa_routes)
+    changes = (placement_routes, rollout_routes, opa_routes)
     handlers = [handler for part in (*parts, *further, *changes) for handler in part(given)]
+    policies = Router("/v1", route_handlers=policy_routes(given), guards=[doorkeeper(access)])
     app = KeyPaths(
-        [Router(ROOT, route_handlers=handlers, guards=[doorkeeper(access)]), *page_routes(prefix), *more],
+        [Router(ROOT, route_handlers=handlers, guards=[doorkeeper(access)]), policies, *page_routes(prefix), *more],
         exception_handlers=HANDLERS,
         on_startup=[given.changes.attach],
         openapi_config=OpenAPIConfig(
@@ -80,7 +85,17 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = (), prefix: st
     document_formats(app, ROOT)
     schemas = app.openapi_schema.components.schemas
     # Litestar leaves out that these forbid unknown members.
-    for kind in (AcknowledgementAsked, ApprovalAsked, ContractText, RehearsalAsked, RerunAsked, SignIn, SilenceAsked):
+    placing = (ClaimAsked, PolicyAsked, PolicyConstraints, PreemptibleFallback, TopologyAware)
+    for kind in (
+        *placing,
+        AcknowledgementAsked,
+        ApprovalAsked,
+        ContractText,
+        RehearsalAsked,
+        RerunAsked,
+        SignIn,
+        SilenceAsked,
+    ):
         if kind.__name__ in schemas:
             schemas[kind.__name__].additional_properties = False
     return app

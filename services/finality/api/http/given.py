@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from finality.api.http.live import Changes
 from finality.api.noted import Noted
+from finality.api.placement.link import PlacerLink
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.errors import UsageError
 from finality.core.log.commands import CommandRecord
@@ -66,3 +67,4 @@ class Given(NamedTuple):
     standing: Callable[[], Standing] = Ledger().standing
     change_rollout: Callable[[Build], None] = read_only
     bundle_key_file: str = ""
+    placer: PlacerLink | None = None  # if placement is enabled

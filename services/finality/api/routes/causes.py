@@ -77,6 +77,10 @@ def cause_routes(given: Given) -> Sequence[HTTPRouteHandler]:
             history, trouble = [], f"Earlier attempts and actions are not shown: {error}"
         found = explain(given.jobs, row, history, drift_threshold_ms * 10**6)
         found.unknown += [trouble] if trouble else []
+        try:
+            found.placements = given.placer.placements(job, row.said.began) if given.placer and not trouble else []
+        except DependencyError:
+            found.unknown.append("The placement is not shown, because Kafka did not answer.")
         return found
 
     return [list_causes, explanation]
