@@ -11,6 +11,7 @@ import typer
 from finality.cli.context import context_of
 from finality.cli.namespaces import tenants_of
 from finality.cli.output import plain, show_json, show_table
+from finality.core.contracts.write_yaml import write_yaml
 from finality.core.errors import UsageError
 from finality.core.plurals import counted
 from finality.runtime.notes import note
@@ -83,7 +84,6 @@ def show(
 
     Example: finality sources show payments
     """
-    import yaml
 
     from finality.topics.apply import read_catalog
 
@@ -99,7 +99,7 @@ def show(
             for row in rows:
                 typer.echo(f"# {row.title}, version {row.version.number}: {_summary(row.version)}")
             if rows[-1].version.document is not None:
-                typer.echo(yaml.safe_dump(rows[-1].version.document, explicit_start=True, sort_keys=False), nl=False)
+                typer.echo("---\n" + write_yaml(rows[-1].version.document), nl=False)
     elif versions:
         table = [(f"{row.tenant}/{row.name}", row.number, _time(row), _topics(row)) for row in versions]
         show_table(("source", "version", "applied", "topics"), table)

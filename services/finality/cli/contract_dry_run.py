@@ -23,6 +23,7 @@ from finality.cli.source_documents import MappingFile, declared_source, show_map
 from finality.cli.sources import Zone, source_names
 from finality.client import Finality
 from finality.core.contracts.contract import Contract
+from finality.core.contracts.write_yaml import write_yaml
 from finality.core.errors import DependencyError, UsageError
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.plurals import counted
@@ -151,7 +152,7 @@ def _from_log(site: OpenSite, contracts: Sequence[Contract], history: str) -> Pr
 
 def preview_from_api(client: Finality, contracts: Sequence[Contract], history: str) -> tuple[Preview, dict[str, int]]:
     """The API lists only some of the results, so it also returns their counts."""
-    text = b"---\n".join(msgspec.yaml.encode(msgspec.json.decode(one.document)) for one in contracts).decode()
+    text = "---\n".join(write_yaml(msgspec.json.decode(one.document)) for one in contracts)
     with Bar("waiting for the API"):
         answer = client.preview_contracts(text, history)
     if answer.history is None:

@@ -19,6 +19,7 @@ from finality.cli.namespaces import tenants_of
 from finality.cli.output import show_json, show_table
 from finality.cli.site_option import chosen_site
 from finality.core.contracts.contract import Contract, Fault
+from finality.core.contracts.write_yaml import write_yaml
 from finality.core.errors import DependencyError, FinalityError, UsageError
 from finality.core.plurals import counted
 from finality.placement.admission import impossibility_of
@@ -201,7 +202,7 @@ def show(
     if as_json:
         show_json({**_applied_row(applied), "document": document})
     else:
-        typer.echo(msgspec.yaml.encode(document).decode().rstrip())
+        typer.echo(write_yaml(document).rstrip())
 
 
 def _applied(handle: OpenSite, tenant: str, name: str) -> Applied:

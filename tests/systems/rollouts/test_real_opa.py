@@ -67,7 +67,9 @@ def test_opa_activates_the_bundle_acknowledges_it_and_rejects_a_tampered_one(
     site = serve(config)
     site.logs("alerts_begin")
     change("contracts", "apply", deadline="1h")
-    site.token = command("api", "token", "add", "worker", "--role", "reader", "--tenant", "default").out.strip()
+    site.token = command(
+        "api", "token", "add", "--name", "worker", "--role", "reader", "--tenant", "default"
+    ).out.strip()
     until(lambda: request(f"{site.url}/api/v1/jobs")[0] == 401, "the token")
     polling = {"long_polling_timeout_seconds": 60, "min_delay_seconds": 600, "max_delay_seconds": 600}
     settings = {

@@ -137,7 +137,9 @@ def test_a_harmless_change_reaches_every_run_through_a_restart_and_a_forced_fail
     assert found["stable_missed"] == found["new_missed"] >= 15
     on_trial = [row for row in outcomes if row["contract"][1] == rollout["new_version"] and "marks" in row]
     assert {row["outcome"] for row in on_trial} == {"SATISFIED"}
-    assert [row["version"] for row in ops.run("contracts", "list", "--json").document] == [rollout["new_version"]]
+    assert [row["version"] for row in ops.run("contracts", "list", "--json").document["contracts"]] == [
+        rollout["new_version"]
+    ]
     ops.run("verify", "--site", "dr")
 
 
@@ -176,7 +178,7 @@ def test_the_audit_trail_names_who_changed_what(serve, stack1, tmp_path):
     (tmp_path / "s.yaml").write_text(json.dumps({**document("shop", {}), "kind": "Source", "spec": source}))
     ops.run("sources", "apply", "s.yaml")
     ops.run("contracts", "apply", ops.file({"deadline": "1h"}))
-    token = ops.run("api", "token", "add", "deploy", "--role", "operator", "--tenant", "*").out.strip()
+    token = ops.run("api", "token", "add", "--name", "deploy", "--role", "operator", "--tenant", "*").out.strip()
     silence = {"tenant": "default", "contract": "load", "reason": "migration", "minutes": 5}
     until(lambda: request(f"{ops.site.url}/api/v1/jobs")[0] == 401, "the token")
     assert request(f"{ops.site.url}/api/v1/silences", silence, token)[0] == 201

@@ -26,7 +26,16 @@ from finality.core.contracts.contract import MAX_DOCUMENT, Contract, contract_of
 from finality.core.contracts.resource_form import TenantOf, is_ignored, is_list, own_document
 from finality.core.contracts.yaml_causes import Cause, cause_of_error, odd_space_in
 
-__all__ = ["MAX_DEPTH", "MAX_FILE", "ReadContract", "fastest_parser", "load_contract", "load_contracts", "load_other"]
+__all__ = [
+    "MAX_DEPTH",
+    "MAX_FILE",
+    "ReadContract",
+    "ambiguity_of",
+    "fastest_parser",
+    "load_contract",
+    "load_contracts",
+    "load_other",
+]
 
 T = TypeVar("T")
 MAX_DEPTH = 16
@@ -293,7 +302,7 @@ class _Reader:
             return None
         if _INTEGER.fullmatch(text):
             return int(text)
-        why = _ambiguous(text)
+        why = ambiguity_of(text)
         if why:
             self._fault(
                 place,
@@ -333,7 +342,7 @@ def _line(event: Any) -> int:
     return int(event.start_mark.line) + 1
 
 
-def _ambiguous(text: str) -> str:
+def ambiguity_of(text: str) -> str:
     """What a plain scalar is for some YAML readers, "" when all agree on it."""
     if text.lower() in _SWITCHES:
         return "a boolean or null"

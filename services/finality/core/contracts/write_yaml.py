@@ -1,0 +1,30 @@
+"""Internal. Writes a document as YAML that `read_yaml.py` reads back unchanged."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import yaml
+
+from finality.core.contracts.read_yaml import ambiguity_of
+
+__all__ = ["write_yaml"]
+
+
+class _Dumper(yaml.SafeDumper):
+    def ignore_aliases(self, data: Any) -> bool:
+        return True
+
+
+def _text(dumper: _Dumper, text: str) -> yaml.Node:
+    """PyYAML quotes only what it would misread itself, which leaves out values such as `06:00`."""
+    needs_quotes = ambiguity_of(text) or not text.isprintable()
+    return dumper.represent_scalar("tag:yaml.org,2002:str", text, '"' if needs_quotes else None)
+
+
+_Dumper.add_representer(str, _text)
+
+
+def write_yaml(tree: Any) -> str:
+    """One document, with its keys in their order."""
+    return yaml.dump(tree, Dumper=_Dumper, sort_keys=False, allow_unicode=True)
