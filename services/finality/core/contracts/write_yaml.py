@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 import yaml
@@ -9,6 +10,8 @@ import yaml
 from finality.core.contracts.read_yaml import ambiguity_of
 
 __all__ = ["write_yaml"]
+
+_NUMBER = re.compile(r"[-+.0-9][-+.0-9eE]*")
 
 
 class _Dumper(yaml.SafeDumper):
@@ -18,7 +21,7 @@ class _Dumper(yaml.SafeDumper):
 
 def _text(dumper: _Dumper, text: str) -> yaml.Node:
     """PyYAML quotes only what it would misread itself, which leaves out values such as `06:00`."""
-    needs_quotes = ambiguity_of(text) or not text.isprintable()
+    needs_quotes = ambiguity_of(text) or _NUMBER.fullmatch(text) or not text.isprintable()
     return dumper.represent_scalar("tag:yaml.org,2002:str", text, '"' if needs_quotes else None)
 
 
