@@ -16,6 +16,7 @@ from finality.api.routes.alerts import alert_routes
 from finality.core.log.read_entries import CertifiedEntry
 from finality.runtime.telemetry.serve_pages import Address
 from support.across_runs.morning import served_morning
+from support.across_runs.rolling_site import served_rollout
 from support.across_runs.stored_week import served_week
 from support.api.api_case import ApiCase, model_events
 from support.api.gate_case import GateCase
@@ -61,6 +62,11 @@ def test_causes_lead_to_their_runs_and_a_run_shows_where_its_time_went(tmp_path:
 def test_a_late_run_shows_what_it_endangers_and_a_report_leads_to_its_runs(tmp_path: Path) -> None:
     with served_morning(tmp_path) as address:
         assert visited("promises", address) == []
+
+
+def test_an_operator_follows_a_rollout_and_ends_it(tmp_path: Path) -> None:
+    with served_rollout(tmp_path) as address:
+        assert visited("rollout", address, tmp_path) == []
 
 
 def test_a_contract_is_checked_and_previewed_before_an_operator_applies_it(tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from open_pages import SCREENS
 from playwright.sync_api import Browser, expect, sync_playwright
 from visit_causes import causes
 from visit_editor import editor
-from visit_promises import promises
+from visit_promises import promises, rollout
 from visit_real_api import crowd, on_call, whole
 
 FOCUS = """() => {
@@ -287,7 +287,7 @@ VISITS: dict[str, Callable[[Browser, str], list[str]]] = {
     visit.__name__: visit
     for visit in (
         *(usual, empty, doubtful, strange, bad, keyboard, live, trouble, filters, zones),
-        *(reruns, crowd, on_call, whole, causes, promises, editor),
+        *(reruns, crowd, on_call, whole, causes, promises, rollout, editor),
     )
 }
 

@@ -41,3 +41,25 @@ def promises(browser: Browser, base: str) -> list[str]:
         found += [f"{width}: {one}" for one in visitor.wrong]
         visitor.context.close()
     return found
+
+
+def rollout(browser: Browser, base: str) -> list[str]:
+    """An operator reads a rollout at the API of `support/across_runs/rolling_site.py`, advances it and aborts it."""
+    found = []
+    for width, scheme, _ in SCREENS:
+        visitor = Visitor(browser, base, width, scheme)
+        visitor.open("/contracts")
+        card = visitor.page.locator("article", has_text="Rollout of load")
+        expect(card).to_contain_text("6 under the stable version (5.0%) 9 under the new version (7.5%)")
+        expect(card.locator("li")).to_contain_text(["runTime <= 5m, got 9m"] * 3)
+        expect(visitor.page.locator("[data-key=consumers] li")).to_contain_text("Outdated 5f1c9a7e app=<b>billing")
+        visitor.look()
+        visitor.page.screenshot(path=f"rollout-{width}.png", full_page=True)
+        if width == SCREENS[-1][0]:
+            card.get_by_role("button", name="Go to the next step").click()
+            expect(card.locator("[aria-current]")).to_have_text("20%")
+            card.get_by_role("button", name="Abort").click()
+            expect(card).to_contain_text("by local: an operator aborted it")
+        found += [f"{width}: {one}" for one in visitor.wrong]
+        visitor.context.close()
+    return found

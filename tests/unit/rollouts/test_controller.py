@@ -1,108 +1,29 @@
-"""Rollouts in simulated time: real folds, a real job index, the ledger and the validator's controller."""
+"""Rollouts in simulated time."""
 
 from __future__ import annotations
 
-from concurrent.futures import Executor, Future
-
-import msgspec
 import pytest
-from msgspec.structs import replace
 
-from finality.core.errors import DependencyError, UsageError
-from finality.core.hashing import encode
-from finality.core.log.commands import CommandRecord
-from finality.core.notes import Notes
-from finality.core.records import COMMAND
+from finality.core.errors import UsageError
 from finality.rollouts import commands
-from finality.rollouts.controller import RolloutController, RolloutSite
-from finality.rollouts.documents import RolloutPlan
-from finality.rollouts.ledger import Ledger
-from finality.rollouts.status import rollout_notes, status_of
-from finality.site.audit.actor import actor
-from finality.site.audit.control_tail import GivenCommand
-from support.across_runs.dependent_runs import MINUTE, SECOND, contract, run
-from support.across_runs.indexed_site import IndexedSite
+from support.across_runs.dependent_runs import MINUTE, run
+from support.across_runs.rolling_site import DAY, HOUR, RollingSite
 
-HOUR, DAY = 60 * MINUTE, 24 * 60 * MINUTE
 MIDNIGHT = 20_000 * DAY
 NIGHTLY = {"settle": "none", "expect": {"cron": "0 2 * * *", "grace": "20m"}}
 PLACE = ("default", "load")
 
 
-class AtOnce(Executor):
-    def submit(self, work):
-        future = Future()
-        future.set_result(work())
-        return future
-
-
-class Site(IndexedSite):
-    def __init__(self, folder, monkeypatch, spec):
-        super().__init__(folder / "index.sqlite", [])
-        self.given, self.notes, self.runs, self.is_denied = [], Notes(), 0, False
-        monkeypatch.setattr(commands, "time", self)
-        self.tick(MIDNIGHT)
-        self.restart()
-        self.give(lambda _: CommandRecord(0, 0, "contract", document=msgspec.Raw(contract("load", spec).document)))
-
-    def wall_ns(self):
-        return self.time
-
-    time_ns = wall_ns
-
-    def restart(self):
-        """A new validator knows only the commands and the notes."""
-        self.ledger = Ledger()
-        for given in self.given:
-            self.ledger.take(given)
-        parts = RolloutSite(self.jobs, self.ledger.standing, self.give, lambda contract, now: now)
-        self.controller = RolloutController(parts, self.notes, self, AtOnce())
-
-    def give(self, build):
-        if self.is_denied:
-            raise DependencyError("no permission")
-        command = replace(build(self.ledger.standing()), epoch=1, number=len(self.given) + 1)
-        self.given.append(GivenCommand(command, self.time // 10**6, actor()))
-        self.ledger.take(self.given[-1])
-        for partition in range(len(self.parts)):
-            self.fold(partition, COMMAND, encode(command))
-        self.controller.commands_changed()
-
-    def start(self, spec, **plan):
-        self.give(commands.start(contract("load", spec), RolloutPlan(**plan)))
-
-    def wait(self, duration):
-        self.tick(self.time + duration)
-        self.controller.step(is_current=True)
-        self.controller.step(is_current=True)
-        return self.rollout
-
-    def load(self, count, slow=0, failed=0):
-        """Runs that end now. The first ones are slow, and the last ones fail."""
-        self.tick(self.time + SECOND)
-        for number in range(count):
-            self.runs += 1
-            start = self.time - (9 if number < slow else 1) * MINUTE
-            for event in run(
-                "load", self.runs, start, self.time, "FAILED" if number >= count - failed else "SUCCEEDED"
-            ):
-                self.event(event)
-
-    def night(self):
-        """The run from 02:00 to 02:01 UTC of the next day, and the rest of that day's morning."""
-        self.tick((self.time - 2 * HOUR) // DAY * DAY + DAY + 2 * HOUR + MINUTE)
-        self.load(1)
-        return self.wait(10 * HOUR)
-
-    @property
-    def rollout(self):
-        return status_of(self.ledger.standing(), rollout_notes(self.notes, self.time), lambda _: True).rollouts[0]
-
-
 @pytest.fixture
 def site_of(tmp_path, monkeypatch):
     made = []
-    yield lambda spec: made.append(Site(tmp_path, monkeypatch, spec)) or made[-1]
+
+    def make(spec):
+        made.append(RollingSite(tmp_path, spec, MIDNIGHT))
+        monkeypatch.setattr(commands, "time", made[0])
+        return made[0]
+
+    yield make
     made[0].close()
 
 
