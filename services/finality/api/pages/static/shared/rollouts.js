@@ -18,11 +18,11 @@ const SILENT = 300_000
 
 const ago = (ms) => relative(new Date(ms).toISOString())
 const place = (...parts) => element('span', { class: 'place' }, ...parts)
-const seconds = (value) => (value === null ? 'unknown' : `${count(value)} s`)
+const seconds = (value) => (value === null ? 'unknown' : `${count(value)}\u00a0s`)
 
 function misses({ runs, stable_missed: stable, new_missed: tried }, tolerance) {
   const most = Math.max(stable, tried, 1)
-  const bar = (name, missed) => element('div', {}, element('meter', { value: missed / most, 'aria-label': `Misses of the ${name} version` }),
+  const bar = (name, missed) => element('div', {}, element('meter', { value: missed / most, low: 0.0001, high: 0.0002, optimum: 0, 'aria-label': `Misses of the ${name} version` }),
     ` ${count(missed)} under the ${name} version (${(100 * missed / Math.max(runs, 1)).toFixed(1)}%)`)
   return [bar('stable', stable), bar('new', tried), place(`Both versions were evaluated on the same ${plural(runs, 'run')}. The tolerance is ${tolerance} points.`)]
 }
@@ -43,13 +43,14 @@ function rollout(row, session) {
     facts([
       ['State', badge(...STATES[row.state]), place('Started ', ago(plan.started_ms), ' by ', users(plan.by)),
         isRunning ? null : place('Ended ', ago(row.ended_ms), ' by ', users(row.ended_by), ': ', users(row.reason))],
-      ['Versions', element('code', {}, row.stable_version), ' to ', element('code', {}, row.new_version)],
-      ['Steps', plan.steps.map((one, at) => [at ? ', ' : '', one === row.percent ? element('strong', { 'aria-current': 'step' }, `${one}%`) : `${one}%`])],
+      ['Steps', plan.steps.map((one, at) => [at ? ', ' : '', one === row.percent ? element('strong', { 'aria-current': 'step' }, `${one}%`) : `${one}%`]),
+        place('From version ', element('code', {}, row.stable_version), ' to ', element('code', {}, row.new_version))],
       isRunning ? ['Current step', step(row)] : null,
-      found ? ['Misses', misses(found, plan.tolerance), found.notes.map((line) => place(users(line)))] : null,
+      found ? ['Misses', misses(found, plan.tolerance)] : null,
       found ? ['p95 duration', `${seconds(found.canary_p95_seconds)} in ${plural(found.canary_runs, 'canary run')}, ${seconds(found.other_p95_seconds)} in the others`] : null,
-      found?.new_misses.length ? ['Only the new version misses', element('ul', { class: 'lacks' }, found.new_misses.map(example))] : null,
     ]),
+    found?.new_misses.length ? [element('h3', {}, 'Latest runs that miss only the new version'), element('ul', { class: 'lacks' }, found.new_misses.map(example))] : null,
+    found?.notes.map((line) => element('p', { class: 'note' }, 'Note: ', users(line), '.')),
     isRunning && isOperator(session) ? element('p', { class: 'buttons' },
       button('rollout', row.percent === plan.steps.at(-1) ? 'Apply the new version' : 'Go to the next step', [row.tenant, row.name, 'promote']),
       button('rollout', 'Abort', [row.tenant, row.name, 'abort'])) : null)
