@@ -134,11 +134,17 @@ class Notes:
         except msgspec.ValidationError:
             return None
 
+    def count(self, kind: str, now: int) -> int:
+        """How many notes of a kind say something now. Any thread may call this."""
+        prefix = note_key(kind, "")
+        found = (word.note for key, word in self._words.copy().items() if key.startswith(prefix))
+        return sum(note.says is not None and not note.has_ended(now) for note in found)
+
     def all(self, kind: str, form: type[_T], now: int, version: int = 1) -> dict[str, _T]:
         """What the notes of a kind say now, by id. Those that are not of this version and form are left out."""
         found: dict[str, _T] = {}
         prefix = note_key(kind, "")
-        for key, (_, _, note) in self._words.items():
+        for key, (_, _, note) in self._words.copy().items():  # With the copy, another thread may call this.
             if key.startswith(prefix) and note.says is not None and note.v == version and not note.has_ended(now):
                 try:
                     found[key[len(prefix) :].decode()] = msgspec.convert(note.says, form)

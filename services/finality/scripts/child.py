@@ -55,6 +55,42 @@ class Child:
             shell = ["sh", "-c", 'exec "$@"', "sh", *command]  # A shell runs a script that has no #! line.
             self._pid = os.posix_spawn("/bin/sh", shell, variables, **options)
 
+    def start_after(
+        self, first: Callable[[], None], command: Sequence[str], variables: Mapping[str, str], error_output: int | None
+    ) -> None:
+        """Like `start`, but the new process calls `first` before it becomes the command."""
+        reader, writer = os.pipe()
+        if not (pid := os.fork()):
+            try:
+                first()
+                self._become(command, variables, error_output)
+            except OSError as error:
+                os.write(writer, b"%d" % (error.errno or errno.EINVAL))
+            finally:
+                os._exit(127)
+        os.close(writer)
+        with open(reader, "rb") as pipe:
+            failure = pipe.read()  # A successful exec closes the pipe.
+        if failure:
+            os.waitpid(pid, 0)
+            raise OSError(int(failure), os.strerror(int(failure)))
+        self._pid = pid
+
+    def _become(self, command: Sequence[str], variables: Mapping[str, str], error_output: int | None) -> None:
+        if not self._has_terminal:
+            os.setpgid(0, 0)
+        if error_output is not None:
+            os.dup2(error_output, 2)
+        for number in {signal.SIGPIPE, signal.SIGXFSZ} | self._signals - {signal.SIGALRM}:
+            signal.signal(number, signal.SIG_DFL)
+        signal.pthread_sigmask(signal.SIG_SETMASK, self._mask)
+        try:
+            os.execvpe(command[0], list(command), variables)
+        except OSError as error:
+            if error.errno != errno.ENOEXEC:
+                raise
+            os.execve("/bin/sh", ["sh", "-c", 'exec "$@"', "sh", *command], variables)
+
     def wait(self, timeout_s: float, grace_s: float, resized: Callable[[], None]) -> Exit:
         """Wait for the command. After `timeout_s`, unless that is 0, send SIGTERM, and after `grace_s` more SIGKILL."""
         signal.setitimer(signal.ITIMER_REAL, timeout_s)

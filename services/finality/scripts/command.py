@@ -7,8 +7,10 @@ import resource
 import signal
 import tempfile
 from contextlib import suppress
+from functools import partial
 
 from finality.core.errors import UsageError
+from finality.scripts.agent_link import AgentLink
 from finality.scripts.arguments import Arguments, seconds
 from finality.scripts.child import ENDING, Child, Exit
 from finality.scripts.error_tail import ErrorTail
@@ -34,25 +36,31 @@ def execute(arguments: Arguments) -> int:
     with suppress(OSError):
         descriptor, metrics = tempfile.mkstemp(prefix="finality-metrics-")
         os.close(descriptor)
+    agent = AgentLink(f"{run.name}@{run.id}", _warn)
+    start = partial(child.start_after, agent.join) if agent.is_present else child.start
     try:
-        child.start(arguments.command, _variables() | {"FINALITY_METRICS": metrics}, tail.inlet if tail else None)
+        start(arguments.command, _variables() | {"FINALITY_METRICS": metrics}, tail.inlet if tail else None)
     except OSError as error:
         code = 127 if isinstance(error, FileNotFoundError) else 126
         message = f"cannot run {arguments.command[0]}: {error.strerror}"
         _warn(message)
         _take_metrics(run, metrics)
         run.begin()
-        run.end("FAILED", "NOT_STARTED", message, {"exit_code": code})
+        run.end("FAILED", "NOT_STARTED", message, {"exit_code": code} | agent.end()[0])
         return code
     if tail:
         tail.start()
     run.begin()
     ended = child.wait(timeout_s, grace_s, tail.resize if tail else lambda: None)
+    usage, hung = agent.end()
     is_copied = tail is None or tail.finish(1)
     _take_metrics(run, metrics)
-    _report(run, ended, tail.text() if tail else "", arguments.timeout)
+    _report(run, ended, tail.text() if tail else "", arguments.timeout, usage, hung)
     while tail and not is_copied and not ENDING & signal.sigpending():  # The reader of our error output is slow.
         is_copied = tail.finish(1)
+    if hung:
+        _warn(f"the node agent stopped {run.name}. {hung}")
+        return _TIMED_OUT
     if ended.has_timed_out:
         _warn(f"stopped {run.name}, because it ran longer than {arguments.timeout}")
         return _TIMED_OUT
@@ -69,10 +77,12 @@ def _variables() -> dict[str, str]:
     return variables
 
 
-def _report(run: Run, ended: Exit, tail: str, timeout: str) -> None:
-    measured = {"cpu_seconds": ended.cpu_seconds, "peak_memory_bytes": ended.peak_memory_bytes}
+def _report(run: Run, ended: Exit, tail: str, timeout: str, usage: dict[str, float], hung: str) -> None:
+    measured = usage | {"cpu_seconds": ended.cpu_seconds, "peak_memory_bytes": ended.peak_memory_bytes}
     measured |= {"exit_code": ended.code} if ended.code >= 0 else {"exit_code": 128 - ended.code, "signal": -ended.code}
-    if ended.has_timed_out:
+    if hung:
+        run.end("FAILED", "HUNG", f"{tail}\n{hung}", measured)
+    elif ended.has_timed_out:
         run.end("FAILED", "TIMEOUT", f"{tail}\nThe command timed out after {timeout}.", measured)
     elif ended.code < 0:
         phase = "CANCELLED" if ended.was_interrupted and -ended.code in ENDING else "FAILED"

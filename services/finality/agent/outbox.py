@@ -1,0 +1,145 @@
+"""Internal. What the agent has to tell or ask the API about each job. Its size is limited while the API is away."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from heapq import nsmallest
+
+import msgspec
+
+from finality.core.results.agent_reports import (
+    MAX_DECISIONS,
+    MAX_JOBS,
+    Intervention,
+    JobAnswer,
+    JobPolicy,
+    JobReference,
+    JobReport,
+)
+
+__all__ = ["MAX_ENDED", "Entry", "Outbox"]
+
+MAX_ENDED = 1_000  # jobs whose reports are unsent
+_MOST_WITH_DECISIONS = 20  # in one request, because the API stores each one separately
+_MOST_SCRIPTS = 1_000
+_REFRESH_S, _UNKNOWN_S, _KEPT_S = 60.0, 3_600.0, 86_400.0
+
+
+class Entry(msgspec.Struct, eq=False):
+    """One job. Times are seconds since the Unix epoch, and `number` is in milliseconds.
+
+    policy: None until the API has answered. has_ended: the API says so. gone_at: when the agent stopped watching it.
+    changes, sent: the report is unsent while they differ. due: when to ask next. script: see `Outbox.policy_of`.
+    """
+
+    reference: JobReference
+    seen: float
+    script: str = ""
+    key: str = ""
+    policy: JobPolicy | None = None
+    has_ended: bool = False
+    number: int = 0
+    metrics: dict[str, str] = {}
+    decisions: tuple[Intervention, ...] = ()
+    has_new_decisions: bool = False
+    changes: int = 0
+    sent: int = 0
+    due: float = 0.0
+    gone_at: float = 0.0
+
+    def set_metrics(self, metrics: dict[str, str], wall: float) -> None:
+        """Replace the summary with a newer one."""
+        self.metrics, self.number = metrics, max(self.number + 1, int(wall * 1000))
+        self.changes, self.due = self.changes + 1, 0.0
+
+    def add_decision(self, decision: Intervention) -> None:
+        """Append a decision."""
+        self.decisions, self.has_new_decisions = (*self.decisions, decision)[-MAX_DECISIONS:], True
+        self.changes, self.due = self.changes + 1, 0.0
+
+
+class Outbox:
+    """watched: the entries of running jobs. ended: those of other jobs, oldest first. dropped: lost reports."""
+
+    def __init__(self) -> None:
+        self.watched: set[Entry] = set()
+        self.ended: dict[Entry, None] = {}
+        self.dropped = 0
+        self._asked: list[tuple[Entry, int]] = []
+        self._scripts: dict[str, JobPolicy] = {}
+
+    def policy_of(self, script: str) -> JobPolicy | None:
+        """The limits that the last run of a user's script had, which protect a new run from its first moment."""
+        found = self._scripts.get(script)
+        return found and msgspec.structs.replace(found, hang_seconds=0)
+
+    @property
+    def unsent(self) -> int:
+        """The number of ended jobs whose reports the API has not stored."""
+        return sum(entry.changes != entry.sent for entry in list(self.ended))
+
+    def retire(self, entry: Entry, wall: float) -> None:
+        """Keep the entry of a job that has gone until the API has answered about it."""
+        self.watched.discard(entry)
+        if entry.changes == entry.sent and (entry.key or not entry.script):
+            return
+        entry.gone_at, entry.due = entry.gone_at or wall, 0.0
+        self.ended[entry] = None
+        if len(self.ended) > MAX_ENDED:
+            oldest = next(iter(self.ended))
+            self.dropped += oldest.changes != oldest.sent
+            del self.ended[oldest]
+
+    def take_due(self, wall: float) -> tuple[JobReport, ...]:
+        """The reports for the next request, those that have waited longest first."""
+        due = [entry for entries in (self.watched, self.ended) for entry in entries if entry.due <= wall]
+        chosen = nsmallest(MAX_JOBS, due, key=lambda entry: (entry.due, not entry.gone_at, entry.seen))
+        later = [entry for entry in chosen if entry.has_new_decisions][_MOST_WITH_DECISIONS:]
+        self._asked = [(entry, entry.changes) for entry in chosen if entry not in later]
+        return tuple(
+            JobReport(
+                entry.reference,
+                entry.key,
+                int(entry.seen * 1000),
+                entry.number,
+                entry.metrics if entry.changes != entry.sent and wall - (entry.gone_at or wall) < _KEPT_S else {},
+                entry.decisions if entry.has_new_decisions else (),
+            )
+            for entry, _ in self._asked
+        )
+
+    def answered(self, answers: Sequence[JobAnswer], wall: float) -> None:
+        """Take in the answers to the last request."""
+        for (entry, changes), answer in zip(self._asked, answers, strict=True):
+            entry.key = answer.key
+            if answer.key:
+                self._accept(entry, answer, changes, wall)
+            else:
+                age = wall - (entry.gone_at or entry.seen)
+                # A collector may report a job only after its end, and the summary must follow within `settle`.
+                is_awaited = entry.gone_at and age < 300 and entry.reference.kind == "slurm"
+                entry.due = wall + min(0.4 + age / 4, 5 if is_awaited else 1_800)
+            is_done = entry.changes == entry.sent and (answer.key or wall - entry.gone_at > _REFRESH_S)
+            if entry.gone_at and (is_done or wall - entry.gone_at > _UNKNOWN_S):
+                self.ended.pop(entry, None)
+        self._asked = []
+
+    def rejected(self, wall: float) -> None:
+        """The API will never accept the last request, so its reports must not block the others."""
+        for entry, changes in self._asked:
+            self.dropped += entry.sent != changes
+            entry.sent, entry.has_new_decisions, entry.due = changes, False, wall + _REFRESH_S
+            self.ended.pop(entry, None)
+        self._asked = []
+
+    def _accept(self, entry: Entry, answer: JobAnswer, changes: int, wall: float) -> None:
+        entry.sent, entry.has_ended = changes, answer.has_ended
+        entry.policy = entry.policy if entry.policy == answer.policy else answer.policy
+        if entry.changes == changes:
+            # All jobs are refreshed at the same moments, which needs fewer requests.
+            entry.has_new_decisions, entry.due = False, (wall // _REFRESH_S + 1) * _REFRESH_S
+        if entry.script:
+            self._scripts.pop(entry.script, None)
+            self._scripts[entry.script] = answer.policy
+            if len(self._scripts) > _MOST_SCRIPTS:
+                del self._scripts[next(iter(self._scripts))]

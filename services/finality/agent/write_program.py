@@ -1,0 +1,105 @@
+"""Internal. The eBPF program that runs when a write system call returns. In C, it would read:
+
+    code = ret >= 0 ? 0 : -ret;
+    if (code == EINTR || code == EAGAIN || code > 255) return 1;
+    job = the deepest ancestor of the current cgroup whose parent is in the map `parents`;
+    if (job && code) counts[job, code] += 1;
+    if (job && !code) counts[job, 0] = bpf_ktime_get_ns();
+    return 1;
+
+It reads only the return value: no data, file name or process ID. It is assembled here, so that nodes need no compiler.
+"""
+
+from __future__ import annotations
+
+import errno
+import struct
+
+__all__ = ["program"]
+
+_DEEPEST = 9  # The level of a job's cgroup below the root.
+_LOOKUP, _UPDATE, _NOW, _ANCESTOR = 1, 2, 5, 123  # helper functions
+_SET, _COPY, _ADD, _NEGATE, _LOAD, _STORE, _ATOMIC_ADD = 0xB7, 0xBF, 0x07, 0x87, 0x79, 0x7B, 0xDB
+_GOTO, _IF_EQUAL, _IF_UNEQUAL, _IF_ABOVE, _IF_NEGATIVE, _CALL, _EXIT = 0x05, 0x15, 0x55, 0x25, 0xC5, 0x85, 0x95
+_ENTRY, _CODE, _CGROUP, _JOB, _STACK = 6, 7, 8, 9, 10  # registers that survive a call
+
+_Instruction = tuple[int, int, int, int | str, int]  # operation, destination, source, offset or label, constant
+_Line = str | _Instruction  # A text is a label.
+
+
+def program(parents: int, counts: int) -> bytes:
+    """The instructions, for the file descriptors of the two maps."""
+    end: list[_Line] = ["end", (_SET, 0, 0, 0, 1), (_EXIT, 0, 0, 0, 0)]
+    lines = [*_read_result(), *_find_job(parents), *_count(counts), *end]
+    places: dict[str, int] = {}
+    instructions: list[_Instruction] = []
+    for line in lines:
+        if isinstance(line, str):
+            places[line] = len(instructions)
+        else:
+            instructions.append(line)
+    return b"".join(
+        struct.pack("<BBhi", code, source << 4 | target, places[to] - at - 1 if isinstance(to, str) else to, constant)
+        for at, (code, target, source, to, constant) in enumerate(instructions)
+    )
+
+
+def _read_result() -> list[_Line]:
+    return [
+        (_LOAD, _CODE, 1, 16, 0),
+        (_IF_NEGATIVE, _CODE, 0, "failed", 0),
+        (_SET, _CODE, 0, 0, 0),
+        "failed",
+        (_NEGATE, _CODE, 0, 0, 0),
+        (_IF_EQUAL, _CODE, 0, "end", errno.EINTR),
+        (_IF_EQUAL, _CODE, 0, "end", errno.EAGAIN),
+        (_IF_ABOVE, _CODE, 0, "end", 255),
+    ]
+
+
+def _find_job(parents: int) -> list[_Line]:
+    lines: list[_Line] = [(_SET, _JOB, 0, 0, 0)]
+    for level in range(_DEEPEST, -1, -1):
+        lines += [
+            (_SET, 1, 0, 0, level),
+            (_CALL, 0, 0, 0, _ANCESTOR),
+            (_COPY, _CGROUP, 0, 0, 0),
+            (_IF_EQUAL, _JOB, 0, f"above {level}", 0),
+            (_STORE, _STACK, _CGROUP, -16, 0),
+            *_call(_LOOKUP, parents),
+            (_IF_UNEQUAL, 0, 0, "found", 0),
+            f"above {level}",
+            (_COPY, _JOB, _CGROUP, 0, 0),
+        ]
+    return [*lines, (_GOTO, 0, 0, "end", 0), "found"]
+
+
+def _count(counts: int) -> list[_Line]:
+    return [
+        (_STORE, _STACK, _JOB, -16, 0),
+        (_STORE, _STACK, _CODE, -8, 0),
+        *_call(_LOOKUP, counts),
+        (_IF_UNEQUAL, 0, 0, "exists", 0),
+        (_STORE, _STACK, 0, -24, 0),
+        (_COPY, 3, _STACK, 0, 0),
+        (_ADD, 3, 0, 0, -24),
+        (_SET, 4, 0, 0, 1),  # BPF_NOEXIST, because another core may have created the entry
+        *_call(_UPDATE, counts),
+        *_call(_LOOKUP, counts),
+        (_IF_EQUAL, 0, 0, "end", 0),
+        "exists",
+        (_COPY, _ENTRY, 0, 0, 0),
+        (_IF_EQUAL, _CODE, 0, "succeeded", 0),
+        (_SET, 1, 0, 0, 1),
+        (_ATOMIC_ADD, _ENTRY, 1, 0, 0),
+        (_GOTO, 0, 0, "end", 0),
+        "succeeded",
+        (_CALL, 0, 0, 0, _NOW),
+        (_STORE, _ENTRY, 0, 0, 0),
+    ]
+
+
+def _call(helper: int, descriptor: int) -> list[_Line]:
+    """Call a helper with a map and the key on the stack. Loading a map takes two instructions."""
+    load_map: list[_Line] = [(0x18, 1, 1, 0, descriptor), (0, 0, 0, 0, 0)]
+    return [*load_map, (_COPY, 2, _STACK, 0, 0), (_ADD, 2, 0, 0, -16), (_CALL, 0, 0, 0, helper)]

@@ -1,0 +1,116 @@
+"""Internal. Stores an agent's report: summaries become events of their jobs, and everything else becomes notes."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Iterator
+
+import msgspec
+from msgspec.structs import replace
+
+from finality.api.http.given import Given
+from finality.api.intake.records import Sent
+from finality.api.nodes.matching import find_job
+from finality.api.visitor import Visitor
+from finality.core.contracts.contract import Contract
+from finality.core.contracts.quantity import parse_duration
+from finality.core.event import ENDED, Event, encode_event
+from finality.core.jobs.job import MAX_METRICS
+from finality.core.results.agent_reports import (
+    INTERVENTION,
+    INTERVENTIONS_KEPT_NS,
+    AgentReport,
+    Interventions,
+    JobAnswer,
+    JobPolicy,
+    JobReport,
+    interventions_id,
+)
+from finality.core.results.nodes import KEPT_NS, NODE, NodeReport
+from finality.index.said import Said
+from finality.runtime.service_log import SERVICE_LOG
+
+__all__ = ["MAX_NODES", "MAX_RECORDS", "summary_events", "take_report"]
+
+MAX_NODES = 1_000
+MAX_RECORDS = 20_000  # of interventions; records that only set limits may take half of them
+_FAULTS = ("usage_oom_kills", "usage_write_errors", "usage_over_memory_limit", "usage_numa_lost")
+
+
+def take_report(
+    given: Given, sender: Visitor, report: AgentReport, by_root: Collection[str]
+) -> tuple[list[JobAnswer], list[Sent]]:
+    """Write the notes, and return the answers with the events to send. by_root: the sources that are partitioned so."""
+    now = time.time_ns()
+    if report.state is not None:
+        _store_node(given, sender, replace(report.state, node=report.node, at=now // 10**6), now)
+    if not report.jobs:
+        return [], []
+    contracts = {(row.contract.tenant, row.contract.name): row.contract for row in given.contracts()}
+    answers, records = [], []
+    for job in report.jobs:
+        if (said := find_job(given.jobs, sender, job, report.instance)) is None:
+            answers.append(JobAnswer())
+            continue
+        tenant, source = said.job.split("/")[:2]
+        contract = contracts.get((tenant, said.contract[0]))
+        # The fold would hold back such an event, or it would reach another partition and open a second job there.
+        is_unsafe = (contract and contract.contiguous) or (said.parent and {source, "canonical"} & {*by_root})
+        for event in () if is_unsafe else summary_events(said, job):
+            records.append(Sent(said.job.encode(), encode_event(event), (), (tenant,)))
+        if job.decisions:
+            _store_decisions(given, Interventions(said.job, report.node, job.decisions), now)
+        answers.append(JobAnswer(said.job, _policy_of(contract), said.phase in ENDED))
+    return answers, records
+
+
+def summary_events(said: Said, report: JobReport) -> Iterator[Event]:
+    """Events that carry only metrics. They have no phase, attempt or new time, so they cannot change how a job ended.
+
+    The greatest revision wins. Faults get a later revision epoch, so that another Pod or node of the same job cannot
+    overwrite them with zero; a script has only one cgroup, and its own ending has the last word. The job's creation
+    time dates the event, so that the fold does not open a job again after it has forgotten it.
+    """
+    room = MAX_METRICS - sum(not name.startswith("usage_") for name in said.metrics)
+    names = sorted(report.metrics, key=lambda name: name not in _FAULTS)[:room]
+    is_shared = report.reference.kind != "script"
+    faults = [name for name in names if is_shared and name.startswith(_FAULTS) and float(report.metrics[name])]
+    for epoch, part in (("", [name for name in names if name not in faults]), ("1", faults)):
+        if part:
+            metrics = {name: report.metrics[name] for name in part}
+            revision = str(report.number)
+            yield Event(
+                job=said.job, created=said.created or "", metrics=metrics, revision=revision, revision_epoch=epoch
+            )
+
+
+def _policy_of(contract: Contract | None) -> JobPolicy:
+    if contract is None or (rules := contract.agent) is None:
+        return JobPolicy()
+    return JobPolicy(
+        rules.priority_class,
+        int(rules.cpu_quota.removesuffix("%")) if rules.cpu_quota else 0,
+        tuple(sorted(set(rules.pinned_cores or ()))),
+        parse_duration(rules.hang_timeout) / 1e9 if rules.hang_timeout else 0,
+    )
+
+
+def _store_node(given: Given, sender: Visitor, state: NodeReport, now: int) -> None:
+    ident = state.node if sender.tenants is None else f"{','.join(sorted(sender.tenants))}/{state.node}"
+    notes = given.noted.nodes.notes
+    most = MAX_NODES if sender.tenants is None else MAX_NODES // 2  # Tenants cannot crowd out the shared nodes.
+    if notes.one(NODE, ident, NodeReport, now) is None and notes.count(NODE, now) >= most:
+        SERVICE_LOG.begins("too_many_nodes", f"{state.node} is not listed, because {most} nodes are", calm_s=120.0)
+        return
+    given.say(NODE, ident, msgspec.to_builtins(state), now + KEPT_NS)
+
+
+def _store_decisions(given: Given, record: Interventions, now: int) -> None:
+    ident, notes = interventions_id(record.job, record.node, "agent"), given.noted.nodes.notes
+    known = notes.one(INTERVENTION, ident, Interventions, now)
+    most = MAX_RECORDS // 2 if all(one.action in ("limit", "release") for one in record.decisions) else MAX_RECORDS
+    if known is None and notes.count(INTERVENTION, now) >= most:
+        text = f"an intervention is only in the agent's log, because {most} jobs of the last seven days have some"
+        SERVICE_LOG.begins("too_many_interventions", text, calm_s=120.0)
+    elif known != record:
+        given.say(INTERVENTION, ident, msgspec.to_builtins(record), now + INTERVENTIONS_KEPT_NS)
