@@ -22,6 +22,8 @@ __all__ = [
     "PatternName",
     "SchedulingGap",
     "Stretch",
+    "WriteErrorCell",
+    "WriteErrorMap",
     "iso_time",
 ]
 
@@ -96,6 +98,26 @@ class HeatMap(msgspec.Struct, kw_only=True):
     more: int
 
 
+class WriteErrorCell(msgspec.Struct, kw_only=True):
+    """The failed writes of one series on one node. jobs: the runs that had any. codes: by error, such as ENOSPC."""
+
+    node: str
+    series: str
+    example: str
+    codes: dict[str, int]
+    errors: int = 0
+    jobs: int = 0
+
+
+class WriteErrorMap(msgspec.Struct, kw_only=True):
+    """Failed writes by node and series, as the node agent counted them. more: those outside of these cells."""
+
+    nodes: list[str]
+    series: list[str]
+    cells: list[WriteErrorCell]
+    more: int
+
+
 class CauseReport(msgspec.Struct, kw_only=True):
     """What the misses among some finished runs have in common. It shows association, which does not prove cause.
 
@@ -114,6 +136,7 @@ class CauseReport(msgspec.Struct, kw_only=True):
     labels: list[str]
     truncated: bool
     heat_map: HeatMap | None = None
+    write_errors: WriteErrorMap | None = None
 
 
 class GraphNode(msgspec.Struct, kw_only=True):

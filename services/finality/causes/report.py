@@ -16,6 +16,7 @@ from finality.causes.search import Finding, search
 from finality.causes.significance import change_point
 from finality.causes.table import LABEL, NO_TIME, Miss, Run, RunTable, message_pattern, union, where
 from finality.causes.timing import THRESHOLD
+from finality.causes.write_errors import WriteErrors
 from finality.core.event import DELAYED, ORDER_LABEL
 from finality.core.plurals import counted
 from finality.index.said import Said
@@ -35,9 +36,10 @@ def report_of(
 
     threshold: of scheduling drift, in ns. by: the label of the heat map; "" chooses one, and None leaves it out.
     """
-    patterns = Patterns(threshold)
-    table = RunTable(_runs(jobs, patterns), most)
+    patterns, write_errors = Patterns(threshold), WriteErrors()
+    table = RunTable(_runs(jobs, patterns, write_errors), most)
     report = report_of_table(table)
+    report.write_errors = write_errors.map()
     report.patterns = patterns.shares(len(table.misses))
     if by is not None:
         named = (name.removeprefix(LABEL) for one in report.causes for name in one.when if name.startswith(LABEL))
@@ -46,14 +48,16 @@ def report_of(
     return report
 
 
-def _runs(jobs: Iterable[Said], patterns: Patterns) -> Iterator[Run]:
+def _runs(jobs: Iterable[Said], patterns: Patterns, write_errors: WriteErrors) -> Iterator[Run]:
     for said in jobs:
         if (said.outcome != "SATISFIED" and said.outcome not in _MISSED) or said.is_rerun:
             continue
         series = f"{said.group or 'contract ' + said.contract[0]} ({said.job.partition('/')[0]})"
         miss = Miss(said.job, said.reason, message_pattern(said.message)) if said.outcome in _MISSED else None
         patterns.add(said, series, is_miss=miss is not None)
-        labels, ended = said.labels, said.ended
+        if said.metrics:
+            write_errors.add(said, series)
+        labels, ended = said.all_labels, said.ended
         if DELAYED in labels or ORDER_LABEL in labels:  # Finality's own labels follow from what happened to a run.
             labels = {name: value for name, value in labels.items() if name not in (DELAYED, ORDER_LABEL)}
         yield Run(NO_TIME if ended is None else ended, series, labels, miss)

@@ -113,6 +113,11 @@ def _share(share: float) -> str:
 
 def _show(report: CauseReport) -> None:
     typer.echo(plain(report.summary))
+    if report.write_errors is not None:
+        typer.echo()
+        cells = sorted(report.write_errors.cells, key=lambda cell: -cell.errors)[:10]
+        failed = [(cell.node, cell.series, cell.errors, cell.jobs, ", ".join(cell.codes)) for cell in cells]
+        show_table(("node", "series", "failed writes", "runs", "errors"), failed)
     if not report.missed:
         return
     if report.causes:

@@ -9,6 +9,7 @@ import msgspec
 
 from finality.core.job_key import parse_job_key
 from finality.core.log.evidence import Findings
+from finality.index.usage_labels import usage_labels
 
 __all__ = ["RunState", "Said", "decode_said", "searchable", "tag_of"]
 
@@ -116,9 +117,15 @@ class Said(msgspec.Struct, gc=False):
         return searchable("\n".join(dict.fromkeys(filter(None, (self.name, self.series, self.message)))))
 
     @property
+    def all_labels(self) -> dict[str, str]:
+        """Its labels, and those that follow from the node agent's metrics."""
+        is_measured = self.metrics and any(name.startswith("usage_") for name in self.metrics)
+        return usage_labels(self.metrics, self.took) | self.labels if is_measured else self.labels
+
+    @property
     def tags(self) -> str:
         """One token for each label and for the parent; see `tag_of`."""
-        found = [tag_of(f"{name}={value}") for name, value in self.labels.items()]
+        found = [tag_of(f"{name}={value}") for name, value in self.all_labels.items()]
         return " ".join([*found, tag_of(self.parent, "parent")] if self.parent else found)
 
     def inherit(self, earlier: Said) -> bool:

@@ -5,6 +5,7 @@ import { element, notice, section, table, users } from './shared/elements.js'
 import { heatMap } from './shared/heat_map.js'
 import { run } from './shared/run.js'
 import { count, plural, time } from './shared/words.js'
+import { writeErrorMap } from './nodes/write_errors.js'
 
 const DAY = 86_400_000
 const KEPT = 60_000 // An analysis is expensive, so the page repeats it only once a minute.
@@ -95,6 +96,7 @@ function draw({ report, since }) {
     report.truncated ? notice(`Only the newest ${plural(report.jobs, 'run')} were analysed`, 'Choose a shorter range, a contract or a series.') : null,
     report.causes.length ? ranked(report, since) : null,
     report.missed ? [map(report, since), patterns(report)] : null,
+    report.write_errors ? section('write-errors', 'Failed writes by node and series', writeErrorMap(report.write_errors)) : null,
     element('div', { class: 'near' }, groups('by-series', 'Series with the most misses', 'Series', report.series), groups('errors', 'Most frequent errors', 'Error', report.errors)),
   ]
 }

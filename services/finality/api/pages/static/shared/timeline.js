@@ -1,5 +1,6 @@
 // A run's timeline, built from its certified entries (docs/FOLD.md, section 9), and the runs of its children.
 
+import { withInterventions } from '../nodes/interventions.js'
 import { pathOf } from './api.js'
 import { element, table, users } from './elements.js'
 import { cause } from './job_rows.js'
@@ -53,7 +54,7 @@ function stepOf({ kind, entry }, phaseBefore, isRetried, isNewAttempt) {
 }
 
 /** The steps of a run. They have their event time wherever the source gave one. */
-export function timeline(state, history) {
+export function timeline(state, history, interventions = []) {
   const steps = []
   if (state.slot) steps.push({ title: 'Scheduled', at: state.slot })
   const starts = [state.slot, state.started, ...history.map((row) => iso(row.entry.start))].map(Date.parse)
@@ -71,7 +72,7 @@ export function timeline(state, history) {
     reruns = entry.reruns?.length ?? reruns
   }
   if (!history.length) steps.push(...[['Started', state.started], ['Ended', state.ended]].filter(([, at]) => at).map(([title, at]) => ({ title, at })))
-  return element('ol', { class: 'timeline card' }, steps.map((step) => element('li', { class: step.state },
+  return element('ol', { class: 'timeline card' }, withInterventions(steps, interventions).map((step) => element('li', { class: step.state },
     element('div', { class: 'when' }, time(step.at || step.recorded, 'Later'), step.at || !step.recorded ? null : element('span', { class: 'note' }, 'when Finality recorded it')),
     element('div', {}, element('strong', {}, step.title), step.more))))
 }
