@@ -84,8 +84,18 @@ kubernetes: # watches the cluster's Jobs and applies StatefulJobs and Sources (d
   crds: true # installs their CRDs
   webhook: true # checks them during kubectl apply
   finalizer: false # keeps finished Jobs until they are reported; needs the right to patch Jobs
-  settings: {} # selector, pod_selector, instance, tenant, tenants, zone, cron_jobs and watch_timeout of the table [kubernetes]
+  settings: {} # selector, pod_selector, instance, tenant, tenants, zone, cron_jobs, watch_timeout, guard and max_cordoned of the table [kubernetes]
   resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}
+agent: # the node agent as a DaemonSet (docs/AGENT.md); kubernetes.settings.guard lets the controller act on its reports
+  enabled: false
+  tokenSecret: "" # a Secret whose key `token` is a producer token for all tenants
+  url: "" # empty: the API of this release
+  ebpf: false # counts failed writes; needs an image with libbpf, and adds the capabilities BPF and PERFMON
+  image: "" # instead of image.repository and image.tag
+  memoryReserve: 15 # percent
+  nodeSelector: {}
+  tolerations: [{operator: Exists}]
+  resources: {requests: {cpu: 20m, memory: 64Mi}, limits: {memory: 128Mi}}
 scaler: # tells KEDA how many workers there should be (docs/SCALING.md), at the Service RELEASE-scaler; config needs [fleets.NAME]
   enabled: false
   scaledObjects: [] # such as {fleet: etl, deployment: workers, namespace: batch, maxReplicas: 50} or {fleet: own, service: ingest, maxReplicas: 8}

@@ -217,3 +217,26 @@ groups:
         annotations:
           summary: "receiver {{ $labels.receiver }} has not accepted {{ $value }} entries of the audit trail"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityAgentCannotReport
+        expr: max by (node) (finality_agent_api_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.node }}: the agent cannot report to the API"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityNodeShortOfMemory
+        expr: max by (node) (finality_agent_short_of_memory) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.node }} has been short of memory for 10 minutes"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityJobWritesFailing
+        expr: sum by (node) (increase(finality_agent_write_errors_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.node }}: writes of jobs are failing"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics

@@ -123,6 +123,8 @@ class KubernetesOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True)
     token_file: str = ""
     ca_file: str = ""
     proxy: str = "environment"
+    guard: Literal["off", "advise", "on"] = "off"
+    max_cordoned: Annotated[int, msgspec.Meta(ge=1, le=100)] = 1
 
     def tenant_of(self, namespace: str) -> str:
         """The tenant of everything in a namespace."""

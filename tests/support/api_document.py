@@ -14,6 +14,7 @@ from finality.api.access.issuer_routes import issuer_routes
 from finality.api.access.session_routes import session_routes
 from finality.api.intake.routes import intake_routes
 from finality.api.intake.script_routes import script_routes
+from finality.api.nodes.routes import agent_routes
 from finality.api.routes.alerts import alert_routes
 from finality.settings import Context
 from support.api.api_case import ApiCase
@@ -33,6 +34,7 @@ def api_document() -> dict[str, Any]:
             issuer_routes(nobody, None),
             intake_routes(Context(sites={}), nobody, nobody),
             script_routes(nobody, nobody),
+            agent_routes(nobody, nobody),
             alert_routes(nobody, nobody, GateCase().gate),
         ]
         case = ApiCase(Path(folder), (), more=more)

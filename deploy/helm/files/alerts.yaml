@@ -194,3 +194,49 @@ groups:
         annotations:
           summary: "the contract or mapping of {{ $value }} {{ $labels.kind }} resources is not in force"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityRolloutRolledBack
+        expr: max by (tenant, contract) (finality_rollout_rolled_back) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the rollout of contract {{ $labels.tenant }}/{{ $labels.contract }} was rolled back"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityRolloutStuck
+        expr: max by (tenant, contract) (finality_rollout_stuck) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the validator cannot judge or change the rollout of {{ $labels.tenant }}/{{ $labels.contract }}"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityChangesNotSent
+        expr: max by (receiver) (finality_unsent_changes) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "receiver {{ $labels.receiver }} has not accepted {{ $value }} entries of the audit trail"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityAgentCannotReport
+        expr: max by (node) (finality_agent_api_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.node }}: the agent cannot report to the API"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityNodeShortOfMemory
+        expr: max by (node) (finality_agent_short_of_memory) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.node }} has been short of memory for 10 minutes"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityJobWritesFailing
+        expr: sum by (node) (increase(finality_agent_write_errors_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.node }}: writes of jobs are failing"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics

@@ -86,6 +86,7 @@ prometheusRule: {enabled: false, labels: {}}
 {{- $_ := set $table "lease" (.Release.Name | replace "." "-") }}
 {{- $_ := set $table "lease_namespace" .Release.Namespace }}
 {{- range $name, $value := $own.settings }}{{ $_ := set $table $name $value }}{{ end }}
+{{- with $table.max_cordoned }}{{ $_ := set $table "max_cordoned" (int .) }}{{ end }}
 {{- if $own.webhook }}
 {{- $_ := set $table "webhook_listen" "0.0.0.0:9443" }}
 {{- $_ := set $table "webhook_cert" "/etc/webhook/tls.crt" }}

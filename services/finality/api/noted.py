@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from finality.alerting.listing import Listing
+from finality.api.nodes.book import NodeBook
 from finality.api.placement.noted import NotedPlacement
 from finality.core.notes import Notes
 from finality.rollouts.status import RolloutNotes, rollout_notes
@@ -28,6 +29,7 @@ class Noted:
 
     def __init__(self) -> None:
         self.listing = Listing()
+        self.nodes = NodeBook()
         self.acknowledgements: Mapping[str, Acknowledgement] = {}
         self.timetables: Mapping[str, Decided] = {}
         self._orders: Mapping[str, list[tuple[str, Done]]] = {}
@@ -44,6 +46,7 @@ class Noted:
     def take(self, notes: Notes, now: int) -> None:
         """To be called whenever the notes have changed. now: ns UTC."""
         self.listing.take(notes, now)
+        self.nodes.notes = notes
         self.placement.take(notes, now)
         self.acknowledgements = acknowledgements_in(notes, now)
         self.timetables = decided_in(notes, now)

@@ -77,6 +77,7 @@ class ApiOptions(NamedTuple):
     closed: Callable[[], None] = lambda: None
     figures: Callable[[], list[Figure]] = list
     say: Say = read_only
+    more_for: Callable[[Given], Sequence[Any]] = lambda _: ()  # further routes that need `Given`
 
 
 class ApiService:
@@ -127,7 +128,7 @@ class ApiService:
             letters=KeptAnswer("dead letters", self._read_letters, self._pool, 10),
         )
         prefix = context.api.prefix
-        app = build_app(given, access, options.more, prefix)
+        app = build_app(given, access, [*options.more, *options.more_for(given)], prefix)
         self._server = Server(BelowPrefix(app, prefix) if prefix else app, options.listen, options.cert, options.key)
         scheme = "https" if options.cert else "http"
         self.url = f"{scheme}://{self._server.address}"

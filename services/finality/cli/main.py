@@ -29,6 +29,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {  # in the order of help: where each 
     "setup": ("setup", "app"),
     "run": ("run", "run"),
     "exec": ("exec", "exec_command"),
+    "agent": ("agent", "agent"),
     "replay": ("replay", "replay"),
     "sources": ("sources", "app"),
     "interfaces": ("interfaces", "app"),

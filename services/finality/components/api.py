@@ -23,6 +23,7 @@ try:
     from finality.api.intake.rate_buckets import RateBuckets
     from finality.api.intake.routes import intake_routes
     from finality.api.intake.script_routes import script_routes
+    from finality.api.nodes.routes import agent_routes
     from finality.api.routes.alerts import alert_routes
     from finality.api.service import ApiOptions, ApiService
     from finality.components.gate import gate_of
@@ -53,6 +54,9 @@ def build(launch: Launch) -> ApiService:
         options = ApiOptions(
             address, gate.noted, launch.cert, launch.key, None, drills, more, gate.close, buckets.figures, gate.say
         )
+        by_root = {name for name, row in context.sources.items() if row.partition_by == "root"}
+        admission = Admission(gate, outbox, buckets)
+        options = options._replace(more_for=lambda given: [agent_routes(given, admission, by_root)])
         service = ApiService(context, shared.site, gate, options, shared)
     except BaseException:
         gate.close()

@@ -246,6 +246,20 @@ FIGURES: Mapping[str, Meaning] = {
     "finality_archive_last_gap_timestamp_seconds": Meaning(
         "gauge", "Time at which the newest gap in the archive was found; 0 if there is none"
     ),
+    # node agent
+    "finality_agent_jobs": Meaning("gauge", "Jobs that the node agent watches", ("kind",)),
+    "finality_agent_pressure_ratio": Meaning("gauge", "Share of time in which tasks waited for it", ("resource",)),
+    "finality_agent_short_of_memory": Meaning("gauge", "1 while the node has less memory than its reserve"),
+    "finality_agent_frozen_jobs": Meaning("gauge", "Jobs that the guard has frozen"),
+    "finality_agent_interventions_total": Meaning("counter", "Actions of the guard and the job watchdog", ("action",)),
+    "finality_agent_oom_kills_total": Meaning("counter", "Processes of jobs that were killed for lack of memory"),
+    "finality_agent_write_errors_total": Meaning("counter", "Failed write calls of jobs"),
+    "finality_agent_ebpf": Meaning("gauge", "1 if the node agent counts failed writes with eBPF"),
+    "finality_agent_api_failing": Meaning("gauge", "1 while the node agent's requests to the API fail"),
+    "finality_agent_unsent_reports": Meaning("gauge", "Ended jobs whose summaries the API has not stored yet"),
+    "finality_agent_dropped_reports_total": Meaning("counter", "Summaries that the node agent had to drop"),
+    "finality_kubernetes_cordoned_nodes": Meaning("gauge", "Nodes that the guard has cordoned"),
+    "finality_kubernetes_evictions_total": Meaning("counter", "Evictions that the guard asked for", ("result",)),
     # learner
     "finality_compared_entries_total": Meaning("counter", "Entries compared with those of the quorum", ("result",)),
 }

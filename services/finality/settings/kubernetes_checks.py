@@ -32,5 +32,7 @@ def check_kubernetes(context: Context, is_safe: Callable[[str], bool]) -> None:
         raise UsageError(f"{place}.watch_timeout: write whole seconds or minutes from 5s to 99m, such as 30s")
     if options.webhook_listen and not (options.webhook_cert and options.webhook_key):
         raise UsageError(f"{place}.webhook_listen needs webhook_cert and webhook_key")
+    if options.url and options.guard != "off":
+        raise UsageError(f"{place}.guard needs the site's node reports; remove it, or remove url")
     if options.url and not is_safe(options.url):
         raise UsageError(f"{place}.url must start with https://")

@@ -265,6 +265,8 @@ def _by_path(jobs: list[Job], **other: Any) -> Mapping[str, Any]:
         "/actions": [],
         "/approvals": [],
         "/at-risk": [],
+        "/interventions": [],
+        "/nodes": [],
         "/objectives": [],
         "/rollouts": {"rollouts": [], "consumers": []},
         "/series/dependencies": {"series": [], "dependencies": [], "truncated": False},

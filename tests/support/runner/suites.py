@@ -31,6 +31,7 @@ class Suite(NamedTuple):
 _STACK = tuple(f"tests/stack/test_stack{part}.py" for part in ("", "_failures", "_jars", "_servers"))
 _AIRFLOW = tuple(f"tests/producers/test_{name}.py" for name in ("airflow_actions", "airflow_sensor", "real_clients"))
 SUITES = {
+    "agent": Suite(("tests/systems/agent",), ("agent", "api/nodes", "kube/guard", "scripts")),
     "airflow": Suite(_AIRFLOW, ("executor/targets", "client/airflow.py", "sources/openlineage.py", "sources/dbt")),
     "alertmanager": Suite(("tests/systems/alertmanager",), ("alerting/receivers", "alerting/try_receivers.py")),
     "browser": Suite(

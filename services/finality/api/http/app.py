@@ -25,6 +25,7 @@ from finality.api.http.limits import BODY
 from finality.api.http.problems import HANDLERS
 from finality.api.http.visitors import doorkeeper
 from finality.api.http.ways_in import SCHEMES, VISITORS
+from finality.api.nodes.routes import node_routes
 from finality.api.placement.policy_routes import PolicyAsked, policy_routes
 from finality.api.placement.routes import placement_routes
 from finality.api.rollouts.opa_routes import opa_routes
@@ -59,7 +60,7 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = (), prefix: st
     about_jobs = (series_routes, jobs_routes, job_routes, export_routes, stream_routes, summary_routes)
     parts = (*about_jobs, site_routes, drill_routes, contract_routes, expected_routes, scaling_routes)
     further = (rerun_routes, approval_routes, cause_routes, objective_routes, forecast_routes)
-    changes = (placement_routes, rollout_routes, opa_routes)
+    changes = (node_routes, placement_routes, rollout_routes, opa_routes)
     handlers = [handler for part in (*parts, *further, *changes) for handler in part(given)]
     policies = Router("/v1", route_handlers=policy_routes(given), guards=[doorkeeper(access)])
     app = KeyPaths(

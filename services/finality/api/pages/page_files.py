@@ -28,6 +28,7 @@ _TITLES = {  # address to title; the module that fills a page is called as its t
     "/causes": "Causes",
     "/sites": "Sites",
     "/fleets": "Fleets",
+    "/nodes": "Nodes",
     "/drills": "Drills",
     "/contracts": "Contracts",
 }

@@ -122,7 +122,7 @@ async function verify() {
   page.redraw()
 }
 
-function draw({ state, history, orders, explained, family, alerts, silences, session, reruns, actions, risks }) {
+function draw({ state, history, orders, explained, family, alerts, silences, session, reruns, actions, risks, interventions }) {
   const waiting = known(orders).filter(isWaiting)
   const told = isProblem(state.state) ? alertList(known(alerts).filter((alert) => isAbout(alert, subject(state))), known(silences), session) : null
   heading(state.display_name, origin(state))
@@ -134,15 +134,15 @@ function draw({ state, history, orders, explained, family, alerts, silences, ses
     known(reruns).length ? section('reruns', 'Reruns', rerunTable(reruns)) : null,
     explained instanceof Refused ? null : explanation(explained),
     section('history', 'Timeline', history instanceof Refused ? notice('The full history is unavailable', history.detail) : null,
-      timeline(state, known(history)), family.jobs?.length ? children(family) : null),
+      timeline(state, known(history), known(interventions)), family.jobs?.length ? children(family) : null),
     known(orders).length ? section('orders', 'Actions', actionList(orders.map((order) => ({ order })))) : null,
     requirements(state), labels(state), proof(state, known(history)),
   ]
 }
 
 async function load() {
-  const [state, history, orders, explained, family, alerts, session] = await askAll(...['contract-state', 'history', 'orders', 'explanation'].map((part) => `${path}/${part}`),
-    `/jobs${query({ parent: key, order: 'time', limit: CHILDREN })}`, '/job-alerts', '/session')
+  const [state, history, orders, explained, family, alerts, session, interventions] = await askAll(...['contract-state', 'history', 'orders', 'explanation'].map((part) => `${path}/${part}`),
+    `/jobs${query({ parent: key, order: 'time', limit: CHILDREN })}`, '/job-alerts', '/session', `/interventions${query({ job: key })}`)
   if (state instanceof Refused) throw state
   const askIf = async (isNeeded, part) => (isNeeded ? ask(part).catch((error) => (error instanceof Refused && error.status !== 401 ? [] : Promise.reject(error))) : [])
   const [silences, reruns, actions, risks] = await Promise.all([
@@ -151,7 +151,7 @@ async function load() {
     askIf(state.final && isOperator(session) && !state.marks.includes('RERUN'), '/actions'),
     askIf(!state.final, `/at-risk${query({ tenant, series: state.group })}`),
   ])
-  return { state, history, orders, explained, family, alerts, silences, session, reruns, actions, risks }
+  return { state, history, orders, explained, family, alerts, silences, session, reruns, actions, risks, interventions }
 }
 
 const reload = () => page.reload()
