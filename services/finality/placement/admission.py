@@ -81,6 +81,7 @@ def admit_policies(
     from finality.placement.solver import Terms, solve
 
     terms, deadline, seen = Terms(), monotonic() + limit_s, set()
+    conflicts: list[tuple[str, tuple[str, ...]]] = []
     for jobs, contract, delivered in _cases(policies, contracts, capacity.delivered.get(tenant, Delivered({}))):
         group = [policy for policy in policies if _covers(policy, jobs)]
         names = tuple(policy.key[1] for policy in group)
@@ -90,13 +91,18 @@ def admit_policies(
         seen.add(case)
         finding = solve(terms, contract, group, capacity.classes, delivered, deadline)
         subject = f"the policies of tenant {tenant}" + (f" for series {jobs.series}" if delivered else "")
+        if finding.verdict == "unknown" and conflicts:
+            break
         if finding.verdict == "unknown":
             raise UsageError(
                 f"it is unknown whether {subject} can be satisfied, because the solver found no answer within "
                 f"{limit_s:g} s; try again, or simplify the predicates of their contracts"
             )
         if finding.verdict == "impossible":
-            raise UsageError(f"{subject} cannot be satisfied: {'; '.join(finding.conflict)}. Relax one of these.")
+            conflicts.append((subject, finding.conflict))
+    if conflicts:
+        subject, smallest = min(conflicts, key=lambda row: len(row[1]))
+        raise UsageError(f"{subject} cannot be satisfied: {'; '.join(smallest)}. Relax one of these.")
     return [] if capacity.classes else ["no placer has reported any nodes, so the capacity was not checked"]
 
 

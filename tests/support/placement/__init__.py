@@ -1,0 +1,1 @@
+"""A modelled cluster for the placement tests and benches."""
