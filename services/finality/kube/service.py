@@ -8,7 +8,7 @@ from contextlib import ExitStack
 
 from finality.core.contracts.quantity import parse_duration
 from finality.core.errors import Retry
-from finality.core.figures import Figure
+from finality.core.figures import Figure, by_label
 from finality.host.shared import Shared
 from finality.kube.checkpoint import Checkpoints
 from finality.kube.client import Client
@@ -83,6 +83,9 @@ class KubernetesService:
                 Figure("finality_kubernetes_resources", count, labels) for labels, count in sorted(counts.items())
             ]
             found.append(Figure("finality_kubernetes_status_writes_total", link.statuses.writes))
+            if link.guard is not None:
+                found.append(Figure("finality_kubernetes_cordoned_nodes", len(link.guard.cordoned)))
+                found += by_label("finality_kubernetes_evictions_total", link.guard.evictions)
         return found
 
     def close(self) -> None:
@@ -105,6 +108,8 @@ class KubernetesService:
 
     def _end_term(self) -> None:
         term, outlet, self._term, self._outlet, self._epoch = self._term, self._outlet, None, None, None
+        if term is not None and self._link is not None:
+            self._link.stop_leading()
         if term is not None:
             term.close(self._lease.is_held())
         if outlet is not None:
