@@ -54,6 +54,7 @@ class Book:
         self._covers: dict[tuple[str, str, str], int] = {}  # the number of Pods, by claim key, cluster and node
         self._quotas: dict[ZoneId, tuple[float, float]] = {}
         self._classes: dict[tuple[str, ...], dict[str, NodeClass]] = {}
+        self._shares: dict[tuple[str, ...], dict[str, float]] = {}
         self._capacities: dict[ZoneId, int] | None = None
 
     def every_node(self) -> Iterator[Node]:
@@ -83,6 +84,12 @@ class Book:
             self._classes[key] = classes_of(node for name in key for node in self.nodes[name].values())
         return self._classes[key]
 
+    def label_shares(self, labels: tuple[str, ...]) -> dict[str, float]:
+        """The share of these labels that each node has, by name."""
+        if labels not in self._shares:
+            self._shares[labels] = {n.name: sum(map(n.has_label, labels)) / len(labels) for n in self.every_node()}
+        return self._shares[labels]
+
     def set_node(self, node: Node) -> None:
         """Add or replace a node, whose size is its allocatable capacity. The zone's ratio is applied here."""
         ratio = self._zone_options((node.cluster, node.zone)).ratio
@@ -99,7 +106,7 @@ class Book:
 
     def remove_node(self, cluster: str, name: str) -> None:
         """Forget a node. What is committed on it counts again if it returns."""
-        self._classes, self._capacities = {}, None
+        self._classes, self._shares, self._capacities = {}, {}, None
         if (node := self.nodes[cluster].pop(name, None)) is not None:
             self.zones[cluster, node.zone].add(-node.use.cpu, -node.use.memory)
             if node.use == Use():

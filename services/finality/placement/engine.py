@@ -74,7 +74,7 @@ class Engine:
         if len(request.clusters) > 1:
             self._choose_cluster(ranking, view, self.objectives.get((request.tenant, contract), _OBJECTIVE))
         labels = [row.param for policy in policies for row in policy.spec.actions if isinstance(row, TopologyAware)]
-        ranking.score(outcomes, self._health, labels)
+        ranking.score(outcomes, self._health, self.book.label_shares(tuple(labels)) if labels else None)
         if not ranking.nodes:
             self.sharing.waits(request.key, request.tenant, request.cpu * ranking.is_short, since, now + WAIT_S)
             self._reserve(ranking, since, now)
@@ -122,17 +122,18 @@ class Engine:
                 ranking.filtered["the placer does not know this node"] = missing
                 ranking.candidates += len(missing)
         if self.uncounted:
-            ranking.exclude(lambda node: self.uncounted.get(node.cluster))
+            ranking.drop([(n, self.uncounted[n.cluster]) for n in ranking.nodes if n.cluster in self.uncounted])
         if not request.is_pod:
             taint = "it has a taint, and the claim does not list it" if request.nodes is None else ""
-            ranking.exclude(lambda node: node.closed or (taint if node.is_tainted else ""))
+            ranking.drop([(n, n.closed or taint) for n in ranking.nodes if n.closed or (taint and n.is_tainted)])
         return ranking
 
     def _require(self, ranking: Ranking, policies: Sequence[Policy], view: SeriesView, waited: float) -> None:
         """Apply the rules that no node may break."""
         stability = ranking.request.stability
         if stability.is_required:
-            ranking.exclude(lambda node: stability.objection(self._reports.get(node.name)))
+            objection, report = stability.objection, self._reports.get
+            ranking.drop([(node, reason) for node in ranking.nodes if (reason := objection(report(node.name)))])
         elif stability.hours is not None or stability.drift is not None:
             ranking.remarks.append('The stability limits were ignored, because require-stable-resources is not "true".')
         if not policies:
@@ -140,11 +141,11 @@ class Engine:
         classes = self.book.classes(ranking.request.clusters)
         objections, remarks = class_objections(policies, classes, view, ranking.at - self.evidence.retry_s)
         ranking.remarks += remarks
-        ranking.exclude(lambda node: objections.get(node.kind))
+        ranking.drop([(node, objections[node.kind]) for node in ranking.nodes if node.kind in objections])
         timeout, name = max((policy.fallback_s or 0.0, policy.key[1]) for policy in policies)
         if waited < timeout:
             reason = f"policy {name}: it is preemptible, and the job has waited less than {timeout:g} s"
-            ranking.exclude(lambda node: reason if node.is_preemptible else "")
+            ranking.drop([(node, reason) for node in ranking.nodes if node.is_preemptible])
 
     def _fit(self, ranking: Ranking, since: float) -> None:
         """Apply the tenant's quota and the commitments. Only the reservations of older requests count."""
@@ -154,8 +155,9 @@ class Engine:
             held[hold.request.tenant] += 0 if hold.since else hold.request.cpu
         ranking.is_short = any(node.cpu >= request.cpu and node.memory >= request.memory for node in ranking.nodes)
         if reason := self.sharing.objection(request, held):
-            ranking.exclude(lambda node: reason)
-        ranking.short = ranking.exclude(self._room(request, holds))
+            ranking.drop([(node, reason) for node in ranking.nodes])
+        lack = self._room(request, holds)
+        ranking.short = ranking.drop([(node, reason) for node in ranking.nodes if (reason := lack(node))])
         if ranking.nodes and not self.sharing.is_entitled(request, held[request.tenant]):
             ranking.remarks.append("The tenant is above its quota, and borrows idle capacity.")
 
@@ -181,31 +183,34 @@ class Engine:
 
         return objection
 
-    def _prefer(self, ranking: Ranking, policies: Sequence[Policy], view: SeriesView) -> Callable[[str], float]:
-        """Apply the rules that give way if no node would remain, and return each node's score for its outcomes."""
+    def _prefer(self, ranking: Ranking, policies: Sequence[Policy], view: SeriesView) -> dict[str, float]:
+        """Apply the rules that give way if no node would remain, and return the nodes' outcome scores below 1."""
         tenant, series, now = ranking.request.tenant, ranking.request.series, ranking.at
-        trials = {name for name, row in view.nodes.items() if self.evidence.is_on_trial(tenant, series, name, row, now)}
+        missed = {name: row for name, row in view.nodes.items() if row.misses}
+        trials = {name for name, row in missed.items() if self.evidence.is_on_trial(tenant, series, name, row, now)}
         avoided = {
             name: f"the last {row.streak} runs of this series missed their contract there"
-            for name, row in view.nodes.items()
+            for name, row in missed.items()
             if row.is_suspect and name not in trials
         }
         if avoided:
-            ranking.avoid(lambda node: avoided.get(node.name), "Only nodes with recent misses have room.")
+            ranking.avoid(
+                [(n, avoided[n.name]) for n in ranking.nodes if n.name in avoided],
+                "Only nodes with recent misses have room.",
+            )
         if any(policy.fallback_s is not None for policy in policies):
             reason = "it is preemptible, and a regular node has room"
-            ranking.avoid(lambda node: reason if node.is_preemptible else "", "It falls back to preemptible nodes.")
+            ranking.avoid(
+                [(n, reason) for n in ranking.nodes if n.is_preemptible], "It falls back to preemptible nodes."
+            )
         if trials and (tried := sorted(trials.intersection(node.name for node in ranking.nodes))):
             ranking.remarks.append(f"After earlier misses, these nodes get another chance: {', '.join(tried[:20])}.")
         penalties = self.evidence.penalties(now)
-
-        def outcomes(name: str) -> float:
-            record, penalty = view.nodes.get(name), penalties.get(name, 0.0)
-            if record is None:
-                return 1 - penalty
-            return 1.0 if name in trials else 1 - (record.misses + penalty) / (record.runs + 1)
-
-        return outcomes
+        scores = {name: 1 - penalty for name, penalty in penalties.items()}
+        for name in missed.keys() | (penalties.keys() & view.nodes.keys()):
+            record = view.nodes[name]
+            scores[name] = 1.0 if name in trials else 1 - (record.misses + penalties.get(name, 0.0)) / (record.runs + 1)
+        return scores
 
     def _choose_cluster(self, ranking: Ranking, view: SeriesView, objective: float) -> None:
         """Stay in the cluster of the last run, unless it has no room or the objective is at risk there."""
@@ -217,7 +222,7 @@ class Engine:
             misses, runs = view.clusters[name]
             reasons[name] = f"the objective is at risk in cluster {name}, where {misses} of the last {runs} runs missed"
             ranking.remarks.append(f"T{reasons[name][1:]}.")
-        ranking.exclude(lambda node: reasons.get(node.cluster))
+        ranking.drop([(node, reasons[node.cluster]) for node in ranking.nodes if node.cluster in reasons])
 
     def _reserve(self, ranking: Ranking, since: float, now: float) -> None:
         """Reserve the roomiest node for a starving request. Each tenant has one reservation, for its oldest request."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from math import ceil
+from operator import attrgetter
 from statistics import median
 from typing import NamedTuple
 
@@ -20,7 +21,7 @@ _FADE = 0.3  # the weight of a run relative to the next one on the same node
 _HALF_LIFE_S = 3_600.0  # of a node's misses across all series
 _CLASS_RUNS, _FEW = 20, 3
 _CLUSTER_RUNS = 10
-_VIEW_S = 60.0
+_VIEW_S, _PENALTIES_S = 60.0, 0.5  # how long these summaries are reused
 Located = Mapping[str, tuple[str, str]]  # the cluster and the class of each node, by name
 
 
@@ -46,6 +47,9 @@ class NodeRecord(NamedTuple):
     streak: int
     trial_at: float | None
     is_suspect: bool
+
+
+_CLEAN = [NodeRecord((1 - _FADE**runs) / (1 - _FADE), 0.0, 0, None, False) for runs in range(8)]
 
 
 class SeriesView(NamedTuple):
@@ -75,6 +79,7 @@ class Evidence:
         self._series: dict[tuple[str, str], _Series] = {}
         self._nodes: dict[str, tuple[float, float, float]] = {}  # time, runs, and misses above the series' own rates
         self._count = 0
+        self._penalties: tuple[float, dict[str, float]] = (0.0, {})
 
     def add(self, tenant: str, series: str, contract: str, run: Run) -> None:
         """Count a run. A second outcome of the same job replaces the first."""
@@ -107,11 +112,14 @@ class Evidence:
 
     def penalties(self, now: float) -> dict[str, float]:
         """For each node that misses more often than its series do elsewhere, that excess as a share of its runs."""
+        if 0 <= now - self._penalties[0] < _PENALTIES_S:
+            return self._penalties[1]
         found = {}
         for name, (at, runs, excess) in self._nodes.items():
             if excess > 0:
                 left = 0.5 ** (max(0.0, now - at) / _HALF_LIFE_S)
                 found[name] = excess * left / (runs * left + 2)
+        self._penalties = (now, found)
         return found
 
     def is_on_trial(self, tenant: str, series: str, node: str, record: NodeRecord, now: float) -> bool:
@@ -131,7 +139,10 @@ class Evidence:
         if own is None or not series:
             return SeriesView()
         if own.view is None or now > own.view[0] or own.view[1] != len(located):
-            runs = sorted((run for run in own.runs.values() if run.at > now - WINDOW_S), key=lambda run: -run.at)
+            oldest = now - WINDOW_S
+            runs = sorted(
+                [run for run in reversed(own.runs.values()) if run.at > oldest], key=attrgetter("at"), reverse=True
+            )
             view = SeriesView(_records(runs, self.retry_s), *_by_class(runs, located), *_by_cluster(runs, located))
             own.view = (now + _VIEW_S, len(located), view)
         return own.view[2]
@@ -149,12 +160,13 @@ def _records(runs: list[Run], retry_s: float) -> dict[str, NodeRecord]:
     places: dict[str, list[int]] = {}
     for place, run in enumerate(runs):
         places.setdefault(run.node, []).append(place)
-    found, all_misses = {}, sum(run.missed for run in runs)
+    on_nodes = [run.node for run in runs if run.missed]
+    found, all_misses, with_misses = {}, len(on_nodes), set(on_nodes)
     for node, own in places.items():
-        missed = [runs[place].missed for place in own]
-        if not any(missed):
-            found[node] = NodeRecord((1 - _FADE ** len(own)) / (1 - _FADE), 0.0, 0, None, False)
+        if node not in with_misses:
+            found[node] = _CLEAN[min(len(own), len(_CLEAN) - 1)]
             continue
+        missed = [runs[place].missed for place in own]
         streak = missed.index(False) if False in missed else len(missed)
         weights = [_FADE**age for age in range(len(own))]
         is_due = streak and own[0] >= 3 * min(streak, 5)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from heapq import nlargest
 from typing import Any
 
@@ -47,37 +47,36 @@ class Ranking:
         self.remarks: list[str] = []
         self.scores: dict[str, _Parts] = {}
 
-    def exclude(self, objection: Callable[[Node], str | None]) -> list[Node]:
-        """Filter out, and return, every node to which there is an objection."""
-        kept, dropped = [], []
-        for node in self.nodes:
-            if reason := objection(node):
-                self.filtered.setdefault(reason, []).append(node.name)
-                dropped.append(node)
-            else:
-                kept.append(node)
-        self.nodes = kept
-        return dropped
+    def drop(self, reasons: Sequence[tuple[Node, str]]) -> list[Node]:
+        """Filter out, and return, some of the remaining nodes, each for its reason."""
+        for node, reason in reasons:
+            self.filtered.setdefault(reason, []).append(node.name)
+        if gone := {id(node) for node, _ in reasons}:
+            self.nodes = [node for node in self.nodes if id(node) not in gone]
+        return [node for node, _ in reasons]
 
-    def avoid(self, objection: Callable[[Node], str | None], otherwise: str) -> None:
-        """Like `exclude`, unless no node would remain. The explanation then gets the remark `otherwise`."""
-        if not all(map(objection, self.nodes)):
-            self.exclude(objection)
+    def avoid(self, reasons: Sequence[tuple[Node, str]], otherwise: str) -> None:
+        """Like `drop`, unless no node would remain. The explanation then gets the remark `otherwise`."""
+        if len(reasons) < len(self.nodes):
+            self.drop(reasons)
         elif self.nodes:
             self.remarks.append(otherwise)
 
     def score(
-        self, outcomes: Callable[[str], float], health: Mapping[str, float | None], labels: Sequence[str]
+        self, outcomes: Mapping[str, float], health: Mapping[str, float | None], topology: Mapping[str, float] | None
     ) -> None:
-        """Score the remaining nodes. With preferred labels, these decide half of the total."""
-        cpu, memory = self.request.cpu, self.request.memory
+        """Score the remaining nodes. All parts are by name. Preferred labels decide half of the total."""
+        cpu, memory, scores = self.request.cpu, self.request.memory, self.scores
         for node in self.nodes:
-            record, state, use = outcomes(node.name), health.get(node.name), node.use
-            free = max(0.0, 1 - max((use.cpu + cpu) / (node.cpu or 1), (use.memory + memory) / (node.memory or 1)))
+            name, use = node.name, node.use
+            by_cpu, by_memory = (use.cpu + cpu) / (node.cpu or 1), (use.memory + memory) / (node.memory or 1)
+            record, state, free = outcomes.get(name, 1.0), health.get(name), 1 - max(by_cpu, by_memory)
             total = _OUTCOMES * record + _HEALTH * (_UNKNOWN_HEALTH if state is None else state) + _FREE * free
-            topology = sum(map(node.has_label, labels)) / len(labels) if labels else None
-            total = total if topology is None else total / 2 + 50 * topology
-            self.scores[node.name] = (total, record, state, free, topology)
+            if topology is None:
+                scores[name] = (total, record, state, free, None)
+            else:
+                share = topology.get(name, 0.0)
+                scores[name] = (total / 2 + 50 * share, record, state, free, share)
 
     def best(self) -> Node | None:
         """The node with the highest score."""

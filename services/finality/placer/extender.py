@@ -62,7 +62,7 @@ class Extender:
         ranking = self._desk.pending.get(asked["Pod"]["metadata"]["uid"])
         scores = {} if ranking is None or self._desk.options.advise else ranking.scores
         return [
-            {"Host": name, "Score": round(scores[name][0] * _TOP / 100) if name in scores else 0}
+            {"Host": name, "Score": int(scores[name][0] * _TOP / 100 + 0.5) if name in scores else 0}
             for name in _names_in(asked)
         ]
 
