@@ -5,6 +5,7 @@ What matters to alerts is whether a request may have arrived although no answer 
 
 from __future__ import annotations
 
+import json
 from base64 import b64encode
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -14,6 +15,7 @@ from finality.options import AlertOptions
 from finality.outbound.messages import PossiblySent, Request, RequestFailed
 from finality.outbound.request import send
 from finality.outbound.route import ENVIRONMENT, Route
+from finality.plugins.registry import PLUGINS
 
 __all__ = ["Answer", "Post", "http_post", "receiver_route"]
 
@@ -48,6 +50,10 @@ def receiver_route(options: AlertOptions) -> Route:
 def http_post(post: Post, timeout_s: float, route: Route | None = None) -> Answer:
     """Send the request and wait for the response. Never raises. The default route uses the environment's proxy."""
     parts = urlsplit(post.url)
+    if parts.scheme == "plugin":
+        reply = PLUGINS.call(parts.netloc, "receiver", "send", alert=json.loads(post.body))
+        text = _clean(f"plugin {parts.netloc}: {reply.text}", "") if reply.text else ""
+        return Answer({"ok": 200, "rejected": 400}.get(reply.result, 0), text, reply.result not in ("retry", "skipped"))
     if parts.scheme in ("smtp", "smtps"):
         from finality.alerting.smtp_post import smtp_post  # Most sites send no email.
 

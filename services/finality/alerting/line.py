@@ -46,7 +46,10 @@ class _Under(NamedTuple):
 
 
 class Line:
-    """name: of the receiver. sent: requests by what came of them (taken, later, refused). is_gone: it wants nothing."""
+    """name: of the receiver. sent: requests by what came of them (taken, later, refused). is_gone: it wants nothing.
+
+    renewed: when its settings were last reloaded, in ms UTC. What it refused until then is sent once more.
+    """
 
     def __init__(
         self,
@@ -62,6 +65,7 @@ class Line:
         self.name = name
         self.sent: Counter[str] = Counter()
         self.is_gone = False
+        self.renewed = 0
         self._options = options
         self._contracts = [Glob(pattern) for pattern in options.contracts]
         self._kind = kind
@@ -131,9 +135,12 @@ class Line:
                 return False
             if told.open:
                 return now - alert.ended < GIVEN_UP_MS
+            if told.how == "refused":
+                return told.turn == alert.turn and told.at < self.renewed
             return told.how == "taken" and now - alert.ended < rhythm.keep and is_long_ago
         if told is None or not told.open:
             is_refused = told is not None and told.how == "refused" and told.turn == alert.turn
+            is_refused = is_refused and told is not None and told.at >= self.renewed
             is_waiting = bool(alert.summary) or (
                 bool(alert.series or alert.is_summary) and now - alert.opened < GATHER_MS
             )

@@ -92,6 +92,11 @@ class Alerting:
         self._take()
         self._take_marks()
 
+    def retry_refused(self, renewed: Mapping[str, int]) -> None:
+        """Send again what each of these receivers refused before this time in ms UTC, when its settings changed."""
+        for line in self._lines:
+            line.renewed = renewed.get(line.name, 0)
+
     def broken(self, problem: Problem) -> None:
         """A job is not as its contract wants it. Told again for the same job and cause, it changes nothing."""
         series, receivers = problem.series if problem.by_series else "", self._known(problem)

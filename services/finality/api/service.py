@@ -129,7 +129,8 @@ class ApiService:
         )
         prefix = context.api.prefix
         app = build_app(given, access, [*options.more, *options.more_for(given)], prefix)
-        self._server = Server(BelowPrefix(app, prefix) if prefix else app, options.listen, options.cert, options.key)
+        served = BelowPrefix(app, prefix) if prefix else app
+        self._server = Server(served, options.listen, options.cert, options.key, self._shared.sockets)
         scheme = "https" if options.cert else "http"
         self.url = f"{scheme}://{self._server.address}"
         self._index.subscribe(self._feed)

@@ -6,9 +6,18 @@ import typer
 
 from finality.settings import Context, load_context
 
-__all__ = ["context_of"]
+__all__ = ["context_of", "with_plugins"]
 
 
 def context_of(ctx: typer.Context) -> Context:
     """The configuration that this command was given or finds."""
-    return load_context((ctx.obj or {}).get("config"))
+    return with_plugins(load_context((ctx.obj or {}).get("config")))
+
+
+def with_plugins(context: Context) -> Context:
+    """Make the configured plugins available. Each one starts when it is first called."""
+    if context.plugins:
+        from finality.plugins.registry import PLUGINS
+
+        PLUGINS.configure(PLUGINS.prepare(context.plugins))
+    return context

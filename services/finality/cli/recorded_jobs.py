@@ -7,6 +7,7 @@ from typing import Any
 
 import typer
 
+from finality.cli.context import with_plugins
 from finality.cli.output import note, plain, show_table
 from finality.core.errors import DependencyError, UsageError
 from finality.settings import load_context, local_context
@@ -31,7 +32,7 @@ def rules_of(ctx: typer.Context) -> RuleSettings:
         except UsageError:
             note(f"redaction and URL templates are not applied, because the configuration is invalid: {error}")
             return RuleSettings()
-    return RuleSettings(context.redact, context.sources)
+    return RuleSettings(with_plugins(context).redact, context.sources)
 
 
 def first_line(message: str) -> str:

@@ -11,13 +11,15 @@ import typer
 
 from finality.cli.context import context_of
 from finality.components.launch import Launch
+from finality.components.reloading.process import Logging, Origin, run_process
 from finality.components.table import COMPONENTS
-from finality.host.run_service import run_service
+from finality.host.host import Host
+from finality.host.runner import Policy, Runner
 from finality.host.shared import Shared
-from finality.runtime.log_lines import open_lines, secrets_of
 from finality.runtime.run_loop import Loop
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.telemetry.traces import open_traces
+from finality.settings import load_context
 
 __all__ = ["Service", "run"]
 
@@ -86,7 +88,7 @@ def run(
     ] = None,
     start_locked: StartLocked = False,
 ) -> None:
-    """Run one service in the foreground. SIGTERM stops it gracefully.
+    """Run one service in the foreground. SIGTERM stops it gracefully, and SIGHUP reloads its settings.
 
     Example: finality run reconciler --site primary --replica r1 --slot 0/1
     """
@@ -98,16 +100,17 @@ def run(
         context.site(name)
     row = COMPONENTS[service.value]
     bound = {"service": service.value, "site": name, **({"replica": replica} if row.has_replica else {})}
-    form = open_lines(
-        SERVICE_LOG, log_format or context.log_format, log_level or context.log_level, secrets_of(context), **bound
-    )
+    logging = Logging(context, log_format, log_level, bound)
     shared, traces = Shared(context, name, index), open_traces(bound, SERVICE_LOG)
     launch = Launch(
         shared, replica, slot, origin, topic or (), listen or row.address, tls_cert, tls_key, drills, traces
     )._replace(start_locked=start_locked)
 
     def build() -> Loop:
-        row.require_usable(context)
+        if not main.is_built:  # Later builds use settings that a reload has checked.
+            row.require_usable(shared.context)
         return row.build(launch)
 
-    run_service(build, bound, http, inf if service.value == "ingest" and origin else wait, form)
+    main = Runner(bound, build, Policy(inf if service.value == "ingest" and origin else wait, is_main=True))
+    settings = Origin(lambda: load_context(context.path), lambda _: [service.value])
+    run_process(Host(logging.form), main, launch, logging, settings, http)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import signal
+from collections.abc import Callable
 from contextlib import ExitStack
+from functools import partial
 from math import inf
 from pathlib import Path
 from typing import Annotated
@@ -15,6 +16,7 @@ from finality.cli.run import LogFormat, LogLevel, StartLocked
 from finality.cli.setup import LogTime
 from finality.cli.stack import DIRECTORY, ended_by_signals
 from finality.components.launch import Launch
+from finality.components.reloading.process import Logging, Origin, run_process
 from finality.components.serve.first_start import prepare_site, require_permissions
 from finality.components.serve.plan import choose_replica, choose_site, select
 from finality.components.serve.supervisor import Supervisor
@@ -24,12 +26,11 @@ from finality.host.host import Host
 from finality.host.runner import Policy, Runner
 from finality.host.shared import Shared
 from finality.runtime.certificates import check_certificate
-from finality.runtime.log_lines import open_lines, secrets_of
 from finality.runtime.notes import note
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.telemetry.serve_pages import address_of
 from finality.runtime.telemetry.traces import open_traces
-from finality.settings import Context, local_context
+from finality.settings import Context, load_context, local_context
 
 __all__ = ["serve"]
 
@@ -71,6 +72,8 @@ def serve(
 ) -> None:
     """Run a whole site in one process. It creates its topics and changes role after a failover. SIGTERM drains it.
 
+    SIGHUP or a changed file reloads the settings.
+
     Example: finality serve --local
     """
     config = (ctx.obj or {}).get("config")
@@ -80,22 +83,34 @@ def serve(
     addresses = {"api": listen, "validator": grpc_listen, "scaler": scaler_listen}
     _check(context, selected, addresses, tls_cert, tls_key)
     with ExitStack() as running:
-        context = _start_local(running, config) if local else context
+        load = _start_local(running, config) if local else partial(load_context, context.path)
+        context = load() if local else context
         labels = {"service": "serve", "site": name}
-        level = log_level or context.log_level
-        form = open_lines(SERVICE_LOG, log_format or context.log_format, level, secrets_of(context), **labels)
+        logging = Logging(context, log_format, log_level, labels)
         shared = Shared(context, name, index or _INDEXES / f"{context.namespace}.{name}.sqlite")
         launch = Launch(shared, replica, cert=tls_cert, key=tls_key, drills=drills, supervised=True)
         launch = launch._replace(traces=open_traces(labels, SERVICE_LOG), announce=_announce, start_locked=start_locked)
-        hang_up = () if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN else (signal.SIGHUP,)  # nohup ignores it.
-        host = Host(form, (signal.SIGTERM, signal.SIGINT, *hang_up))
+        origin, host = Origin(load, partial(select, only=only or ())), Host(logging.form)
+        build = _builder(host, launch, origin, addresses, partitions or (2 if local else 8), log_time.value)
+        run_process(host, Runner(labels, build, Policy(inf, is_main=True)), launch, logging, origin, http)
 
-        def build() -> Supervisor:
-            opened = prepare_site(context, name, partitions or (2 if local else 8), log_time.value)
-            require_permissions(opened, [part for row in selected for part in COMPONENTS[row].permissions])
-            return Supervisor(launch, selected, addresses, host.start)
 
-        host.run(Runner(labels, build, Policy(inf, is_main=True)), http)
+def _builder(
+    host: Host, launch: Launch, origin: Origin, addresses: dict[str, str], partitions: int, log_time: str
+) -> Callable[[], Supervisor]:
+    """A reload builds the supervisor again, because new settings can need other topics and components."""
+    supervisor: Supervisor | None = None
+
+    def build() -> Supervisor:
+        nonlocal supervisor
+        context = launch.shared.context
+        selected = origin.select(context)
+        opened = prepare_site(context, launch.shared.site, partitions, log_time)
+        require_permissions(opened, [part for row in selected for part in COMPONENTS[row].permissions])
+        supervisor = Supervisor(launch, selected, addresses, host.start, supervisor)
+        return supervisor
+
+    return build
 
 
 def _check(context: Context, selected: list[str], addresses: dict[str, str], cert: str, key: str) -> None:
@@ -110,12 +125,13 @@ def _check(context: Context, selected: list[str], addresses: dict[str, str], cer
         COMPONENTS[name].require_usable(context)
 
 
-def _start_local(running: ExitStack, config: str | None) -> Context:
+def _start_local(running: ExitStack, config: str | None) -> Callable[[], Context]:
+    """Start the local stack, and return the function that reads the settings."""
     from finality.components.serve.local import local_stack
 
     with ended_by_signals("stopped before the local Kafka and Redis were ready"):
         stack = running.enter_context(local_stack(DIRECTORY, note))
-    return local_context(config, stack.context_path.read_text("utf-8"))
+    return partial(local_context, config, stack.context_path.read_text("utf-8"))
 
 
 def _announce(url: str) -> None:

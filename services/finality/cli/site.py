@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from finality.cli import site_changes
 from finality.cli.context import context_of
-from finality.cli.output import show_json, show_table
+from finality.cli.output import plain, show_json, show_table
 from finality.cli.site_failback import failback
 from finality.cli.site_fork import fork
 from finality.cli.site_option import chosen_site
@@ -24,6 +24,7 @@ from finality.site.await_command import await_command
 from finality.site.lag import lag_of
 from finality.site.leading import give_command, leading_site
 from finality.site.open_site import OpenSite, open_site
+from finality.site.processes import restart_line
 from finality.site.roles import statuses_of
 from finality.site.status import idle_line, rows_of, tips_of
 
@@ -85,11 +86,11 @@ def status(
     site: Annotated[str, typer.Option(help="Only this site. Default: all sites.")] = "",
     json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
 ) -> None:
-    """Show partition progress, voter health and open system alerts.
+    """Show partition progress, voter health, the settings of each process, and open system alerts.
 
     Exits with 4 if a replica is quarantined, 3 if Kafka or Redis is unreachable, and 1 for any other problem: a
-    system alert, a site without a quorum of running voters, a standby that is far behind, or a reader that retention
-    will soon overtake.
+    system alert, a site without a quorum of running voters, a standby that is far behind, a reader that retention
+    will soon overtake, lasting settings drift, a failed reload or a failing plugin.
 
     Example: finality site status
     """
@@ -145,12 +146,28 @@ def _show(document: dict[str, Any]) -> None:
             for row in document["voters"]
         ]
         show_table(("voter", "running", "leads", "entries behind"), rows)
+    _show_processes(document)
     for alert in document["alerts"]:
         typer.echo(f"system alert: {alert['text']}")
     for debt in document["debts"]:
         typer.echo(f"{debt['what']}; {debt['why']}")
     for line in document["unreachable"]:
         typer.echo(f"unavailable: {line}")
+
+
+def _show_processes(document: dict[str, Any]) -> None:
+    processes = document.get("processes", ())
+    if processes:
+        rows = [
+            (row["process"], row["fingerprint"], "FAILED" if row["reload_error"] else "ok", ", ".join(row["plugins"]))
+            for row in processes
+        ]
+        show_table(("process", "settings", "reload", "plugins"), rows)
+    for line in filter(None, map(restart_line, processes)):
+        typer.echo(plain(line))
+    for row in document.get("drift", ()):
+        sides = "; ".join(f"{fingerprint} in {', '.join(names)}" for fingerprint, names in row["fingerprints"].items())
+        typer.echo(plain(f"settings drift in {row['section']}: {sides}"))
 
 
 def _cell(value: object) -> object:

@@ -92,7 +92,9 @@ def check(context: Context) -> None:
 
 
 def _alerting(shared: Shared, notes: Followed, clock: Clock) -> Alerting:
-    return Alerting(shared.context.alerts, notes, clock, TopCauses(lambda: shared.index().jobs))
+    alerting = Alerting(shared.context.alerts, notes, clock, TopCauses(lambda: shared.index().jobs))
+    alerting.retry_refused(shared.renewed)
+    return alerting
 
 
 def build(launch: Launch) -> Validator:

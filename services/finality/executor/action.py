@@ -41,6 +41,7 @@ __all__ = [
     "Kubernetes",
     "LocalCommand",
     "Login",
+    "PluginCall",
     "Secret",
     "Slurm",
     "read_action",
@@ -165,6 +166,14 @@ class LocalCommand(Level, frozen=True):
     idempotent: bool = False
 
 
+class PluginCall(Level, frozen=True):
+    """A target plugin. idempotent: running the same request twice does no harm."""
+
+    name: Annotated[str, Meta(pattern=r"^[a-z][a-z0-9-]*$", max_length=40)]
+    arguments: dict[str, Any] = msgspec.field(default_factory=dict)
+    idempotent: bool = False
+
+
 class NeededApproval(Level, frozen=True):
     """A person must approve each request. expires: how long a request waits for that."""
 
@@ -186,6 +195,7 @@ class Spec(Level, frozen=True):
     timeout: Duration | None = None
     approval: NeededApproval | None = None
     rerun: bool = True
+    plugin: PluginCall | None = None
 
     @property
     def timeout_s(self) -> float:
@@ -269,7 +279,7 @@ def _relations(action: Action) -> Iterator[Fault]:
         yield Fault(
             ("spec",),
             f"specifies {named}",
-            "specify exactly one of airflow, kubernetes, argo, github, dbt, slurm, http, command",
+            "specify exactly one of airflow, kubernetes, argo, github, dbt, slurm, http, command, plugin",
         )
         return
     target = action.target

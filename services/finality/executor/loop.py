@@ -126,6 +126,15 @@ class Executor:
         self._store()
         return count
 
+    def wind_down(self) -> bool:
+        """A step that starts nothing new, before a reload. Returns whether all running requests have ended."""
+        self._memory.follow()
+        self._collect()
+        if self._leads():
+            self._tell()
+        time.sleep(0.02)
+        return all(task.running is None for task in self._tasks.values())
+
     def figures(self) -> list[Figure]:
         """Numbers for whoever watches."""
         return [Figure("finality_waiting_orders", len(self._tasks)), *by_label("finality_orders_total", self._counts)]

@@ -47,8 +47,8 @@ def actions_of(context: Context) -> dict[tuple[str, str], Action]:
 def executor_of(site: OpenSite, hook: StepHook | None = None, shared: Shared | None = None) -> Executor:
     """Raises `UsageError` for an action that cannot be read. `shared` holds the resources of the host."""
     context, clock = site.context, SystemClock()
-    actions = actions_of(context)
     shared = shared or Shared(context, site.name)
+    actions = shared.keep("executor", lambda: actions_of(context))
     notes, active = shared.notes(), shared.active_site()
     topic = site.names.topic("commands")
 

@@ -1,6 +1,7 @@
 """Internal. Runs any set of components in one process.
 
 `host.py` owns the signals, the health endpoints and the exit code. `runner.py` gives each component its own thread,
-backoff, readiness and log label. `shared.py` holds what components use together: the job index, the notes consumer
+backoff, readiness and log label, and `watchdog.py` recovers one that is stuck.
+`shared.py` holds what components use together: the job index, the notes consumer
 (`notes.py`) and the active-site check (`active_site.py`). The list of components is in `finality.components`.
 """

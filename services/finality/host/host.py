@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import os
 import signal
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from queue import Empty, SimpleQueue
 from types import FrameType
 
 from finality.core.errors import FinalityError
+from finality.core.figures import Figure
 from finality.host.health import HostPulse
 from finality.host.runner import Runner
+from finality.host.watchdog import TIMEOUT_S, Watchdog
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.telemetry.collect import MergedMetrics, registry_of
 from finality.runtime.telemetry.serve_pages import address_of, serve_pages
@@ -25,7 +28,11 @@ _WAKE_S = 0.5  # A signal that is delivered to another thread does not interrupt
 
 
 class Host:
-    """Runs components until a signal arrives or one of them fails. `form` is the log format, text or json."""
+    """Runs components until a signal arrives or one of them fails. `form` is the log format, text or json.
+
+    figures: further metrics of the process. timeout_s: the watchdog's limit for a step, or 0 for none. is_on_trial:
+    a reload is being probed, so a component that starts now is on trial too.
+    """
 
     def __init__(self, form: str, signals: Sequence[signal.Signals] = (signal.SIGTERM, signal.SIGINT)) -> None:
         self._form = form
@@ -34,7 +41,14 @@ class Host:
         self._lock = threading.Lock()
         self._runners: list[Runner] = []
         self._failed: Runner | None = None
-        self._is_draining = False
+        self._is_draining = self.is_on_trial = False
+        self.figures: Callable[[], list[Figure]] = list
+        self.timeout_s: Callable[[], float] = lambda: TIMEOUT_S
+        self._watchdog = Watchdog(self.runners, lambda: self.timeout_s(), self._give_up)  # noqa: PLW0108
+        self._stuck: set[Runner] = set()
+        self._reloads: SimpleQueue[None] = SimpleQueue()
+        is_nohup = signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
+        self._terminals = [] if is_nohup else [number for number in (0, 1, 2) if os.isatty(number)]
         self._wake: SimpleQueue[None] = SimpleQueue()  # Its `put` is safe in a signal handler.
 
     def runners(self) -> list[Runner]:
@@ -42,11 +56,25 @@ class Host:
         with self._lock:
             return list(self._runners)
 
+    @property
+    def is_draining(self) -> bool:
+        """Whether the process is shutting down."""
+        return self._is_draining
+
+    def await_reload(self, timeout_s: float) -> bool:
+        """Wait for SIGHUP. Returns False on a timeout."""
+        try:
+            self._reloads.get(timeout=timeout_s)
+        except Empty:
+            return False
+        return True
+
     def start(self, runner: Runner) -> None:
         """Start a component, from any thread. Does nothing once the host is draining."""
         with self._lock:
             if not self._is_draining:
                 self._runners.append(runner)
+                runner.is_on_trial = self.is_on_trial
                 runner.start(lambda: self._ended(runner))
 
     def run(self, main: Runner, http: str = "") -> None:
@@ -54,6 +82,8 @@ class Host:
 
         Returns after a signal, and raises the error of the first component that fails. Both drain the others first.
         """
+        main.metrics.more = lambda: [*self._watchdog.figures(), *self.figures()]
+        signal.signal(signal.SIGHUP, self._on_hangup)
         if http:
             metrics = MergedMetrics(lambda: [runner.metrics for runner in self.runners()])
             at = serve_pages(address_of(http), HostPulse(self.runners), registry_of(metrics))
@@ -61,18 +91,35 @@ class Host:
         for number in self._signals:
             signal.signal(number, self._on_signal)
         self.start(main)
+        self._watchdog.start(self._form)
         while not self._signalled and self._failed is None:
             with suppress(Empty):
                 self._wake.get(timeout=_WAKE_S)
         self._drain()
+        self._watchdog.stop()
         if self._failed is not None and self._failed.error is not None:
-            self._report(self._failed, self._failed.error)
+            with suppress(OSError, ValueError):
+                self._report(self._failed, self._failed.error)
             raise self._failed.error
         if self._signalled == signal.SIGINT and not main.is_built:
             raise KeyboardInterrupt
 
     def _on_signal(self, number: int, frame: FrameType | None) -> None:
         self._signalled = number
+        self._wake.put(None)
+
+    def _on_hangup(self, number: int, frame: FrameType | None) -> None:
+        """SIGHUP asks for a reload, unless it means that the terminal of this process was closed."""
+        if all(map(os.isatty, self._terminals)):
+            self._reloads.put(None)
+        else:
+            self._on_signal(number, frame)
+
+    def _give_up(self, runner: Runner, error: FinalityError) -> None:
+        with self._lock:
+            runner.error = error
+            self._stuck.add(runner)
+            self._failed = self._failed or runner
         self._wake.put(None)
 
     def _ended(self, runner: Runner) -> None:
@@ -88,6 +135,7 @@ class Host:
             runners = list(self._runners)
         for runner in runners:
             runner.stop()
+        runners = [runner for runner in runners if runner not in self._stuck]
         began = time.monotonic()
         for runner in runners:
             runner.join(began + _UNBUILT_S - time.monotonic())
@@ -97,9 +145,9 @@ class Host:
 
     def _report(self, runner: Runner, error: BaseException) -> None:
         """In text format the command's last line gives the cause, so only the component needs to be named here."""
-        code = getattr(error, "exit_code", 1)
+        code, write = getattr(error, "exit_code", 1), runner.log.write  # A stuck thread may hold the log's lock.
         if self._form == "json":
             text = str(error) if isinstance(error, FinalityError) else f"unexpected {type(error).__name__}"
-            runner.log.event("failed", text, "error", exit_code=code)
+            write("error", "failed", text, {"exit_code": code})
         elif not runner.policy.is_main:
-            runner.log.event("failed", f"{runner.name} failed, so the process exits with code {code}", "error")
+            write("error", "failed", f"{runner.name} failed, so the process exits with code {code}", {})

@@ -1,21 +1,46 @@
-"""Internal. One component on a thread of its own: built with retries, stepped until it is stopped, then closed."""
+"""Internal. One component on a thread of its own: built with retries, stepped until it is stopped, then closed.
+
+A reload or the watchdog can make the same runner close its component and build it again.
+"""
 
 from __future__ import annotations
 
+import gc
 import threading
 import time
+import traceback
 from collections.abc import Callable, Mapping
+from enum import Enum
+from math import inf
 from typing import NamedTuple
 
 from finality import __version__
-from finality.core.errors import Disposition, Fenced, FinalityError
+from finality.core.errors import Disposition, Failed, Fenced, FinalityError, IntegrityFault
 from finality.core.interfaces import Level
 from finality.runtime.run_loop import Loop, Stop, drain, patiently, run_steps
 from finality.runtime.service_log import SERVICE_LOG, ServiceLog
 from finality.runtime.telemetry.collect import ServiceMetrics
 from finality.runtime.telemetry.pulse import Pulse
 
-__all__ = ["Policy", "Runner"]
+__all__ = ["Interrupted", "Phase", "Policy", "Runner", "collect_closed", "made_progress"]
+
+_SHARED = ("finality.index.job_index", "finality.host.notes", "finality.host.active_site", "finality.host.shared")
+_PAUSED_S = 0.05
+_CURRENT = threading.local()
+
+
+class Interrupted(BaseException):
+    """The watchdog raises this in a step that does not return. `except Exception` must not swallow it."""
+
+
+class Phase(Enum):
+    """What a runner's thread is doing."""
+
+    BUILDING = "building"
+    STEPPING = "stepping"
+    CLOSING = "closing"
+    PAUSED = "paused"
+    ENDED = "ended"
 
 
 class Policy(NamedTuple):
@@ -33,7 +58,11 @@ class Policy(NamedTuple):
 
 
 class Runner:
-    """`labels` identify the component in log lines and metrics. `error` is the fatal error that ended it, if any."""
+    """`labels` identify the component in log lines and metrics. `error` is the fatal error that ended it, if any.
+
+    While `is_on_trial` is set, an error pauses the component and is kept in `trial_error`. While `winds_down` is set, a
+    loop with a method `wind_down` runs that instead of `step`: it starts no new work, and returns whether it is idle.
+    """
 
     def __init__(self, labels: Mapping[str, str], build: Callable[[], Loop], policy: Policy) -> None:
         self.labels = dict(labels)
@@ -44,8 +73,13 @@ class Runner:
         self.error: BaseException | None = None
         self.is_built = False
         self.ended_at: float | None = None
+        self.phase = Phase.BUILDING
+        self.thread_id = 0
+        self.is_on_trial = self.winds_down = self.is_idle = False
+        self.trial_error = ""
         self._build = build
         self._stop = Stop()
+        self._is_ending = self._is_pausing = False
         self._done = threading.Event()
 
     @property
@@ -60,7 +94,23 @@ class Runner:
 
     def stop(self) -> None:
         """Ask the component to finish its current step and close. Does not wait."""
+        self._is_ending = True
         self._stop.ask()
+
+    def pause(self) -> None:
+        """Like `stop`, but the thread then waits for `resume`."""
+        self._is_pausing = True
+        self._stop.ask()
+
+    def resume(self) -> None:
+        """Build a paused component again."""
+        self.trial_error = ""
+        self.winds_down = self.is_idle = self._is_pausing = False
+
+    @property
+    def is_at_rest(self) -> bool:
+        """Whether the component is closed, and stays so unless `resume` is called."""
+        return self.phase is Phase.ENDED or (self.phase is Phase.PAUSED and self._is_pausing)
 
     def join(self, timeout_s: float) -> bool:
         """Wait until the component has ended. Returns False on a timeout."""
@@ -71,30 +121,94 @@ class Runner:
 
     def _run(self, ended: Callable[[], None]) -> None:
         SERVICE_LOG.route(self.log)
+        self.thread_id, _CURRENT.pulse = threading.get_ident(), self.pulse
         try:
-            self._serve()
+            wait_s = self.policy.wait_s
+            while not self._is_ending:
+                self._try_to_serve(wait_s)
+                wait_s = inf if self.is_built else wait_s
+                self._rest()
         except BaseException as error:
-            was_waiting = isinstance(error, FinalityError) and error.disposition is Disposition.RETRY
             if isinstance(error, Fenced) and self.policy.may_be_fenced:
                 self._report("stopped", "has stopped because the role of its site changed")
-            elif not (was_waiting and self._stop.asked):
+            else:
                 self.error = error
         finally:
-            self.ended_at = time.monotonic()
+            self.phase, self.ended_at = Phase.ENDED, time.monotonic()
             ended()
             self._done.set()
 
-    def _serve(self) -> None:
-        loop = patiently(self._build, self.log, self.policy.wait_s, self.pulse, self._stop)
+    def _try_to_serve(self, wait_s: float) -> None:
+        try:
+            self._serve(wait_s)
+        except Interrupted as interrupted:
+            modules = {frame.f_globals.get("__name__") for frame, _ in traceback.walk_tb(interrupted.__traceback__)}
+            if modules.intersection(_SHARED):  # What was left half done there would affect other components too.
+                raise Failed(f"{self.name} was stuck in a shared resource, so the process must be restarted") from None
+            self._report("restarting", "was interrupted, and restarts from its saved position")
+        except (Fenced, IntegrityFault):
+            raise
+        except Exception as error:
+            is_known = isinstance(error, FinalityError)
+            if isinstance(error, FinalityError) and error.disposition is Disposition.RETRY and self._stop.asked:
+                return
+            if not self.is_on_trial:
+                raise
+            self._is_pausing = True
+            self.trial_error = str(error) if is_known else f"unexpected {type(error).__name__}: {error}"
+
+    def _rest(self) -> None:
+        """Forget the closed component, and wait while a pause is requested."""
+        if self._is_ending:
+            return
+        self.metrics.forget()
+        self.log.reset()
+        self.pulse.restart()
+        collect_closed()
+        while True:
+            self.phase = Phase.BUILDING
+            self._stop.asked = False  # Before the flags are read, so that no request is missed.
+            if self._is_ending or not self._is_pausing:
+                return
+            self.phase = Phase.PAUSED
+            while self._is_pausing and not self._is_ending:
+                time.sleep(_PAUSED_S)
+
+    def _serve(self, wait_s: float) -> None:
+        loop = patiently(self._build, self.log, wait_s, self.pulse, self._stop)
         self.is_built = True
         try:
             self.metrics.watch(loop)
             self._report("running", "is running", version=__version__)
-            run_steps(loop.step, self.log, self.pulse, self._stop)
-            drain(loop)
+            self.phase = Phase.STEPPING
+            run_steps(lambda: self._step(loop), self.log, self.pulse, self._stop)
+            self.phase = Phase.CLOSING
+            self.pulse.touch()
+            drain(loop)  # An interrupted component skips this, because its state may be half changed.
         finally:
+            self.phase = Phase.CLOSING
             loop.close()
         self._report("stopped", "has stopped")
 
+    def _step(self, loop: Loop) -> int:
+        if self.winds_down and hasattr(loop, "wind_down"):
+            self.is_idle = loop.wind_down()
+            return 0
+        self.is_idle = self.winds_down
+        return loop.step()
+
     def _report(self, event: str, text: str, **values: object) -> None:
         self.log.event(event, f"{self.name} at {self.labels['site']} {text}", "info", **values)
+
+
+def made_progress() -> None:
+    """Tell the watchdog that the calling component is working, although its step has not ended yet."""
+    if (pulse := getattr(_CURRENT, "pulse", None)) is not None:
+        pulse.touch()
+
+
+def collect_closed() -> None:
+    """Running loops freeze the heap, which would keep the connections of a closed component open."""
+    gc.unfreeze()
+    gc.collect()
+    gc.freeze()

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import socket
+import tempfile
 import threading
+import time
+from collections.abc import Callable, Collection
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar, cast
 
 from finality.core.names import Names
 from finality.core.notes import Followed
@@ -19,18 +23,27 @@ if TYPE_CHECKING:
 
 __all__ = ["Shared"]
 
+_T = TypeVar("_T")
+
 
 class Shared:
     """The job index, the notes consumer and the active-site check of one site.
 
     The host and each component that uses them call `retain` and `release`; the last release closes them. A component
     that is built without a host therefore cleans up when it is closed. `index_file` None means a temporary file.
+
+    Three things outlast a component that is rebuilt. kept: see `keep`. sockets: the listening sockets by address, on
+    which connections wait meanwhile. renewed: when the settings of each receiver last changed, in ms UTC.
     """
 
     def __init__(self, context: Context, site: str, index_file: Path | None = None) -> None:
         self.context = context
         self.site = site
         self._index_file = index_file
+        self._folder: tempfile.TemporaryDirectory[str] | None = None
+        self.kept: dict[str, object] = {}
+        self.sockets: dict[tuple[str, int], socket.socket] = {}
+        self.renewed: dict[str, int] = {}
         self._users = 0
         self._lock = threading.Lock()
         # Connecting can take seconds. Separate locks keep that from delaying the users of another resource.
@@ -44,8 +57,26 @@ class Shared:
         from finality.index.job_index import JobIndex  # Engine components start without SQLite.
 
         with self._lock:
-            self._index = self._index or JobIndex(self.context, self.site, self._index_file)
+            if self._index is None:
+                file = self._index_file
+                if file is None:  # The folder belongs to this object, so that the index survives a new login.
+                    self._folder = self._folder or tempfile.TemporaryDirectory(prefix="finality-index-")
+                    file = Path(self._folder.name) / "index.sqlite"
+                self._index = JobIndex(self.context, self.site, file)
             return self._index
+
+    def keep(self, component: str, read: Callable[[], _T]) -> _T:
+        """What a component has read from files. It stays the same until a reload has validated other files."""
+        if component not in self.kept:
+            self.kept[component] = read()
+        return cast(_T, self.kept[component])
+
+    def adopt(self, context: Context, kept: dict[str, object], receivers: Collection[str], reconnects: bool) -> None:
+        """Take other settings. With `reconnects`, all components must be closed, and the resources are created anew."""
+        self.context, self.kept = context, kept
+        self.renewed |= dict.fromkeys(receivers, time.time_ns() // 10**6)
+        if reconnects:
+            self._close_resources()
 
     def notes(self) -> Followed:
         """A view of the notes, which the caller closes. Raises `UsageError` or `DependencyError`."""
@@ -80,6 +111,15 @@ class Shared:
             self._users -= 1
             if self._users:
                 return
+            folder, sockets, self._folder, self.sockets = self._folder, self.sockets, None, {}
+        self._close_resources()
+        for listening in sockets.values():
+            listening.close()
+        if folder is not None:
+            folder.cleanup()
+
+    def _close_resources(self) -> None:
+        with self._lock:
             resources = (self._index, self._notes, self._active)
             self._index = self._notes = self._active = None
         for resource in resources:

@@ -126,6 +126,12 @@ class ServiceLog:
         with self._lock:
             self._questions[state, about] = _Question(ask, patience, values)
 
+    def reset(self) -> None:
+        """Forget all states and questions, because the service that they describe was closed."""
+        with self._lock:
+            self._states.clear()
+            self._questions.clear()
+
     def look(self) -> None:
         """To be called again and again by the service's loop: asks, repeats and ends what is due."""
         now = self._clock()

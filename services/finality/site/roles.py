@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -11,6 +12,7 @@ from finality.kafka.send_command import read_control
 from finality.settings import Context
 from finality.site.changes.readiness import problems_of
 from finality.site.open_site import OpenSite, open_site
+from finality.site.processes import processes_of, settings_status
 from finality.site.status import status_of
 
 __all__ = ["Said", "roles_of", "statuses_of"]
@@ -40,7 +42,13 @@ def statuses_of(context: Context, names: Sequence[str]) -> list[dict[str, Any]]:
     documents = [status_of(context, name) for name in names]
     documents = [{**document, **roles_of(document["site"], document["active"], said)} for document in documents]
     active = opened.get(max(said.values()).leads.site) if said else None
-    return [{**row, "problems": problems_of(row, opened.get(row["site"]), active)} for row in documents]
+    return [_with_problems(row, opened.get(row["site"]), active) for row in documents]
+
+
+def _with_problems(document: dict[str, Any], site: OpenSite | None, active: OpenSite | None) -> dict[str, Any]:
+    now = time.time_ns() // 10**6
+    fields, problems = settings_status(processes_of(site, now) if site is not None else [], now)
+    return {**document, **fields, "problems": [*problems_of(document, site, active), *problems]}
 
 
 def roles_of(name: str, names_itself: bool | None, said: Mapping[str, Said]) -> dict[str, Any]:

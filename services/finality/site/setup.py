@@ -159,5 +159,7 @@ def lacking_rights(context: Context, principals: Mapping[str, str]) -> dict[str,
 
 
 def source_names(context: Context) -> list[str]:
-    """The sources that need a topic: the built-in ones, and the extra topics of the configuration."""
-    return [*(source.name for source in SOURCES), *(topic for row in context.sources.values() for topic in row.topics)]
+    """The sources that need a topic: the built-in ones, the plugins, and the extra topics of the configuration."""
+    plugins = [name for name, row in context.plugins.items() if row.kind == "source"]
+    more = [topic for row in context.sources.values() for topic in row.topics]
+    return [*(source.name for source in SOURCES), *plugins, *more]

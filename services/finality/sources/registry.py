@@ -6,7 +6,7 @@ record. It reads shapes, not meaning: pinning a topic or file to a source, or na
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from difflib import get_close_matches
 
 from finality.core.errors import UsageError
@@ -24,7 +24,7 @@ from finality.sources.openlineage import OpenLineage
 from finality.sources.slurm.accounting import Slurm
 from finality.sources.temporal import Temporal
 
-__all__ = ["NAMED", "SOURCES", "build", "detect", "pick", "pin", "source_by_name"]
+__all__ = ["NAMED", "SOURCES", "build", "detect", "pick", "pin", "source_by_name", "use_plugins"]
 
 NAMED = "fn-source"  # header by which a producer names the source of its record
 
@@ -43,22 +43,32 @@ SOURCES: tuple[type[Source], ...] = (
     Kubernetes,
     Slurm,
 )
+_plugins: Mapping[str, Callable[[SourceSettings], Source]] = {}
+
+
+def use_plugins(sources: Mapping[str, Callable[[SourceSettings], Source]]) -> None:
+    """Offer these sources after the built-in ones, in place of the plugins that were offered before."""
+    global _plugins
+    _plugins = sources
 
 
 def build(settings: Mapping[str, SourceSettings] | None = None) -> dict[str, Source]:
     """All sources by name, each with its settings, or the defaults. Raises `UsageError` for a setting of no source."""
     chosen = dict(settings or {})
     made = {kind.name: kind(chosen.pop(kind.name, SourceSettings())) for kind in SOURCES}
+    made |= {name: make(chosen.pop(name, SourceSettings())) for name, make in _plugins.items()}
     for name in chosen:
         raise UsageError(_no_source(name))
     return made
 
 
-def source_by_name(name: str, settings: SourceSettings | None = None) -> Source:
+def source_by_name(name: str, settings: SourceSettings | None = None, with_plugins: bool = True) -> Source:
     """One source. Raises `UsageError` for a name that does not exist, or a bad setting."""
     for kind in SOURCES:
         if kind.name == name:
             return kind(settings or SourceSettings())
+    if with_plugins and name in _plugins:
+        return _plugins[name](settings or SourceSettings())
     raise UsageError(_no_source(name))
 
 

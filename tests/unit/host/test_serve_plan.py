@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import re
 import signal
 import sys
-from pathlib import Path
 
 import msgspec
 import pytest
@@ -128,10 +126,8 @@ def test_serve_waits_for_an_unreachable_kafka_survives_a_hangup_under_nohup_and_
     site = Served(Running("serve", command, tmp_path / "log", tmp_path, fresh=True))
     try:
         assert "127.0.0.1:1" in site.logs("waiting")["message"]
-        status = Path(f"/proc/{site.process.pid}/status")
-        if status.exists():
-            assert int(re.findall(r"SigIgn:\s+(\w+)", status.read_text())[0], 16) & 1 << (signal.SIGHUP - 1)
         site.process.signal(signal.SIGHUP)
+        site.logs("settings_unchanged")
         assert [site.page(path)[0] for path in ("/livez", "/readyz")] == [200, 503]
         site.process.signal(signal.SIGTERM)
         site.process.ends(0)

@@ -8,19 +8,22 @@ from finality.alerting.receivers.alertmanager import Alertmanager
 from finality.alerting.receivers.kind import Kind
 from finality.alerting.receivers.mail import Mail
 from finality.alerting.receivers.pagerduty import PagerDuty
+from finality.alerting.receivers.plugin import PluginReceiver
 from finality.alerting.receivers.slack import Slack
 from finality.alerting.receivers.standard_webhook import StandardWebhook
 from finality.alerting.receivers.teams import Teams
 from finality.core.errors import UsageError
 from finality.settings import ReceiverOptions
 
-__all__ = ["kind_of"]
+__all__ = ["key_of", "kind_of"]
 
 
 def kind_of(name: str, options: ReceiverOptions) -> Kind:
     """A receiver, ready to be told. Raises `UsageError` for a key that is none."""
+    key = key_of(name, options)
     try:
-        key = _key(options)
+        if options.kind == "plugin":
+            return PluginReceiver(options.plugin)
         if options.kind == "pagerduty":
             return PagerDuty(options.url, key)
         if options.kind == "alertmanager":
@@ -36,14 +39,16 @@ def kind_of(name: str, options: ReceiverOptions) -> Kind:
         raise UsageError(f"alerts.receivers.{name}: {error}") from None
 
 
-def _key(options: ReceiverOptions) -> str:
+def key_of(name: str, options: ReceiverOptions) -> str:
+    """A receiver's key, from the settings or from its file. Raises `UsageError`."""
+    place = f"alerts.receivers.{name}: key_file {options.key_file}"
     if not options.key_file:
         return options.key
     try:
         key = Path(options.key_file).read_text("utf-8").strip()
     except (OSError, UnicodeDecodeError) as error:
         reason = error.strerror if isinstance(error, OSError) else "it is not a text file"
-        raise UsageError(f"key_file {options.key_file} cannot be read: {reason}") from None
+        raise UsageError(f"{place} cannot be read: {reason}") from None
     if not key:
-        raise UsageError(f"key_file {options.key_file} is empty")
+        raise UsageError(f"{place} is empty")
     return key

@@ -20,7 +20,7 @@ from finality.core.errors import UsageError
 from finality.core.hashing import encode
 from finality.site.audit.changes import Change
 
-__all__ = ["StandardWebhook"]
+__all__ = ["StandardWebhook", "webhook_body", "webhook_id"]
 
 _PREFIX = "whsec_"
 _SECRET = range(24, 65)  # bytes
@@ -44,9 +44,7 @@ class StandardWebhook:
 
     def post(self, news: News, now: int) -> Post:
         """See `Kind`."""
-        ident, second = f"{news.id}-{news.turn}", now // 1000
-        ident += f"-{news.reminder}" if news.reminder else ""
-        body = _body(news) if news.change is None else _change_body(news.change)
+        ident, second, body = webhook_id(news), now // 1000, webhook_body(news)
         signed = hmac.digest(self._secret, f"{ident}.{second}.".encode() + body, sha256)
         headers = {
             "webhook-id": ident,
@@ -60,6 +58,16 @@ class StandardWebhook:
         if answer.status == 410:
             return Verdict.GONE
         return Verdict.TAKEN if 200 <= answer.status < 300 else Verdict.LATER
+
+
+def webhook_id(news: News) -> str:
+    """The ID of a message, which is the same in each retry."""
+    return f"{news.id}-{news.turn}" + (f"-{news.reminder}" if news.reminder else "")
+
+
+def webhook_body(news: News) -> bytes:
+    """The JSON document of a message."""
+    return _body(news) if news.change is None else _change_body(news.change)
 
 
 def _change_body(change: Change) -> bytes:

@@ -26,11 +26,21 @@ _BACKLOG = 1024
 class Server:
     """Serves from the moment it is made until it is closed. cert, key: PEM files, "" = plain HTTP.
 
-    Raises `UsageError` for an address or a certificate that cannot be used.
+    Raises `UsageError` for an address or a certificate that cannot be used. `kept` holds listening sockets that
+    outlast a server, so that connections wait while it is replaced.
     """
 
-    def __init__(self, app: Any, address: Address, cert: str = "", key: str = "") -> None:
-        self._socket = _listen(address)
+    def __init__(
+        self,
+        app: Any,
+        address: Address,
+        cert: str = "",
+        key: str = "",
+        kept: dict[tuple[str, int], socket.socket] | None = None,
+    ) -> None:
+        if kept is not None and address not in kept:
+            kept[address] = _listen(address)
+        self._socket = _listen(address) if kept is None else kept[address].dup()
         self.address = Address(address.host, self._socket.getsockname()[1])
         check_certificate(cert, key)
         said = logging.getLogger("uvicorn")

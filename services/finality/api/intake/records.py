@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from finality.api.intake.bodies import cloudevent_headers, entries_of, lines_of
 from finality.api.visitor import Visitor
-from finality.core.errors import Rejected, UsageError
+from finality.core.errors import DependencyError, Rejected, UsageError
 from finality.core.event import Event
 from finality.core.job_key import parse_job_key
 from finality.core.records import Headers
@@ -55,6 +55,8 @@ def records_in(
         except Rejected as error:
             if error.code == "NO_RUN" and source.name == "openlineage" and _describes_no_run(value):
                 continue
+            if sender is not None and error.code == "PLUGIN_UNAVAILABLE":
+                raise DependencyError(str(error)) from None
             if sender is not None:
                 raise UsageError(f"event {number}: {error}") from None
             events = ()

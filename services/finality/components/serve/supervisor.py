@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import time
 from collections.abc import Callable, Mapping, Sequence
 from math import inf
@@ -13,7 +12,7 @@ from finality.components.serve.role import Kind, Role, role_of
 from finality.components.table import COMPONENTS
 from finality.core.figures import Figure
 from finality.core.interfaces import ActiveSite
-from finality.host.runner import Policy, Runner
+from finality.host.runner import Policy, Runner, collect_closed
 from finality.runtime.service_log import SERVICE_LOG
 from finality.site.open_site import open_site
 
@@ -28,11 +27,17 @@ _RESTART_S = 1.0  # A component can learn of a role change before the supervisor
 class Supervisor:
     """A `Loop`. `launch` holds the options for all components, and `addresses` where each one listens.
 
-    `start` hands a component to the host, which also stops it at the end.
+    `start` hands a component to the host, which also stops it at the end. `before` is the supervisor that was closed
+    for a reload, whose components this one takes over.
     """
 
     def __init__(
-        self, launch: Launch, selected: Sequence[str], addresses: Mapping[str, str], start: Callable[[Runner], None]
+        self,
+        launch: Launch,
+        selected: Sequence[str],
+        addresses: Mapping[str, str],
+        start: Callable[[Runner], None],
+        before: Supervisor | None = None,
     ) -> None:
         self._active = launch.shared.active_site()
         self._shared = launch.shared.retain()
@@ -41,9 +46,9 @@ class Supervisor:
         self._addresses = addresses
         self._start = start
         self._others = [name for name in self._shared.context.sites if name != self._shared.site]
-        self._running: dict[Task, Runner] = {}
-        self._stopping: dict[Task, Runner] = {}
-        self._role: Role | None = None
+        self._running: dict[Task, Runner] = before._running if before else {}
+        self._stopping: dict[Task, Runner] = before._stopping if before else {}
+        self._role: Role | None = before._role if before else None
         self._role_for: ActiveSite | None = None
         self._checked_at = self._confirm_at = 0.0
 
@@ -112,10 +117,8 @@ class Supervisor:
         ended = [task for task, runner in self._stopping.items() if runner.ended_at is not None]
         for task in ended:
             del self._stopping[task]
-        if ended:  # Running loops freeze the heap, which would keep the connections of an ended component open.
-            gc.unfreeze()
-            gc.collect()
-            gc.freeze()
+        if ended:
+            collect_closed()
 
     def _runner(self, task: Task, role: Role) -> Runner:
         row = COMPONENTS[task.component]

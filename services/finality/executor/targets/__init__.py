@@ -11,7 +11,7 @@
 | dbt | never run twice |
 | slurm requeue | a job that waits, runs or has run again is left alone |
 | slurm submit | the queue and accounting are searched first; in doubt if they cannot tell |
-| http, command | never sent twice, unless the action says `idempotent` |
+| http, command, plugin | never sent twice, unless the action says `idempotent` |
 """
 
 from finality.executor.targets.carry_out import Means, Result, carry_out, may_repeat

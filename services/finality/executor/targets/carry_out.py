@@ -14,6 +14,7 @@ from finality.executor.action import (
     HttpRequest,
     Kubernetes,
     LocalCommand,
+    PluginCall,
     Slurm,
 )
 from finality.executor.fill import missing_names
@@ -21,6 +22,7 @@ from finality.executor.http_client import Away, Refused
 from finality.executor.targets.airflow import airflow
 from finality.executor.targets.kubernetes import kubernetes
 from finality.executor.targets.means import Means
+from finality.executor.targets.plugin import plugin
 from finality.executor.targets.programs import dbt, local_command
 from finality.executor.targets.slurm import slurm
 from finality.executor.targets.workflows import argo, github
@@ -52,6 +54,7 @@ _TARGETS: dict[type, Callable[[Any, Means], str]] = {
     HttpRequest: _http,
     Kubernetes: kubernetes,
     LocalCommand: local_command,
+    PluginCall: plugin,
     Slurm: slurm,
 }
 
@@ -61,7 +64,7 @@ def may_repeat(action: Action) -> bool:
     target = action.target
     if isinstance(target, Dbt):  # dbt cannot tell whether it has already run for this request.
         return False
-    return target.idempotent if isinstance(target, HttpRequest | LocalCommand) else True
+    return target.idempotent if isinstance(target, HttpRequest | LocalCommand | PluginCall) else True
 
 
 def carry_out(action: Action, means: Means) -> Result:

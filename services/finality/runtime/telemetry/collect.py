@@ -38,6 +38,15 @@ class ServiceMetrics(Collector):
         self._pulse = pulse
         self._states = states
         self._figures: Callable[[], Iterable[Figure]] = lambda: ()
+        self.more: Callable[[], Iterable[Figure]] = lambda: ()  # These outlast the loop.
+
+    def forget(self) -> None:
+        """The service has been closed."""
+        self._figures = lambda: ()
+
+    def figures(self) -> list[Figure]:
+        """The numbers of the loop."""
+        return _patiently(self._figures)
 
     def watch(self, loop: Loop) -> None:
         """The service has been built: show its numbers, and whether it has caught up.
@@ -52,7 +61,7 @@ class ServiceMetrics(Collector):
     def collect(self) -> Iterator[Metric]:
         """One family for each name that has a number now."""
         found: dict[str, list[Figure]] = {}
-        for figure in (*self._own(), *_patiently(self._figures)):
+        for figure in (*self._own(), *self.figures(), *_patiently(self.more)):
             found.setdefault(figure.name, []).append(figure)
         for name, figures in found.items():
             yield self._family(name, figures)

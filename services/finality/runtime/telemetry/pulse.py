@@ -39,6 +39,21 @@ class Pulse:
         self._at = self._clock()
         self.hindrance = why
 
+    def touch(self) -> None:
+        """A long step is making progress."""
+        self._at = self._clock()
+
+    def restart(self) -> None:
+        """The service was closed and will be built again, which may take any time."""
+        self._moves = False
+        self.judge = lambda: ""
+        self.wait("the service is restarting")
+
+    @property
+    def has_stepped(self) -> bool:
+        """Whether a step has ended well since the service was built."""
+        return self._moves
+
     @property
     def age_s(self) -> float:
         """Since the last sign of the loop."""

@@ -1,0 +1,154 @@
+"""Internal. Checks of settings beyond those of the loader: offline, and against the servers whose login changed."""
+
+from __future__ import annotations
+
+import ssl
+import time
+from collections.abc import Collection, Iterable
+from dataclasses import replace as replace_fields
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from finality.components.table import COMPONENTS
+from finality.core.errors import UsageError
+from finality.core.names import Names
+from finality.kafka.client.connection import KafkaSettings, open_producer
+from finality.kafka.client.greet import greet
+from finality.kafka.setup.rights import missing_rights, refuse_missing, required_rights
+from finality.outbound.route import Route
+from finality.plugins.registry import require_free_names
+from finality.redis.redis_service import RedisService
+from finality.settings import Context
+from finality.settings.flat import Key
+from finality.settings.rules import evaluate_rules, rules_file_of
+from finality.site.open_site import redis_options
+from finality.sources.base import Keys, SourceSettings
+from finality.sources.event_rules import EventRules, RuleSettings
+from finality.sources.registry import SOURCES, source_by_name
+
+__all__ = ["check_files", "check_values", "probe_servers", "require_rules", "usable"]
+
+_REDIS_S = 3.0
+
+
+def check_values(context: Context) -> None:
+    """Raise `UsageError` for a value that only a component would notice. This reads no other file."""
+    for place, table in _clusters(context).items():
+        try:
+            KafkaSettings.of(table)
+        except UsageError as error:
+            raise UsageError(f"{context.path}: {place}: {error}") from None
+    require_free_names(context.plugins)
+    plugins = [name for name, row in context.plugins.items() if row.kind == "source"]
+    owners = {name: name for name in (*(kind.name for kind in SOURCES), *plugins)}
+    rules = RuleSettings(context.redact, context.sources)
+    EventRules("", rules)
+    for name, row in context.sources.items():
+        settings = SourceSettings(row.tenant, row.instance, row.zone)
+        if name in plugins:
+            Keys(settings, name, ("run",))
+        else:
+            source_by_name(name, settings, with_plugins=False)
+        EventRules(name, rules)
+        for topic in row.topics:
+            if topic in owners:
+                raise UsageError(f"sources.{name}.topics: {topic!r} already belongs to source {owners[topic]}")
+            owners[topic] = name
+
+
+def check_files(context: Context, components: Iterable[str]) -> None:
+    """Raise `UsageError` if these components cannot use a file, a program or a package that the settings name."""
+    for place, table in _clusters(context).items():
+        try:  # Without an address, the client loads its certificates and connects to nothing.
+            options = {**KafkaSettings.of(table).options, "bootstrap.servers": ""}
+            if options.get("sasl.mechanism", options.get("sasl.mechanisms")) not in (None, "PLAIN"):
+                options = {name: value for name, value in options.items() if not name.startswith("sasl.")}
+                options["security.protocol"] = options.get("security.protocol", "ssl").lower().removeprefix("sasl_")
+            open_producer(KafkaSettings(options), "check", {})
+        except UsageError as error:
+            raise UsageError(f"{context.path}: {place}: {str(error).partition(': ')[2] or error}") from None
+    for name in context.sites:
+        _check_redis_files(context, name)
+    for name in components:
+        COMPONENTS[name].require_usable(context)
+        if name == "validator":
+            Route(ca_file=context.alerts.ca_file).checked("alerts")
+        if name == "api":
+            Route(ca_file=context.api.oidc.ca_file).checked("api.oidc")
+
+
+def require_rules(context: Context) -> None:
+    """Raise `UsageError` if the settings violate one of the configured rules."""
+    path = rules_file_of(context)
+    for row in evaluate_rules(context, path) if path else ():
+        if not row.passed and row.severity == "error":
+            raise UsageError(f"{context.path} violates the rule {row.name!r}: {row.message}")
+
+
+def usable(context: Context, components: Collection[str]) -> Context:
+    """The settings as the components get them. Raises `UsageError`.
+
+    Receivers hold their keys, so that the last good settings do not depend on a key file that is overwritten later.
+    A receiver whose plugin is turned off is left out.
+    """
+    if "validator" not in components:
+        return context
+    from finality.alerting.receivers.chosen import key_of
+
+    receivers = {
+        name: replace(row, key=key_of(name, row), key_file="")
+        for name, row in context.alerts.receivers.items()
+        if row.kind != "plugin" or context.plugins[row.plugin].enabled
+    }
+    return replace(context, alerts=replace(context.alerts, receivers=receivers))
+
+
+def probe_servers(context: Context, site: str, keys: Collection[Key], components: Iterable[str]) -> None:
+    """Log in to the site's own Kafka, and to each server whose settings are among `keys`.
+
+    Raises `UsageError` for a login that is refused, and `DependencyError` for a server that cannot be reached.
+    """
+    places = {".".join(key[:3]) for key in keys}
+    for place, table in _clusters(context).items():
+        if place in places or place == f"sites.{site}.kafka":
+            greet(KafkaSettings.of(table))
+    if f"sites.{site}.kafka" in places:
+        settings, names = KafkaSettings.of(context.site(site).kafka), Names.of(context.namespace)
+        rights = [required_rights(part, names) for name in components for part in COMPONENTS[name].permissions]
+        # The names of the other topics depend on their generation. Components check those when they are built.
+        wanted = {right for some in rights for right in some if right.name in (names.control, names.notes)}
+        refuse_missing(settings, missing_rights(settings, wanted))
+    for name, row in context.sites.items():
+        for url in row.redis.all if f"sites.{name}.redis" in places else ():
+            service = RedisService(
+                url, replace_fields(redis_options(context, name), timeout_s=_REDIS_S), time.monotonic
+            )
+            try:
+                ping = service.pack([("PING",)])
+                is_answered = any(service.begin((), ping) and service.finish() for _ in range(service.tries))
+                if not is_answered and service.trouble is not None:
+                    raise service.trouble
+            finally:
+                service.close()
+
+
+def _clusters(context: Context) -> dict[str, dict[str, object]]:
+    own = {f"sites.{name}.kafka": row.kafka for name, row in context.sites.items()}
+    return own | {f"topics.clusters.{name}": table for name, table in context.topics.clusters.items()}
+
+
+def _check_redis_files(context: Context, name: str) -> None:
+    options = redis_options(context, name)
+    if not (options.ca_file or options.cert_file):
+        return
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    try:
+        if options.ca_file:
+            tls.load_verify_locations(options.ca_file)
+        if options.cert_file:
+            tls.load_cert_chain(options.cert_file, options.key_file or None, "")
+    except OSError as error:
+        files = ", ".join(Path(file).name for file in (options.ca_file, options.cert_file, options.key_file) if file)
+        reason = error.strerror or error
+        raise UsageError(f"{context.path}: sites.{name}.redis: {files} cannot be used: {reason}") from None

@@ -1,0 +1,91 @@
+"""Internal. What the running processes of a site report about their settings, and where those differ."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from typing import Any
+
+import msgspec
+
+from finality.core.errors import FinalityError
+from finality.core.plurals import counted
+from finality.kafka.client.read_to_end import last_records
+from finality.site.open_site import OpenSite
+
+__all__ = ["EVERY_S", "ProcessReport", "current_reports", "processes_of", "restart_line", "settings_status"]
+
+EVERY_S = 10.0  # between two reports of a process
+_STALE_MS = 45_000
+_GRACE_MS = 300_000  # A change takes a while to reach every process.
+_RECORDS = 2_000
+
+
+class ProcessReport(msgspec.Struct, frozen=True):
+    """One process. at: when it reported; since: when it took these settings; both in ms UTC.
+
+    sections: see `settings/fingerprints.py`. reload_error: why it cannot use the settings in its files, or "".
+    plugins: the last error of each plugin that is turned on, or "".
+    """
+
+    process: str
+    site: str
+    at: int
+    since: int
+    fingerprint: str
+    sections: dict[str, str] = {}
+    restart_needed: tuple[str, ...] = ()
+    reload_error: str = ""
+    plugins: dict[str, str] = {}
+    has_stopped: bool = False
+
+
+def processes_of(site: OpenSite, now_ms: int) -> list[ProcessReport]:
+    """The running processes. There are none if the topic is missing or unreadable, as it is after an upgrade."""
+    with suppress(FinalityError):
+        records = last_records(site.kafka, site.names.processes, 0, _RECORDS)
+        return [row for row in current_reports((row.value for row in records), now_ms) if row.site == site.name]
+    return []
+
+
+def current_reports(values: Iterable[bytes | None], now_ms: int) -> list[ProcessReport]:
+    """The latest report of each process that still reports."""
+    latest: dict[str, ProcessReport] = {}
+    for value in values:
+        with suppress(msgspec.DecodeError):
+            report = msgspec.json.decode(value or b"", type=ProcessReport)
+            latest[report.process] = report
+    return [row for _, row in sorted(latest.items()) if not row.has_stopped and now_ms - row.at < _STALE_MS]
+
+
+def settings_status(reports: Sequence[ProcessReport], now_ms: int) -> tuple[dict[str, Any], list[str]]:
+    """The fields `processes` and `drift` of a site's status, and one line for each problem."""
+    groups: dict[str, dict[str, list[ProcessReport]]] = {}
+    for report in reports:
+        for section, fingerprint in report.sections.items():
+            groups.setdefault(section, {}).setdefault(fingerprint, []).append(report)
+    drift, problems = [], []
+    for section, variants in sorted(groups.items()):
+        if len(variants) < 2:
+            continue
+        names = {fingerprint: [row.process for row in rows] for fingerprint, rows in variants.items()}
+        drift.append({"section": section, "fingerprints": names})
+        began = sorted(min(row.since for row in rows) for rows in variants.values())[1]
+        if now_ms - began > _GRACE_MS:
+            sides = " and ".join(rows[0] + (f" (+{len(rows) - 1})" if rows[1:] else "") for rows in names.values())
+            problems.append(f"the settings of {section} differ between {sides}; give them the same file")
+    for report in reports:
+        if report.reload_error:
+            problems.append(f"{report.process} runs on its last good settings: {report.reload_error}")
+        problems += [f"plugin {name} fails in {report.process}: {why}" for name, why in report.plugins.items() if why]
+    shown = ("process", "fingerprint", "since", "sections", "restart_needed", "reload_error", "plugins")
+    processes = [{name: msgspec.to_builtins(getattr(row, name)) for name in shown} for row in reports]
+    return {"processes": processes, "drift": drift}, problems
+
+
+def restart_line(process: dict[str, Any]) -> str:
+    """What a restart of this process would apply, or ""."""
+    names = process["restart_needed"]
+    return f"{process['process']} needs a restart for {counted(len(names), 'setting')}: {', '.join(names)}" * bool(
+        names
+    )
