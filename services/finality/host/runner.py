@@ -125,9 +125,9 @@ class Runner:
         try:
             wait_s = self.policy.wait_s
             while not self._is_ending:
-                self._try_to_serve(wait_s)
+                was_interrupted = self._try_to_serve(wait_s)
                 wait_s = inf if self.is_built else wait_s
-                self._rest()
+                self._rest(was_interrupted)
         except BaseException as error:
             if isinstance(error, Fenced) and self.policy.may_be_fenced:
                 self._report("stopped", "has stopped because the role of its site changed")
@@ -138,7 +138,8 @@ class Runner:
             ended()
             self._done.set()
 
-    def _try_to_serve(self, wait_s: float) -> None:
+    def _try_to_serve(self, wait_s: float) -> bool:
+        """Returns whether the watchdog interrupted the component."""
         try:
             self._serve(wait_s)
         except Interrupted as interrupted:
@@ -146,25 +147,28 @@ class Runner:
             if modules.intersection(_SHARED):  # What was left half done there would affect other components too.
                 raise Failed(f"{self.name} was stuck in a shared resource, so the process must be restarted") from None
             self._report("restarting", "was interrupted, and restarts from its saved position")
+            return True
         except (Fenced, IntegrityFault):
             raise
         except Exception as error:
             is_known = isinstance(error, FinalityError)
             if isinstance(error, FinalityError) and error.disposition is Disposition.RETRY and self._stop.asked:
-                return
+                return False
             if not self.is_on_trial:
                 raise
             self._is_pausing = True
             self.trial_error = str(error) if is_known else f"unexpected {type(error).__name__}: {error}"
+        return False
 
-    def _rest(self) -> None:
+    def _rest(self, was_interrupted: bool) -> None:
         """Forget the closed component, and wait while a pause is requested."""
         if self._is_ending:
             return
         self.metrics.forget()
         self.log.reset()
         self.pulse.restart()
-        collect_closed()
+        if was_interrupted:  # A reload does this once for all components.
+            collect_closed()
         while True:
             self.phase = Phase.BUILDING
             self._stop.asked = False  # Before the flags are read, so that no request is missed.

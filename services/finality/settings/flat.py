@@ -94,8 +94,12 @@ def without_login(url: str) -> str:
 
 
 def changed(before: Flat, after: Flat) -> list[Key]:
-    """The settings that were added, removed or changed."""
-    return sorted(key for key in before.keys() | after.keys() if before.get(key) != after.get(key))
+    """The settings that were added, removed or changed. The empty settings of a new table are left out."""
+
+    def value(side: Flat, key: Key) -> Any:
+        return None if side.get(key) in ("", []) and key[0] != "plugins" else side.get(key)
+
+    return sorted(key for key in before.keys() | after.keys() if value(before, key) != value(after, key))
 
 
 def files_of(context: Context) -> dict[Key, Path]:

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from finality.host.host import Host
-from finality.host.runner import Phase, Runner
+from finality.host.runner import Phase, Runner, collect_closed
 from finality.plugins.managed import ManagedPlugin
 from finality.settings.reloadable import EVERY
 
@@ -76,6 +76,8 @@ class Swap:
                 runner.pause()
             for runner in runners:
                 self._wait(lambda: runner.is_at_rest)  # noqa: B023  # The watchdog bounds this.
+        if self._readers:
+            collect_closed()
 
     def open(self, selected: Collection[str], is_trial: bool) -> None:
         """Build the components again, and end those that are no longer selected."""
