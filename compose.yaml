@@ -1,5 +1,6 @@
 # Two sites on one machine: docker compose up --wait. Commands from the host: export FINALITY_CONFIG=deploy/compose/host.toml
 # The sites meet in the network `link` only; to cut it: docker network disconnect finality_link finality-copier-1
+# The services reload deploy/compose/finality.toml when you edit it in place; see docs/RELOAD.md.
 name: finality
 
 x-service: &service

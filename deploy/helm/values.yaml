@@ -26,6 +26,7 @@ config: |
   redis = {url = "redis://redis:6379/0"}
   voters = ["r0", "r1", "r2"]
 existingSecret: ""
+restartOnChange: true # false: an upgrade leaves the Pods running, and they reload the changed files
 
 setup: # makes the topics at each installation and upgrade; changes nothing where they are
   enabled: true

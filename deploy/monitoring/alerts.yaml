@@ -19,6 +19,52 @@ groups:
           summary: "{{ $labels.service }} at {{ $labels.site }} is blocked: {{ $labels.state }}"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
+      - alert: FinalitySettingsDrift
+        expr: count by (site, section) (count by (site, section, fingerprint) (finality_settings_info)) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "the processes at {{ $labels.site }} have different settings for {{ $labels.section }}"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityReloadFailed
+        expr: finality_settings_reload_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} runs on its last good settings"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityRestartNeeded
+        expr: finality_settings_restart_needed > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} needs a restart to apply changed settings"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityPluginFailing
+        expr: finality_plugin_up == 0 or increase(finality_plugin_calls_total{result=~"failed|hung"}[10m]) > 2
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "plugin {{ $labels.plugin }} is failing in {{ $labels.instance }}"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityComponentStuck
+        expr: finality_watchdog_stuck == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "a step of {{ $labels.component }} in {{ $labels.instance }} does not return"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityComponentInterrupted
+        expr: increase(finality_watchdog_interrupts_total[30m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the watchdog interrupted {{ $labels.component }} in {{ $labels.instance }}"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
       - alert: FinalityStalled
         expr: max by (site, partition) (finality_waiting_seconds) > 30
         for: 1m

@@ -225,5 +225,14 @@ def test_autoscalers_ingress_and_monitoring(releases: dict[str, Rows]) -> None:
     assert of_kind(rows, "Service")["try"]["ports"][0]["targetPort"] == "http"
 
 
+def test_without_restart_on_change_other_settings_leave_the_pods_as_they_are(tmp_path: Path) -> None:
+    def pods(restarts: bool, extra: str) -> dict[str, Any]:
+        own = ADDRESSES | {"restartOnChange": restarts, "extraConfig": extra}
+        return pods_of(documents(tmp_path, own=own)["own"])
+
+    assert pods(False, "") == pods(False, RECEIVER) != {}
+    assert pods(True, "") != pods(True, RECEIVER)
+
+
 def test_addresses_never_silently_replace_a_configuration(tmp_path: Path) -> None:
     assert "move further settings to extraConfig" in rendered(tmp_path, own=ADDRESSES | {"config": RECEIVER}).stderr

@@ -45,6 +45,7 @@ The pod of one service.
 {{- end -}}
 metadata:
   labels: {{- include "finality.labels" . | nindent 4 }}
+  {{- if ne (toString $values.restartOnChange) "false" }}
   annotations:
     checksum/config: {{ include "finality.config" .root | sha256sum }}
     {{- if .actions }}
@@ -55,6 +56,7 @@ metadata:
     {{- range compact $secrets }}{{ $contents = append $contents (lookup "v1" "Secret" $.root.Release.Namespace .).data }}{{ end }}
     checksum/secrets: {{ toJson $contents | sha256sum }}
     {{- end }}
+  {{- end }}
 spec:
   {{- if .account }}
   serviceAccountName: {{ .root.Release.Name }}-{{ .name }}

@@ -21,10 +21,10 @@ from finality.core.log.genesis import FOLD_VERSIONS, Voters
 from finality.core.plurals import counted
 from finality.runtime.notes import note
 from finality.site.await_command import await_command
+from finality.site.changes.processes import restart_line
 from finality.site.lag import lag_of
 from finality.site.leading import give_command, leading_site
 from finality.site.open_site import OpenSite, open_site
-from finality.site.processes import restart_line
 from finality.site.roles import statuses_of
 from finality.site.status import idle_line, rows_of, tips_of
 

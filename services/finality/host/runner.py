@@ -15,7 +15,7 @@ from math import inf
 from typing import NamedTuple
 
 from finality import __version__
-from finality.core.errors import Disposition, Failed, Fenced, FinalityError, IntegrityFault
+from finality.core.errors import Disposition, Failed, Fenced, FinalityError, IntegrityFault, Retry, UsageError
 from finality.core.interfaces import Level
 from finality.runtime.run_loop import Loop, Stop, drain, patiently, run_steps
 from finality.runtime.service_log import SERVICE_LOG, ServiceLog
@@ -179,7 +179,7 @@ class Runner:
                 time.sleep(_PAUSED_S)
 
     def _serve(self, wait_s: float) -> None:
-        loop = patiently(self._build, self.log, wait_s, self.pulse, self._stop)
+        loop = patiently(self._built, self.log, wait_s, self.pulse, self._stop)
         self.is_built = True
         try:
             self.metrics.watch(loop)
@@ -193,6 +193,15 @@ class Runner:
             self.phase = Phase.CLOSING
             loop.close()
         self._report("stopped", "has stopped")
+
+    def _built(self) -> Loop:
+        """Settings that worked before can fail only because a file or a server has changed, so that is waited out."""
+        try:
+            return self._build()
+        except UsageError as error:
+            if self.is_built and not self.is_on_trial:
+                raise Retry(str(error)) from None
+            raise
 
     def _step(self, loop: Loop) -> int:
         if self.winds_down and hasattr(loop, "wind_down"):

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from finality.core.errors import Rejected
 from finality.core.event import Event, check_event
@@ -53,5 +54,5 @@ class PluginSource:
             event = msgspec.convert({**row, "job": self._keys.of(kind, ident), "precision": precision}, Event)
         except (msgspec.ValidationError, UnicodeError) as error:
             raise Rejected("PLUGIN_FAILED", f"plugin {self.name} returned an invalid event: {error}") from None
-        check_event(event)
+        check_event(replace(event, message="", series="", url=""))  # Ingest shortens these after redaction.
         return event

@@ -34,13 +34,16 @@ _USERS: Mapping[str, Collection[str]] = {
     "alerts": ("validator",),
     "actions": ("executor",),
     "archive": ("archive",),
+    "placement": ("placer",),
     **{f"plugins.{kind}": users for kind, users in PLUGIN_USERS.items()},
 }
 # Different processes may run different collectors and fleets, so only those with the same name are compared.
 _BY_NAME: Mapping[str, Collection[str]] = {"collectors": ("collector",), "fleets": ("scaler", "fleet")}
 # Each Kubernetes component may watch another cluster.
 _LOCAL_TABLES = ("log_level", "log_format", "reload", "watchdog", "kubernetes", TLS)
-_LOCAL_NAMES = re.compile(r"_file$|_env$|^(?:signing_key|folder|user|username|access_key_id)$|proxy$")
+_LOCAL_NAMES = re.compile(
+    r"_file$|_env$|^(?:signing_key|folder|user|username|access_key_id|listen|kubeconfig|context)$|proxy$"
+)
 
 
 def shared_settings(settings: Flat, with_defaults: bool = True) -> dict[Key, Any]:

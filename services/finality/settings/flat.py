@@ -37,7 +37,9 @@ Flat = Mapping[Key, Any]
 
 CONTENTS = "(contents)"  # the last part of the key for what a file holds
 SECRET_NAME = re.compile(r"password|secret|token$|key$|key\.pem|oauthbearer\.config|assertion|credential", re.I)
-_FILE = re.compile(r"^(?:ca|cert|key|token|rules)_file$|^ssl\.(?:ca|certificate|key|keystore|crl)\.location$")
+_FILE = re.compile(
+    r"^(?:ca|cert|key|bundle_key|token|rules)_file$|^ssl\.(?:ca|certificate|key|keystore|crl)\.location$"
+)
 _LOGIN = re.compile(r"(?<=://)[^/@]*@")
 _DOCUMENTED = {"fleets": FLEET_ALIASES, "actions": ACTION_ALIASES}
 _LARGEST = 16 * 2**20

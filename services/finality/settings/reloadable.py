@@ -37,6 +37,7 @@ _READERS: Mapping[Key, tuple[str, ...]] = {  # The first matching prefix counts.
     ("archive", "ca_file"): ("archive",),
     ("topics", "registries"): ("ingest", "api"),
     ("topics", "clusters"): (EVERY,),
+    **{("placement", f"{name}_file"): ("placer", "api") for name in ("cert", "key", "ca")},
     ("sites",): (EVERY,),
 }
 

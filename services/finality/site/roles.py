@@ -10,9 +10,9 @@ from finality.core.errors import FinalityError
 from finality.core.interfaces import ActiveSite
 from finality.kafka.send_command import read_control
 from finality.settings import Context
+from finality.site.changes.processes import processes_of, settings_status
 from finality.site.changes.readiness import problems_of
 from finality.site.open_site import OpenSite, open_site
-from finality.site.processes import processes_of, settings_status
 from finality.site.status import status_of
 
 __all__ = ["Said", "roles_of", "statuses_of"]

@@ -18,7 +18,7 @@ from finality.kafka.client.appender import KafkaAppender
 from finality.kafka.client.connection import KafkaSettings
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings.fingerprints import fingerprint_of, sections_of
-from finality.site.processes import EVERY_S, ProcessReport
+from finality.site.changes.processes import EVERY_S, ProcessReport
 
 __all__ = ["Reports"]
 

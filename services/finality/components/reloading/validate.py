@@ -69,13 +69,11 @@ def check_files(context: Context, components: Iterable[str]) -> None:
         except UsageError as error:
             raise UsageError(f"{context.path}: {place}: {str(error).partition(': ')[2] or error}") from None
     for name in context.sites:
-        _check_redis_files(context, name)
+        redis = redis_options(context, name)
+        _check_tls_files(f"{context.path}: sites.{name}.redis", redis.ca_file, redis.cert_file, redis.key_file)
     for name in components:
         COMPONENTS[name].require_usable(context)
-        if name == "validator":
-            Route(ca_file=context.alerts.ca_file).checked("alerts")
-        if name == "api":
-            Route(ca_file=context.api.oidc.ca_file).checked("api.oidc")
+        _check_component_files(context, name)
 
 
 def require_rules(context: Context) -> None:
@@ -138,17 +136,28 @@ def _clusters(context: Context) -> dict[str, dict[str, object]]:
     return own | {f"topics.clusters.{name}": table for name, table in context.topics.clusters.items()}
 
 
-def _check_redis_files(context: Context, name: str) -> None:
-    options = redis_options(context, name)
-    if not (options.ca_file or options.cert_file):
-        return
+def _check_tls_files(place: str, ca_file: str, cert_file: str, key_file: str) -> None:
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     try:
-        if options.ca_file:
-            tls.load_verify_locations(options.ca_file)
-        if options.cert_file:
-            tls.load_cert_chain(options.cert_file, options.key_file or None, "")
+        if ca_file:
+            tls.load_verify_locations(ca_file)
+        if cert_file:
+            tls.load_cert_chain(cert_file, key_file or None, "")
     except OSError as error:
-        files = ", ".join(Path(file).name for file in (options.ca_file, options.cert_file, options.key_file) if file)
-        reason = error.strerror or error
-        raise UsageError(f"{context.path}: sites.{name}.redis: {files} cannot be used: {reason}") from None
+        files = ", ".join(Path(file).name for file in (ca_file, cert_file, key_file) if file)
+        raise UsageError(f"{place}: {files} cannot be used: {error.strerror or error}") from None
+
+
+def _check_component_files(context: Context, name: str) -> None:
+    if name == "validator":
+        Route(ca_file=context.alerts.ca_file).checked("alerts")
+    if name == "api":
+        Route(ca_file=context.api.oidc.ca_file).checked("api.oidc")
+    if name == "api" and context.api.bundle_key_file:
+        from finality.api.rollouts.signed_bundles import SignedBundles
+
+        SignedBundles(context.api.bundle_key_file)
+    if name in ("placer", "api") and (row := context.placement).enabled:
+        _check_tls_files(f"{context.path}: placement", row.ca_file, row.cert_file, row.key_file)
+    for place, own in context.topics.registries.items() if name == "ingest" else ():
+        _check_tls_files(f"{context.path}: topics.registries.{place}", own.ca_file, own.cert_file, own.key_file)

@@ -41,6 +41,9 @@ _REMEDIES: Mapping[str, str] = {
     "NO_LEASE": (
         "the sender no longer held the lease; the rest of the event was processed, so there is nothing to repair"
     ),
+    "PLUGIN_FAILED": "its source plugin raised an error or crashed; fix the plugin, then replay it as it is",
+    "PLUGIN_REJECTED": "its source plugin rejected it; correct the record at its sender, or change the plugin",
+    "PLUGIN_UNAVAILABLE": "its source plugin was off or did not answer; replay it as it is once the plugin works",
     "RATE_LIMITED": "its tenant exceeded events_per_second; the record is valid, so replay it as it is",
     "TENANT_LIMIT": (
         "its tenant had reached its limit on open jobs; wait for jobs to finish, close stale ones or raise the limit "
