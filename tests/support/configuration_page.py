@@ -10,6 +10,14 @@ __all__ = ["EXAMPLE", "LOGIN", "SETTINGS"]
 
 _TEXT = (ROOT / "docs" / "CONFIGURATION.md").read_text("utf-8")
 EXAMPLE, LOGIN = re.findall(r"^```toml\n(.*?)^```$", _TEXT, re.M | re.S)
-_MORE = ("sources/COLLECTORS.md", "sources/TOPICS.md", "KUBERNETES.md", "SIGN-IN.md")
+_MORE = (
+    "sources/COLLECTORS.md",
+    "sources/TOPICS.md",
+    "KUBERNETES.md",
+    "SIGN-IN.md",
+    "RELOAD.md",
+    "WATCHDOG.md",
+    "PLUGINS.md",
+)
 _TABLES = _TEXT + "".join((ROOT / "docs" / page).read_text("utf-8") for page in _MORE)
 SETTINGS = re.findall(r"^\| `([\w.]+ = .+?)` \| (.+?) \| .+ \|$", _TABLES, re.M)  # (line of TOML, default)

@@ -27,6 +27,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {  # in the order of help: where each 
     "serve": ("serve", "serve"),
     "stack": ("stack", "app"),
     "setup": ("setup", "app"),
+    "config": ("config", "app"),
     "run": ("run", "run"),
     "exec": ("exec", "exec_command"),
     "agent": ("agent", "agent"),

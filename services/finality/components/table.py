@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from finality.components.launch import Launch
 from finality.runtime.run_loop import Loop
 from finality.settings import Context
+from finality.settings.flat import has_actions
 
 __all__ = ["COMPONENTS", "Component"]
 
@@ -59,7 +60,7 @@ def _has_second_site(context: Context) -> bool:
 
 def _has_actions(context: Context) -> bool:
     """The executor holds credentials and runs programs, so it starts only once an action is allowed to do something."""
-    return bool(context.actions.targets or context.actions.commands)
+    return has_actions(context)
 
 
 def _has_archive(context: Context) -> bool:

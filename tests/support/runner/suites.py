@@ -48,6 +48,7 @@ SUITES = {
     "registry": Suite(("tests/systems/registry",), ("topics",)),
     "rollouts": Suite(("tests/systems/rollouts",), ("rollouts", "api/rollouts", "site/audit", "alerting/changes.py")),
     "schedules": Suite(("tests/systems/schedules",), ("site/schedules",)),
+    "settings": Suite(("tests/systems/settings",), ("components/reloading", "host", "plugins")),
     "slurm": Suite(("tests/systems/slurm",), ("collectors", "sources/slurm", "executor/targets")),
     "stack": Suite(_STACK, ("lab/stack", "cli/stack.py")),
     "temporal": Suite(("tests/systems/temporal",), ("collectors", "sources/temporal.py", "validator/collector_lag.py")),

@@ -21,6 +21,7 @@ from support.configuration_page import EXAMPLE, LOGIN, SETTINGS
 PAGE = "docs/CONFIGURATION.md"
 MAIL = 'alerts.receivers.mail.kind = "email"\nalerts.receivers.mail.url = "smtp://mail.example.com"'
 COLLECTORS = """collectors.hpc.kind = "slurm"
+alerts.receivers.book.kind = "plugin"
 collectors.lab.kind = "temporal"
 collectors.lab.url = "https://temporal.example.com"
 """
@@ -59,7 +60,17 @@ def shown(default: Any) -> str:
 def path_of(line: str) -> str:
     """The setting that a line of TOML sets."""
     steps = line.partition(" = ")[0].split(".")
-    for table in ("sites", "sources", "receivers", "fleets", "tenants", "collectors", "registries", "groups"):
+    for table in (
+        "sites",
+        "sources",
+        "receivers",
+        "fleets",
+        "tenants",
+        "collectors",
+        "registries",
+        "groups",
+        "plugins",
+    ):
         if table in steps[: min(3, len(steps) - 2)]:
             place = steps.index(table)
             steps[place + 1] = name_in(table)
