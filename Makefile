@@ -2,10 +2,12 @@
 PYTHON ?= python3
 BIN := .venv/bin
 STAMP := .venv/.ready
+FAST := .venv/.fast
+READY := $(STAMP) $(FAST)
 
 .PHONY: setup demo test lint bench chaos clean
 
-setup: $(STAMP)
+setup: $(READY)
 
 $(STAMP): deploy/locks/dev.txt pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(0 if sys.version_info >= (3, 11) else "Finality needs Python 3.11 or newer; this is " + sys.version.split()[0] + ". Name another with: make PYTHON=python3.12")'
@@ -16,23 +18,33 @@ $(STAMP): deploy/locks/dev.txt pyproject.toml
 	@$(BIN)/python -m compileall -qq -j 0 .venv/lib services tests/support || true  # only saves time later
 	@touch $(STAMP)
 
+# The accelerator is optional. Without cargo, or if its build fails, everything runs in Python.
+$(FAST): $(wildcard services/finality-fast/src/*.rs services/finality-fast/Cargo.*) | $(STAMP)
+	@$(BIN)/python -c 'import importlib.util as u, sys; sys.exit(not u.find_spec("finality_fast"))' && $(BIN)/pip uninstall --quiet --yes finality-fast || true
+	@if command -v cargo >/dev/null; then \
+		echo "building the accelerator (about a minute the first time)"; \
+		CARGO_TARGET_DIR=$(CURDIR)/build/cargo $(BIN)/pip install --quiet --disable-pip-version-check ./services/finality-fast \
+		|| echo "the accelerator could not be built, so Python does its work; it needs Rust 1.89 or newer"; \
+	fi
+	@touch $(FAST)
+
 demo: $(STAMP)
 	@$(BIN)/finality demo $(if $(JSON),--json "$(JSON)")
 
-test: $(STAMP)
+test: $(READY)
 	@$(BIN)/python tests/run.py fast
 
-lint: $(STAMP)
+lint: $(READY)
 	@$(BIN)/ruff check services tests
 	@$(BIN)/ruff format --check services tests
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports
 	@$(BIN)/pytest tests/unit/tidy
 
-bench: $(STAMP)
+bench: $(READY)
 	@$(BIN)/python tests/bench/run.py $(if $(JSON),--json "$(JSON)")
 
-chaos: $(STAMP)
+chaos: $(READY)
 	@$(BIN)/python tests/run.py chaos
 
 clean:

@@ -29,6 +29,8 @@ UNITS = ("tests/unit", "tests/property")
 ONE_JOB = "tests/stack/test_testing_module.py::test_on_a_stack_of_its_own"
 DEMO = "tests/stack/test_demo.py"
 COMPOSE = "tests/containers/compose"
+ALONE = ("env", "FINALITY_FAST=off")
+FOLDING = ("tests/property", "tests/unit/core/quorum", "tests/unit/core/log")
 
 
 def pytest(markers: str, *options: str, hung_s: int = 1500) -> list[str]:
@@ -60,6 +62,7 @@ def ci() -> list[Group]:
     resting = [path for name, suite in SUITES.items() if name not in due for path in suite.tests]
     ignored = [f"--ignore={path}" for path in (*NEVER_RETRIED, DEMO, COMPOSE, *resting)]
     servers = ["tests", *ignored, f"--deselect={ONE_JOB}"]
+    quick, seeds = pytest("not chaos and not slow"), [str(BIN / "finality"), "simulate", "--seeds", "20"]
     return [
         Group("demo", usual, 15, tests=[DEMO]),
         Group("install", [sys.executable, str(ROOT / "tests" / "support" / "runner" / "install.py")], 25),
@@ -68,6 +71,9 @@ def ci() -> list[Group]:
         # The server tests keep both cores busy, but the container tests leave one free.
         Group("simulation", usual, 60, after=("demo", "servers"), tests=["tests/simulation"], background=True),
         Group("slow", slow, 60, after=("demo", "servers"), tests=UNITS, background=True),
+        # The other groups use the accelerator if it is installed.
+        Group("python-alone", [*ALONE, *quick], 20, after=("demo", "servers"), tests=FOLDING, background=True),
+        Group("python-seeds", [*ALONE, *seeds], 20, after=("python-alone",), background=True),
     ]
 
 

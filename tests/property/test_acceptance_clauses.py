@@ -20,7 +20,7 @@ from finality.core.log import accept_blocks as attested
 from property.test_fold_acceptance import DR, PRIMARY, play
 from unit.core.quorum import test_signing as signed
 
-JUDGES = ("accept_log", "_accept_leader", "_check_proof", "_accept_block", "_check_head", "apply_control")
+JUDGES = ("accept_log", "_accept_leader", "_check_proof", "_accept_block", "follow_rows", "_check_head", "apply_control")
 REFUSAL = re.compile(r'return "([A-Z_]+)"|else "([A-Z_]+)"')
 
 
@@ -49,7 +49,9 @@ def forgotten(clause: Clause) -> Iterator[None]:
     source = inspect.getsource(function)
     found = list(REFUSAL.finditer(source))[clause.number]
     without = "pass" if found[1] else "else tip"
-    exec(source[: found.start()] + without + source[found.end() :], attested.__dict__)
+    changed = {}
+    exec(source[: found.start()] + without + source[found.end() :], function.__globals__, changed)
+    setattr(attested, clause.function, changed[clause.function])
     try:
         yield
     finally:
@@ -69,6 +71,6 @@ def read_everything() -> None:
 def test_a_clause_that_is_forgotten_is_missed(clause: Clause) -> None:
     with (
         forgotten(clause),
-        pytest.raises((AssertionError, AttributeError, UnboundLocalError, ValueError, struct.error)),
+        pytest.raises((AssertionError, AttributeError, IndexError, UnboundLocalError, ValueError, struct.error)),
     ):
         read_everything()

@@ -16,7 +16,10 @@ __all__ = ["root"]
 
 def _version(value: bool) -> None:
     if value:
+        from finality.accelerator import ACCELERATOR
+
         typer.echo(f"finality {__version__}")
+        typer.echo(f"accelerator: {ACCELERATOR.status}", err=True)
         raise typer.Exit
 
 

@@ -85,6 +85,10 @@ FIGURES: Mapping[str, Meaning] = {
     ),
     "finality_voters_alive": Meaning("gauge", "Voters that are sending heartbeats", _PARTITION),
     "finality_voters_needed": Meaning("gauge", "Voters required for a quorum", _PARTITION),
+    "finality_accelerator": Meaning("gauge", "1 if the accelerator holds the partition's jobs", ("partition",)),
+    "finality_folded_events_total": Meaning(
+        "counter", "With the accelerator: the events that it folded, and those left to Python", ("partition", "by")
+    ),
     "finality_jobs_open": Meaning("gauge", "Jobs without an outcome", _PARTITION),
     "finality_jobs_remembered": Meaning("gauge", "Jobs with an outcome that may still be amended", _PARTITION),
     "finality_alerts": Meaning("gauge", "Open system alerts raised by this replica", ("alert",)),

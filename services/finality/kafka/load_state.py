@@ -26,12 +26,20 @@ from finality.core.log.copying import rebuild_advice
 from finality.core.log.genesis import decode_genesis
 from finality.core.names import PLAIN_TOPICS, Names
 from finality.core.quorum.check_state import check_input, commit_of, covers_deleted, find_block, restore_state
+from finality.core.quorum.fast_contents import FastContents
 from finality.core.quorum.replica import AcceptedBlock, Replica, Start
 from finality.core.quorum.state_topic import MARKER, CommitRecord, Contents
 from finality.core.records import KIND, SEED, Record
 from finality.core.results.plain_record import index_of
 from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.client.read_to_end import end_offsets, first_record, last_records, read_to_end, start_offsets
+from finality.kafka.client.read_to_end import (
+    end_offsets,
+    first_record,
+    last_records,
+    messages_to_end,
+    read_to_end,
+    start_offsets,
+)
 from finality.kafka.client.reader import Start as Place
 from finality.kafka.retention.lost_input import Stranded
 from finality.kafka.send_command import read_control
@@ -82,7 +90,7 @@ def recover(
     site.require_what_is_plain()
     found = {}
     for partition in wanted:
-        contents = Contents()
+        contents = FastContents()
         answer = site.start(partition, contents)
         if not isinstance(answer, str):
             start, offset = answer[1], answer[0].offset + 1
@@ -265,8 +273,8 @@ class _Site:
         end = self._stable[partition] if read < 0 else self._state_ends((partition,))[partition]
         while end > max(read, 0):
             start: Place = "beginning" if read < 0 else read
-            for record in read_to_end(self._settings, topic, partition, start, "read_committed", upto=end):
-                contents.read(record.key, record.value)
+            for messages in messages_to_end(self._settings, topic, partition, start, "read_committed", upto=end):
+                contents.read_all([(message.key(), message.value()) for message in messages])
             read = end
             end = self._state_ends((partition,))[partition]
         return read

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from finality.core.contracts.check import ContractError
 from finality.core.errors import DependencyError
+from finality.core.jobs.fast.state import state_class
 from finality.core.jobs.state import State
 from finality.core.quorum.check_state import find_block
 from finality.core.quorum.snapshot import Snapshot
@@ -55,7 +56,7 @@ def restored_state(site: OpenSite, snapshot: Snapshot) -> State | None:
     """The state in a snapshot, or None if this build cannot load it or computes another digest."""
     marker = snapshot.marker
     try:
-        state = State.restore(site.genesis, snapshot.items(), marker.index)
+        state = state_class(site.genesis).restore(site.genesis, snapshot.items(), marker.index)
     except (ValueError, TypeError, LookupError, RecursionError, ContractError):
         return None
     return state if state.digest() == (marker.digest, marker.items) else None

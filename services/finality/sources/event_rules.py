@@ -20,7 +20,9 @@ from finality.core.event import MAX_MESSAGE, MAX_SERIES, MAX_URL, ORDER_LABEL, T
 from finality.core.job_key import is_job_key, parse_job_key
 from finality.options import RedactOptions, SourceOptions
 from finality.sources.base import Headers, Mapped, Source
-from finality.sources.reading.rerun_marks import has_mark, with_repairs
+from finality.sources.canonical import Canonical
+from finality.sources.google_borg import GoogleBorg
+from finality.sources.reading.rerun_marks import MARK_LABELS, MARK_PREFIX, has_mark, with_repairs
 from finality.sources.unrevised import as_folded
 
 __all__ = ["MASK", "EventRules", "RuleSettings", "is_link", "with_rules"]
@@ -53,6 +55,7 @@ class EventRules:
         _check_template(source, own.url_template)
         self._template = own.url_template if has_urls else ""
         self._action_for = lru_cache(4_096)(self._find_action)
+        self.keeps_messages = not (self._drops_messages or self._secrets)
         self.is_configured = bool(self._drop or self._mask or self._template)  # They concern every event.
 
     def apply(self, event: Event) -> Event:
@@ -114,14 +117,26 @@ class EventRules:
         return url if is_link(url) else ""
 
 
+class Kernel(NamedTuple):
+    """What the accelerator needs to map a source's usual records; see `ingest.rs`."""
+
+    borg_prefixes: tuple[str, str] | None
+    keeps_messages: bool
+    rerun_labels: tuple[str, ...] = MARK_LABELS
+    rerun_prefix: str = MARK_PREFIX
+
+
 class _Ruled:
-    """A source whose events follow the rules."""
+    """A source whose events follow the rules. kernel: set if the accelerator can map it, with these rules."""
 
     def __init__(self, source: Source, rules: EventRules, has_reruns: bool = False) -> None:
         self._has_reruns = has_reruns
         self._map = source.map
         self._rules = rules
         self.name = source.name
+        prefixes = source.prefixes if type(source) is GoogleBorg else None
+        is_known = prefixes is not None or type(source) is Canonical
+        self.kernel = Kernel(prefixes, rules.keeps_messages) if is_known and not rules.is_configured else None
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
         """See `Source`."""

@@ -87,6 +87,7 @@ class GoogleBorg:
         keys = Keys(settings, self.name, ("job", "task"))
         self._job = keys.of("job", "0")[:-1]
         self._task = keys.of("task", "0")[:-1]
+        self.prefixes = (self._job, self._task)
         if len(self._task) + 41 > MAX_KEY_BYTES:
             raise UsageError(
                 "source google-borg: tenant and instance together are too long for a job key; shorten them"

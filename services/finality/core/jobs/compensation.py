@@ -24,7 +24,7 @@ from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import COMMAND
 
-__all__ = ["answered", "awaited_ending", "command_id", "order", "request", "superseded", "timed_out"]
+__all__ = ["answered", "awaited_ending", "command_id", "imported_before", "order", "request", "superseded", "timed_out"]
 
 _WAITING = "-"  # the backoff before the next command runs
 _READY = "+"  # the backoff is over
@@ -120,8 +120,12 @@ def _is_imported(state: State, job: Job, contract: Contract) -> bool:
         return False
     if job.description is not None and DELAYED in job.description.whole.labels:
         return False
-    earlier = [time for _, time in state.timeline.milestones[-2:-1]]
-    return job.end + contract.settle < min([state.log_time - _HOUR, *earlier])
+    return job.end + contract.settle < imported_before(state)
+
+
+def imported_before(state: State) -> int:
+    """A run that settled before this time counts as imported."""
+    return min([state.log_time - _HOUR, *(time for _, time in state.timeline.milestones[-2:-1])])
 
 
 def command_id(job: Job, action: str, attempt: str) -> str:

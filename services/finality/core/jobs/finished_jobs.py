@@ -70,6 +70,12 @@ class FinishedJobs(MutableMapping[str, bytes]):
         if len(self._latest) > _MOST:
             self.pack()
 
+    def put_all(self, jobs: _Page) -> None:
+        """As `put`, for several jobs in their order."""
+        self._latest |= jobs
+        if len(self._latest) > _MOST:
+            self.pack()
+
     def pack(self) -> None:
         """Put all but the latest jobs on pages. It costs less soon after they were used."""
         jobs = list(self._latest.items())

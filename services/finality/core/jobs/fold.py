@@ -42,6 +42,8 @@ from finality.core.jobs.entries import (
     RejectedEntry,
     encode_entry,
 )
+from finality.core.jobs.fast.events import FastEvents, Settled
+from finality.core.jobs.fast.state import FastState, state_class
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.job_rules import JobRules
 from finality.core.jobs.quarantine import dispute
@@ -83,14 +85,14 @@ _tick_decoder = msgspec.json.Decoder(_Tick)
 class Fold:
     """The fold of one input partition.
 
-    counts: what was ignored, by reason; for metrics only, never hashed.
+    counts: what was ignored, by reason; for metrics only, never hashed. fast: set if the accelerator is in use.
     """
 
     def __init__(self, genesis: Genesis, state: State | None = None) -> None:
-        self.state = state if state is not None else State(genesis)
+        self.state = state if state is not None else state_class(genesis)(genesis)
         self.counts: Counter[str] = Counter()
         self.digest: DigestEntry | None = None  # the last one
-        self._out: list[tuple[int, Entry, Job | None]] = []
+        self._out: list[tuple[int, Entry | Settled, Job | None]] = []
         self.reconciler = JobRules(self.state, self._emit, self.counts)
         rules = self.reconciler
         self.control = Control(
@@ -98,7 +100,9 @@ class Fold:
         )
         self._events_mode = genesis.parameters.log_time == "events"
         self._digest_every = genesis.parameters.digest_every
-        self._usual = UsualEvents(self.state, self.reconciler, self._collect, None if self._events_mode else LEAP)
+        usual = UsualEvents(self.state, self.reconciler, self._collect, None if self._events_mode else LEAP)
+        self.fast = FastEvents(self.state, rules, usual) if isinstance(self.state, FastState) else None
+        self._usual = self.fast or usual
 
     def step(self, position: int, kind: bytes, key: bytes | None, value: bytes | None, headers: Headers) -> list[Made]:
         """Fold the accepted record at `position` (genesis, position 1, is folded by the constructor)."""
@@ -115,6 +119,8 @@ class Fold:
             wants_digest = self._fold_tick(value or b"")
         elif kind == COMMAND:
             self.control.fold(value or b"")
+            if self.fast is not None:
+                self.fast.command_folded()
         elif kind == REJECTED:
             if self._is_new(headers):
                 self._reject(position, value or b"", _cause(headers))
@@ -293,7 +299,9 @@ class Fold:
         state = self.state
         state.log_time = log_time
         timers = state.timers
-        if timers.waiting:
+        if self.fast is not None:
+            self.fast.fire_timers(lambda settled: self._out.append((RANKS["outcome"], settled, None)))
+        elif timers.waiting:
             self.reconciler.arm()
         while (row := timers.pop_due(log_time)) is not None:
             self.reconciler.fire(*row)
@@ -320,7 +328,13 @@ class Fold:
             out.sort(key=_rank)
         made: list[Made] = []
         index = self.state.index
-        for ordinal, (rank, entry, job) in enumerate(out, first):
+        for rank, entry, job in out:
+            ordinal = first + len(made)
+            if isinstance(entry, Settled):
+                assert isinstance(self.state, FastState)
+                self.state.publish_settled(entry.jobs, index + 1, ordinal, made)
+                index += entry.jobs
+                continue
             index += 1
             if rank == 4 and job is not None:
                 job.final = index
@@ -351,7 +365,7 @@ _RANK_OF: dict[type, int] = {
 }
 
 
-def _rank(row: tuple[int, Entry, Job | None]) -> int:
+def _rank(row: tuple[int, object, Job | None]) -> int:
     return row[0]
 
 

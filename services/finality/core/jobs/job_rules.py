@@ -43,7 +43,6 @@ from finality.core.jobs.describing.in_entries import describe_delta, gains_of, s
 from finality.core.jobs.describing.outcome_entry import outcome_entry
 from finality.core.jobs.entries import DeltaEntry, Entry, OutcomeEntry
 from finality.core.jobs.families.cascades import leave_family, remember_family
-from finality.core.jobs.families.open_children import OpenChildren
 from finality.core.jobs.job import AWAITING, CANARY, CASCADED, EXPIRED, ON_TRIAL, QUARANTINED, RERUN, Job, OrderKey
 from finality.core.jobs.job_lease import fold_lease, lose
 from finality.core.jobs.outcome import finish_of
@@ -69,7 +68,7 @@ class JobRules:
 
     def __init__(self, state: State, emit: Callable[[Entry, Job | None], None], counts: Counter[str]) -> None:
         self.state = state
-        self.children = OpenChildren(state.jobs)
+        self.children = state.index_children()
         self.emit = emit
         self._counts = counts
         self._ended_roots: list[str] = []

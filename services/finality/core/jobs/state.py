@@ -23,6 +23,7 @@ from finality.core.hashing import DIGEST_BITS, encode, item_sum
 from finality.core.jobs.ageing.forgetting import forget_by_log_time, forget_by_source_time
 from finality.core.jobs.ageing.tenant_limits import TenantLimits
 from finality.core.jobs.ageing.timeline import Timeline
+from finality.core.jobs.families.open_children import OpenChildren
 from finality.core.jobs.finished_jobs import FinishedJobs
 from finality.core.jobs.header_item import export_header, import_header
 from finality.core.jobs.job import CLOSED, QUARANTINED, STALE, Job
@@ -115,6 +116,14 @@ class State:
         self._old.setdefault("j/" + job.key, None)
         if self.tenants.limits:
             self.tenants.count(job.key, 1)
+
+    def index_children(self) -> OpenChildren:
+        """A new index of the open jobs by their parents."""
+        return OpenChildren(self.jobs)
+
+    def jobs_at_milestone(self, old_before: int) -> Iterable[Job]:
+        """The open jobs that are not marked as silent yet or were silent before a time, and perhaps others."""
+        return self.jobs.values()
 
     def is_quarantined(self, key: str) -> bool:
         """True for an open job whose evidence is in dispute."""
@@ -260,14 +269,19 @@ class State:
                 changed[key] = (position, new)
             if new is not None:
                 come.append(new)
-        self._sum += sum(map(item_sum, come)) - sum(map(item_sum, gone))
-        self._count += len(come) - len(gone)
+        total, count = self._difference(come, gone)
+        self._sum += total
+        self._count += count
         self._old.clear()
         self._moved.clear()
         self.tombstones.pack()
         self._sum &= _MASK
         total = (self._sum + item_sum(header)) & _MASK
         return sha256(total.to_bytes(DIGEST_BITS // 8, "big")).hexdigest(), self._count + 1
+
+    def _difference(self, added: list[bytes], removed: list[bytes]) -> tuple[int, int]:
+        """By how much the sum and the number of items change."""
+        return sum(map(item_sum, added)) - sum(map(item_sum, removed)), len(added) - len(removed)
 
     def at_digest(self, key: str) -> bytes | None:
         """An item as the last digest saw it, None when there was none."""
@@ -304,22 +318,29 @@ class State:
             yield "j/" + key
 
     @classmethod
-    def restore(cls, genesis: Genesis, items: Iterable[bytes], index: int) -> State:
-        """State from exported items and the index of the last entry. Raises ValueError for bytes that are no item."""
+    def restore(cls, genesis: Genesis, items: Iterable[bytes], index: int, *, is_ordered: bool = False) -> State:
+        """State from exported items and the index of the last entry. Raises ValueError for bytes that are no item.
+
+        is_ordered: the finished jobs come in the order of their outcomes.
+        """
         state = cls(genesis)
         state.index = index
+        state._load(items, is_ordered)
+        return state
+
+    def _load(self, items: Iterable[bytes], is_ordered: bool) -> None:
         runs = SortedRuns(list[_Finished])
         finished: list[_Finished] = []  # of the next run
         jobs: list[tuple[str, bytes]] = []  # open ones, decoded when all contracts are known
         for item in items:
             key, _, body = item.partition(b"\0")
             if key != b"h":
-                state._sum += item_sum(item)
-                state._count += 1
+                self._sum += item_sum(item)
+                self._count += 1
             if key == b"h":
-                import_header(state, _rows.decode(body))
+                import_header(self, _rows.decode(body))
             elif key[:2] != b"j/":
-                import_item(state, key.decode(), _rows.decode(body))
+                import_item(self, key.decode(), _rows.decode(body))
             elif final := _first.decode(body).final:
                 finished.append((final, key[2:].decode(), body))
                 if len(finished) == MANY:
@@ -327,26 +348,25 @@ class State:
                     finished = []
             else:
                 jobs.append((key[2:].decode(), body))
-        state._sum &= _MASK
+        self._sum &= _MASK
         runs.add(finished)
         for _, job_key, body in runs.drained():
-            state.tombstones.put(job_key, body)
+            self.tombstones.put(job_key, body)
         for job_key, body in jobs:
             row = _rows.decode(body)
-            job = state.jobs[job_key] = import_job(job_key, row, state._pinned(job_key, row))
-            if not 0 < job.deadline <= state.log_time:  # A deadline that has passed has already fired.
-                state.timers.restore(job_key, DEADLINE, job.deadline)
-            state.timers.restore(job_key, SETTLE, job.settle)
+            job = self.jobs[job_key] = import_job(job_key, row, self._pinned(job_key, row))
+            if not 0 < job.deadline <= self.log_time:  # A deadline that has passed has already fired.
+                self.timers.restore(job_key, DEADLINE, job.deadline)
+            self.timers.restore(job_key, SETTLE, job.settle)
             if (extra := job.extra) is not None:
                 for kind, timer in ((HOLD, extra.hold), (LEASE, extra.lease), (COMMAND, extra.command_timer)):
-                    state.timers.restore(job_key, kind, timer)
+                    self.timers.restore(job_key, kind, timer)
                 if extra.root:
-                    state.children.setdefault(extra.root, set()).add(job_key)
-            state.tenants.count(job_key, 1)
-        for root, timer in state.cascades.items():
-            state.timers.restore(root, CASCADE, timer)
-        state.timers.rebuilt()
-        return state
+                    self.children.setdefault(extra.root, set()).add(job_key)
+            self.tenants.count(job_key, 1)
+        for root, timer in self.cascades.items():
+            self.timers.restore(root, CASCADE, timer)
+        self.timers.rebuilt()
 
 
 def _contract_key(contract: Contract) -> str:

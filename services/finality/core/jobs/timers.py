@@ -64,6 +64,11 @@ class Timers:
         """Whether something begins or ends when log time comes there."""
         return bool(self.waiting) or (bool(self._heap) and self._heap[0][0] <= log_time)
 
+    @property
+    def first(self) -> tuple[int, str, int] | None:
+        """The row that is due next."""
+        return self._heap[0] if self._heap else None
+
     def pop_due(self, log_time: int) -> tuple[int, str, int] | None:
         """The next (due, job key, kind) at or before `log_time`, stale rows included."""
         if self._heap and self._heap[0][0] <= log_time:

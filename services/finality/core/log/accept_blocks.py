@@ -19,14 +19,13 @@ voters of the epoch's site · I5 terms rise by one, one author each.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from itertools import chain as joined
-from itertools import repeat
 
 import msgspec
 from msgspec.structs import replace
 
 from finality.core.hashing import MAX_INT, ZERO_HASH, chain_next, chain_zero, encode, stream_id
 from finality.core.log.accept_input import Home
+from finality.core.log.block_rows import MAX_ENTRY_BYTES, follow_rows
 from finality.core.log.genesis import Genesis, Voters
 from finality.core.records import COPY, Record, decode_copy
 from finality.core.signing import is_signed, statement
@@ -51,8 +50,6 @@ __all__ = [
 ]
 
 MAX_BLOCK_BYTES = 900_000
-MAX_ENTRY_BYTES = 65_536
-_CONTROL_MARK = b'"kind":"control"'
 
 
 class VoterRow(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
@@ -309,31 +306,11 @@ def _accept_block(block: Block, tip: LogTip, links: list[bytes], own: Iterable[O
     refusal = _check_head(block, tip)
     if refusal:
         return refusal
-    chain, position, ordinal = tip.chain, tip.position, tip.ordinal
-    index, stream, fold = tip.index, tip.stream, tip.fold
-    control: bytes | None = None
-    is_ours = False  # so far the chain is that of `own`
-    for row, known in zip(block.entries, joined(own, repeat(None)), strict=False):
-        index += 1
-        entry = b"" + row.entry  # half of what `bytes()` costs
-        if row.position < position or (row.position == position and row.ordinal != ordinal + 1):
-            return "ORDER"
-        if row.position > position and (row.ordinal != 0 or row.position > MAX_INT):
-            return "ORDER"
-        if len(entry) > MAX_ENTRY_BYTES:
-            return "ENTRY_SIZE"
-        position, ordinal = row.position, row.ordinal
-        same = known is not None and known.entry == entry and known.position == position and known.ordinal == ordinal
-        if is_ours and same and known is not None:
-            chain = known.chain
-        else:
-            chain = chain_next(stream, index, chain, position, ordinal, fold, entry)
-            is_ours = same and known is not None and known.chain == chain
-        links.append(chain)
-        if entry.partition(_CONTROL_MARK)[1]:  # `in` first tries it as a number, and makes an exception of that
-            if index != tip.index + len(block.entries):
-                return "CUT"
-            control = entry
+    end = follow_rows(block.entries, tip, links, own)
+    if isinstance(end, str):
+        return end
+    chain, control = links[-1], end
+    index, position, ordinal = tip.index + len(block.entries), block.entries[-1].position, block.entries[-1].ordinal
     if chain.hex() != block.chain:
         return "CHAIN"
     if position != block.position or index != block.last:

@@ -28,6 +28,7 @@ import msgspec
 
 from finality.core.contracts.check import ContractError
 from finality.core.hashing import chain_next
+from finality.core.jobs.fast.state import state_class
 from finality.core.jobs.state import State
 from finality.core.log.accept_blocks import Block, LogTip, accept_record, decode_log_record, first_tip
 from finality.core.log.accept_input import Home, accept_input
@@ -98,7 +99,8 @@ def restore_state(contents: Contents, genesis: bytes, marker: CommitRecord) -> S
     """The state that the items make, when they are those of the commit record's digest."""
     try:
         items = chain((marker.header,), contents.items())
-        state = State.restore(decode_genesis(genesis), items, marker.index)
+        first = decode_genesis(genesis)
+        state = state_class(first).restore(first, items, marker.index, is_ordered=contents.is_ordered)
     except (ValueError, TypeError, LookupError, RecursionError, ContractError):
         return "ITEM_DAMAGED"
     if state.digest() != (marker.digest, marker.items) or state.position != marker.position:

@@ -24,6 +24,7 @@ from zlib import crc32
 
 import msgspec
 
+from finality.accelerator import ACCELERATOR
 from finality.core.errors import IntegrityFault, UsageError
 from finality.core.hashing import chain_next
 from finality.core.jobs.entries import DigestEntry
@@ -46,7 +47,7 @@ from finality.core.log.genesis import FOLD_VERSIONS, Genesis, decode_genesis
 from finality.core.quorum.block_end import BlockEnd
 from finality.core.quorum.state_topic import CommitRecord
 from finality.core.quorum.votes import HashAtIndex
-from finality.core.records import COPY, Record
+from finality.core.records import COMMAND, COPY, Record
 
 __all__ = ["AcceptedBlock", "OwnEntry", "Quarantine", "Replica", "Start", "accepted_block"]
 
@@ -99,6 +100,7 @@ class Replica:
         self.chain = self.tip.chain
         self.window: deque[OwnEntry] = deque()
         self._block_end = BlockEnd()
+        self._kernels = ACCELERATOR.module
         self.quarantine: Quarantine | None = None
         self.counts: Counter[str] = Counter()
         self.log_records = 0  # accepted log records, the position in a copied log
@@ -154,7 +156,10 @@ class Replica:
             return 0
         made = self.fold.step(position, answer.kind, record.key, record.value, answer.headers)
         if made:
-            self._extend(made, answer.tip)
+            if self._kernels is not None and answer.kind != COMMAND:
+                self._extend_fast(made, answer.tip)
+            else:
+                self._extend(made, answer.tip)
             if self.fold.digest is not None and self.fold.digest.position == position:
                 self._mark_digest(self.fold.digest, record.offset, before)
         if self._ahead:
@@ -172,6 +177,13 @@ class Replica:
                 version = self._version = self.fold.state.fold_version
         self.chain = chain
         self.number = made[-1].index
+
+    def _extend_fast(self, made: list[Made], read: InputTip) -> None:
+        """As `_extend`, for entries among which there is no control entry."""
+        last = (self.tip.stream, self._version, made[0].index - 1, self.chain)
+        rows = self._kernels.extend_chain(last, made, read.position, read.chain, OwnEntry)
+        self.window += rows
+        self.chain, self.number = rows[-1].chain, made[-1].index
 
     def _mark_digest(self, digest: DigestEntry, offset: int, before: InputTip) -> None:
         """A digest was taken: the state may be flushed as it is now, when its block has come."""

@@ -17,7 +17,7 @@ before it, and the block that certified the digest, with the tip before it.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from hashlib import sha256
 
 import msgspec
@@ -110,10 +110,12 @@ def held_in(records: Iterable[Record]) -> tuple[Held, int]:
 class Contents:
     """What a partition of `state` says up to its last commit record. Feeds on its committed records in order.
 
-    records: how many were read. marker: the value of the last commit record, None before the first.
+    records: how many were read. marker: the value of the last commit record, None before the first. is_ordered: `items`
+    gives the finished jobs in the order of their outcomes.
     """
 
     def __init__(self) -> None:
+        self.is_ordered = False
         self.records = 0
         self.marker: bytes | None = None
         self._values: _Values = {}  # the last word on each key; None = gone, though it stands in a run
@@ -140,6 +142,11 @@ class Contents:
         self._flush.clear()
         if len(self._values) >= MANY:
             self._pack_values()
+
+    def read_all(self, records: Sequence[tuple[bytes | None, bytes | None]]) -> None:
+        """Take the next records, each as its key and its value."""
+        for key, value in records:
+            Contents.read(self, key, value)
 
     def _pack_values(self) -> None:
         if self._values:

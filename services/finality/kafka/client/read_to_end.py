@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from time import monotonic
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
 
 from finality.core.errors import DependencyError, IntegrityFault
 from finality.core.records import Record
@@ -29,6 +29,7 @@ __all__ = [
     "end_offsets",
     "first_record",
     "last_records",
+    "messages_to_end",
     "offsets_at",
     "read_to_end",
     "start_offsets",
@@ -94,6 +95,22 @@ def read_to_end(
     Raises `DependencyError` when nothing comes for `silence_s`, `UsageError` when topic or partition are absent,
     `IntegrityFault` when the log does not reach to `start` (RETENTION_OVERTOOK when it begins behind it).
     """
+    for messages in messages_to_end(settings, topic, partition, start, isolation, upto=upto, silence_s=silence_s):
+        for message in messages:
+            yield record_of(message, partition, message.offset() or 0)
+
+
+def messages_to_end(
+    settings: KafkaSettings,
+    topic: str,
+    partition: int,
+    start: Start = "beginning",
+    isolation: Isolation = "read_uncommitted",
+    *,
+    upto: int | None = None,
+    silence_s: float = 30.0,
+) -> Iterator[list[Message]]:
+    """As `read_to_end`, but it gives the client's own messages, in batches."""
     end = end_offsets(settings, topic, (partition,), isolation)[partition] if upto is None else upto
     first = start_offsets(settings, topic, (partition,))[partition] if start == "beginning" else int(start)
     if first >= end:
@@ -129,7 +146,8 @@ class RecordPicker:
     def read(self, offset: int) -> Record:
         """The record at an offset that is there. Raises `DependencyError` when it does not come."""
         self._consumer.assign([TopicPartition(*self._place, offset)])
-        return next(_until(self._consumer, self._where, offset + 1, _TIMEOUT_S))
+        message = next(filter(None, _until(self._consumer, self._where, offset + 1, _TIMEOUT_S)))[0]
+        return record_of(message, self._place[1], message.offset() or 0)
 
     def close(self) -> None:
         """Free the connection."""
@@ -170,7 +188,7 @@ def last_records(
     return []
 
 
-def _until(consumer: Consumer, where: str, end: int, silence_s: float) -> Iterator[Record]:
+def _until(consumer: Consumer, where: str, end: int, silence_s: float) -> Iterator[list[Message]]:
     heard = monotonic()
     while True:
         try:
@@ -178,6 +196,10 @@ def _until(consumer: Consumer, where: str, end: int, silence_s: float) -> Iterat
             messages += consumer.consume(_BATCH, 0) if messages else []
         except KafkaException as error:
             raise translate(error, where) from None
+        if messages and not any(map(Message.error, messages)) and (messages[-1].offset() or 0) + 1 < end:
+            yield messages
+            heard = monotonic()
+            continue
         for message in messages:
             trouble = message.error()
             offset = message.offset()
@@ -188,7 +210,7 @@ def _until(consumer: Consumer, where: str, end: int, silence_s: float) -> Iterat
             if trouble is None:
                 if offset >= end:
                     return
-                yield record_of(message, message.partition() or 0, offset)
+                yield [message]
                 offset += 1
             if offset >= end:
                 return

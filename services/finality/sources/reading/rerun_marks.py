@@ -15,10 +15,11 @@ from finality.core.event import ORDER_LABEL, Event
 from finality.sources.base import Mapped
 from finality.sources.reading.payload import text_at
 
-__all__ = ["airflow_mark", "dbt_mark", "has_mark", "marked", "with_repairs"]
+__all__ = ["MARK_LABELS", "MARK_PREFIX", "airflow_mark", "dbt_mark", "has_mark", "marked", "with_repairs"]
 
 _TAG = "finality_order"  # The OpenLineage client derives the key of a tag from the name of an environment variable.
-_PREFIX = "finality-"
+MARK_PREFIX = "finality-"
+MARK_LABELS = (ORDER_LABEL, _TAG)
 _MARK = re.compile(r"finality(?:-|__)([0-9a-f]{32})")
 _REQUEST = re.compile(r"[0-9a-f]{32}")
 
@@ -44,7 +45,7 @@ def marked(found: Mapped, request: str) -> Mapped:
 
 def has_mark(event: Event) -> bool:
     """A quick test whether `with_repairs` may have anything to do for an event."""
-    return ORDER_LABEL in event.labels or _TAG in event.labels or event.name.startswith(_PREFIX)
+    return ORDER_LABEL in event.labels or _TAG in event.labels or event.name.startswith(MARK_PREFIX)
 
 
 def with_repairs(events: Iterable[Event], source: str) -> Iterator[Event]:

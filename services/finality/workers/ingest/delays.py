@@ -27,7 +27,11 @@ class Delays:
 
     def has_waited(self, stored: int) -> bool:
         """Whether the events of a record need `marked`. stored: when Kafka received it, in ms."""
-        return 0 < stored < self._now_ns() // 10**6 - _WAITED_MS and self._is_enabled()
+        return 0 < stored < self.waited_before() and self._is_enabled()
+
+    def waited_before(self) -> int:
+        """A record that Kafka received before this time has waited, in ms."""
+        return self._now_ns() // 10**6 - _WAITED_MS
 
     def marked(self, event: Event, encoded: bytes, stored: int) -> tuple[Event, bytes]:
         """The event and its value in the input, unchanged if it was already old or has no room for the label."""

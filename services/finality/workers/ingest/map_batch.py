@@ -23,8 +23,9 @@ from itertools import groupby
 from operator import attrgetter
 from typing import NamedTuple, Protocol
 
+from finality.accelerator import ACCELERATOR
 from finality.core.errors import Rejected
-from finality.core.event import MAX_EVENT_BYTES, Event, check_event, encode_event
+from finality.core.event import MAX_EVENT_BYTES, Event, check_event, decode_event, encode_event
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.job_key import partition_of
 from finality.core.log.packs import Pack, encode_pack, is_packable_trace
@@ -45,6 +46,7 @@ from finality.core.records import (
 )
 from finality.sources.base import Mapped, Source
 from finality.workers.ingest.delays import Delays
+from finality.workers.ingest.pack_sizes import cuts
 from finality.workers.ingest.rate_windows import RateWindows
 
 __all__ = ["BatchMapper", "Out", "PartitionKey", "RecordMapper", "Session", "by_job", "by_root"]
@@ -55,6 +57,7 @@ _HEADER_BYTES = 32_768  # of a rejected record's own headers, names included
 _PACK_EVENTS = 500  # their entries fit into one block of the certified log
 _PACK_BYTES = 65_536
 _KNOWN_JOBS = 10_000
+_UNUSUAL = 16  # records that Python maps after the accelerator has mapped none
 
 PartitionKey = Callable[[Event], str]
 
@@ -104,6 +107,13 @@ class _Waiting:
         self.traces: list[bytes] = []
         self.size = 0
 
+    def extend(self, places: list[tuple[int, int]], values: list[bytes], size: int) -> None:
+        """Add events without traces. size: their bytes."""
+        self.places += places
+        self.values += values
+        self.traces += [b""] * len(values)
+        self.size += size
+
 
 class Session:
     """One source partition since it came to this process. before: the last place sent, by input partition."""
@@ -134,6 +144,7 @@ class BatchMapper:
         records: RecordMapper | None = None,
     ) -> None:
         self._records = records
+        self._kernels = ACCELERATOR.module
         self._rates = rates if rates is not None and rates.rates else None
         self._delays = delays
         self._partitions = partitions
@@ -154,10 +165,36 @@ class BatchMapper:
         for place, run in groupby(batch, attrgetter("place")):
             session = sessions.get(place)
             if session is not None:  # else it went away
-                yield from self._map_run(place.topic, run, session, most)
+                yield from self._map_fast(place, list(run), session, most)
         for place, session in sessions.items():
             for target in list(session.waiting):
                 yield _release(place, session, target)
+
+    def _map_fast(self, place: SourcePartition, run: list[RawRecord], session: Session, most: int) -> Iterator[Out]:
+        """The same as `_map_run`. The accelerator maps what it can, if the topic belongs to a source that it knows."""
+        is_plain = self._kernels is not None and most > 1 and self._rates is None and self._records is None
+        kernel = getattr(self._choose(place.topic, b"", ()), "kernel", None) if is_plain else None
+        key_of, number = self._keys.get(place.topic, by_job), 0
+        while kernel is not None and key_of in (by_job, by_root) and number < len(run):
+            limits = (session.next_offset, self._delays.waited_before() if self._delays else 0)
+            end, groups = self._kernels.map_records(kernel, run, number, *limits, self._partitions, key_of is by_root)
+            for target, (numbers, places, values) in groups:
+                into, start = session.waiting.get(target), 0
+                held = (len(into.values), into.size) if into else (0, 0)
+                for stop, size, is_full in cuts(values, *held, most, _PACK_BYTES):
+                    if target not in session.waiting:
+                        key, epoch = key_of(decode_event(values[start])), run[numbers[start]].record.leader_epoch
+                        session.waiting[target] = _Waiting(key.encode(), epoch)
+                    session.waiting[target].extend(places[start:stop], values[start:stop], size)
+                    start = stop
+                    if is_full:
+                        yield _release(place, session, target)
+            if end > number:
+                session.next_offset = run[end - 1].record.offset + 1
+                self._counts.update(records=end - number, events=end - number, accelerated=end - number)
+            number = end + (1 if end > number else _UNUSUAL)
+            yield from self._map_run(place.topic, run[end:number], session, most)
+        yield from self._map_run(place.topic, run[number:], session, most)
 
     def _map_run(self, topic: str, run: Iterable[RawRecord], session: Session, most: int) -> Iterator[Out]:
         """Records that follow each other in one source partition."""

@@ -112,4 +112,9 @@ class Place:
             found["finality_voters_alive"] = sum(voter in moving for voter in voters.voters)
             found["finality_voters_needed"] = voters.quorum
         figures = [Figure(name, value, (str(replica.partition),)) for name, value in found.items()]
+        figures.append(
+            Figure("finality_accelerator", int((fast := replica.fold.fast) is not None), (str(replica.partition),))
+        )
+        for path, count in () if fast is None else (("accelerator", fast.accelerated), ("python", fast.fallbacks)):
+            figures.append(Figure("finality_folded_events_total", count, (str(replica.partition), path)))
         return figures + state.tenants.figures(replica.partition)

@@ -25,7 +25,7 @@ def pass_milestone(rules: JobRules) -> None:
     state.timeline.add(state.index, now)
     old_before = now - max(state.memory, _LEAST_SILENCE)
     stale = []
-    for job in state.jobs.values():
+    for job in state.jobs_at_milestone(old_before):
         if not job.silent_since:
             state.touch(job)
             job.silent_since = now

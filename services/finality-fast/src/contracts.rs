@@ -1,0 +1,81 @@
+//! Asks Python about contracts, and remembers the answers. The selection of a contract is never repeated here.
+
+use crate::event::Event;
+use crate::json::Writer;
+use crate::shape::Shape;
+use pyo3::prelude::*;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+const MOST_KEPT: usize = 20_000;
+type Known = Option<Arc<Shape>>;
+
+/// Whether a tenant's selectors look at the name and at the series, and at which labels.
+type Selectors = (bool, bool, Vec<String>);
+
+/// `oracle`, in each method, is the `Shapes` of `core/jobs/fast/shapes.py`.
+#[derive(Default)]
+pub struct Contracts {
+    shapes: HashMap<String, Known>,
+    selectors: HashMap<String, Selectors>,
+    choices: HashMap<String, Known>,
+    question: String,
+}
+
+fn tenant_of(key: &str) -> &str {
+    key.split_once('/').map_or(key, |parts| parts.0)
+}
+
+fn remember(answers: &mut HashMap<String, Known>, question: &str, answer: Bound<PyAny>) -> PyResult<Known> {
+    let shape = if answer.is_none() { None } else { Some(Arc::new(answer.extract()?)) };
+    if answers.len() >= MOST_KEPT {
+        answers.clear();
+    }
+    answers.insert(question.into(), shape.clone());
+    Ok(shape)
+}
+
+impl Contracts {
+    /// A command may have changed which contract a new job gets.
+    pub fn forget_choices(&mut self) {
+        self.selectors.clear();
+        self.choices.clear();
+    }
+
+    /// The contract that a job has.
+    pub fn pinned(&mut self, oracle: &Bound<PyAny>, key: &str, contract: (&str, &str)) -> PyResult<Known> {
+        self.question.clear();
+        self.question.raw(tenant_of(key)).raw("/").raw(contract.0).raw("/").raw(contract.1);
+        match self.shapes.get(&self.question) {
+            Some(known) => Ok(known.clone()),
+            None => {
+                let answer = oracle.call_method1("pinned", (tenant_of(key), contract.0, contract.1))?;
+                remember(&mut self.shapes, &self.question, answer)
+            }
+        }
+    }
+
+    /// The contract that a new job gets. `value` holds the bytes of the event.
+    pub fn chosen(&mut self, oracle: &Bound<PyAny>, event: &Event, value: &Bound<PyAny>) -> PyResult<Known> {
+        let tenant = tenant_of(event.job);
+        if !self.selectors.contains_key(tenant) {
+            if self.selectors.len() >= MOST_KEPT {
+                self.selectors.clear();
+            }
+            self.selectors.insert(tenant.into(), oracle.call_method1("selectors", (tenant,))?.extract()?);
+        }
+        let (by_name, by_series, labels) = &self.selectors[tenant];
+        // A line feed cannot occur in an escaped text, so it separates the parts.
+        self.question.clear();
+        self.question.raw(event.job.rsplit_once('/').map_or("", |parts| parts.0)).raw("\n");
+        self.question.raw(if *by_name { event.name } else { "" }).raw("\n");
+        self.question.raw(if *by_series { event.series } else { "" });
+        for (name, text) in event.labels.iter().filter(|label| labels.iter().any(|name| name == label.0)) {
+            self.question.raw("\n").raw(name).raw("\n").raw(text);
+        }
+        match self.choices.get(&self.question) {
+            Some(known) => Ok(known.clone()),
+            None => remember(&mut self.choices, &self.question, oracle.call_method1("chosen", (value,))?),
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Maps source records to events, and groups them by input partition, as `workers/ingest/map_batch.py` does.
+
+use crate::borg;
+use crate::event::{Event, MAX_BYTES};
+use crate::json::{is_plain, NO_TIME};
+use indexmap::IndexMap;
+use pyo3::intern;
+use pyo3::prelude::*;
+use pyo3::types::{PyBytes, PyList};
+use sha2::{Digest, Sha256};
+
+/// The twin of `Kernel` in `sources/event_rules.py`.
+#[derive(FromPyObject)]
+pub struct Kernel {
+    /// How the keys of Borg's jobs and tasks begin. None means the source `canonical`.
+    borg_prefixes: Option<(String, String)>,
+    keeps_messages: bool,
+    /// A label with one of these names, or a name with this prefix, may mark a rerun.
+    rerun_labels: Vec<String>,
+    rerun_prefix: String,
+}
+
+/// The events of one input partition: for each one the number of its record, its place and its bytes.
+type Group<'py> = (Vec<usize>, Vec<(i64, u8)>, Vec<Bound<'py, PyBytes>>);
+
+fn is_spelled_plainly(key: &str) -> bool {
+    key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._~:@!$'()*+,;=-".contains(&byte))
+}
+
+/// Whether a time cannot be meant in another unit than nanoseconds.
+fn is_nanoseconds(time: i64, precision: &str) -> bool {
+    let digits = time.checked_ilog10().map_or(0, |log| log + 1);
+    time == NO_TIME || precision == "ns" || digits == 19
+}
+
+fn is_link(url: &str) -> bool {
+    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://")).unwrap_or_default();
+    is_plain(url) && !url.contains(' ') && !rest.is_empty() && !rest.starts_with(['/', '?', '#'])
+}
+
+impl Kernel {
+    /// The key that decides the partition, hashed, and the bytes of the event.
+    fn map(&self, value: &[u8], by_root: bool) -> Option<(u64, String)> {
+        let take = |event: &Event| {
+            let is_marked = event.name.starts_with(&self.rerun_prefix)
+                || event.labels.iter().any(|label| self.rerun_labels.iter().any(|name| name == label.0));
+            let root = [event.root, event.parent].into_iter().find(|key| by_root && !key.is_empty());
+            let hash = Sha256::digest(root.unwrap_or(event.job));
+            let encoded = Some(event.write()).filter(|encoded| !is_marked && encoded.len() <= MAX_BYTES)?;
+            Some((u64::from_be_bytes(*hash.first_chunk()?), encoded))
+        };
+        match &self.borg_prefixes {
+            Some(prefixes) => borg::map(value, prefixes, take),
+            None => take(&Event::read(value).filter(|event| self.stands_as_it_is(event))?),
+        }
+    }
+
+    fn stands_as_it_is(&self, event: &Event) -> bool {
+        let times = [event.at, event.start, event.end, event.created, event.slot];
+        [event.job, event.parent, event.root].into_iter().all(is_spelled_plainly)
+            && ["", "none", "s", "ms", "us", "ns"].contains(&event.precision)
+            && times.into_iter().all(|time| is_nanoseconds(time, event.precision))
+            && (event.url.is_empty() || is_link(event.url))
+            && (event.message.is_empty() || self.keeps_messages)
+    }
+}
+
+/// Maps the `RawRecord`s of one source partition from `number` on, up to the first one that is left to Python.
+/// Returns the number of that one, and the events by input partition.
+///
+/// A record below `next_offset`, or one that was stored before `waited_before` (ms), is left to Python.
+#[pyfunction]
+pub fn map_records<'py>(
+    kernel: Kernel,
+    records: Bound<'py, PyList>,
+    mut number: usize,
+    mut next_offset: i64,
+    waited_before: i64,
+    partitions: u64,
+    by_root: bool,
+) -> PyResult<(usize, Vec<(u64, Group<'py>)>)> {
+    let (py, mut groups) = (records.py(), IndexMap::<u64, Group>::new());
+    while number < records.len() {
+        let raw = records.get_item(number)?;
+        let record = raw.getattr(intern!(py, "record"))?;
+        let offset: i64 = record.getattr(intern!(py, "offset"))?.extract()?;
+        let stored: i64 = record.getattr(intern!(py, "timestamp"))?.extract()?;
+        let is_special = offset < next_offset
+            || (1..waited_before).contains(&stored)
+            || record.getattr(intern!(py, "headers"))?.is_truthy()?
+            || raw.getattr(intern!(py, "is_unreadable"))?.is_truthy()?;
+        let value = record.getattr(intern!(py, "value"))?;
+        let value = value.cast::<PyBytes>().ok().filter(|_| !is_special);
+        let Some((hash, encoded)) = value.and_then(|value| kernel.map(value.as_bytes(), by_root)) else { break };
+        let group = groups.entry(hash % partitions).or_default();
+        group.0.push(number);
+        group.1.push((offset, 0));
+        group.2.push(PyBytes::new(py, encoded.as_bytes()));
+        (number, next_offset) = (number + 1, offset + 1);
+    }
+    Ok((number, groups.into_iter().collect()))
+}

@@ -1,0 +1,181 @@
+//! The open jobs of one partition, with their timers, their parents and what has changed since the last digest.
+
+use crate::description::PARENT;
+use crate::job::Job;
+use crate::json::Writer;
+use crate::rules::Change;
+use indexmap::{IndexMap, IndexSet};
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, HashMap};
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+
+pub const DEADLINE: u8 = 0;
+pub const SETTLE: u8 = 1;
+pub type Key = Arc<str>;
+type Body = Box<str>;
+
+pub struct Open {
+    pub body: Body,
+    parent: Option<Key>,
+}
+
+/// A job that has changed since the last digest.
+pub struct Touched {
+    /// Its body at that digest.
+    pub old: Option<Body>,
+    /// Its body now, if it has finished.
+    pub finished: Option<Body>,
+}
+
+/// The maps that are iterated keep their order, so that a simulation can be repeated.
+#[derive(Default)]
+pub struct Jobs {
+    pub open: IndexMap<Key, Open>,
+    pub touched: IndexMap<Key, Touched>,
+    pub children: HashMap<Key, IndexSet<Key>>,
+    /// Rows stay until they are due, and count only if the job still waits for that time.
+    pub due: BinaryHeap<Reverse<(i128, Key, u8)>>,
+    waiting: Vec<Key>,
+    /// How many of the jobs that Python holds, open or finished, have each hash. A match only causes a fallback.
+    foreign: HashMap<u64, u32>,
+    hasher: RandomState,
+}
+
+impl Jobs {
+    pub fn may_be_foreign(&self, key: &str) -> bool {
+        self.foreign.contains_key(&self.hasher.hash_one(key))
+    }
+
+    pub fn add_foreign(&mut self, key: &str) {
+        *self.foreign.entry(self.hasher.hash_one(key)).or_default() += 1;
+    }
+
+    pub fn remove_foreign(&mut self, key: &str) {
+        let hash = self.hasher.hash_one(key);
+        match self.foreign.get_mut(&hash) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => drop(self.foreign.remove(&hash)),
+        }
+    }
+
+    /// Adds a job from a saved state.
+    pub fn restore(&mut self, key: &str, body: &str, job: &Job) {
+        let key = Key::from(key);
+        for (kind, timer) in [(DEADLINE, job.deadline), (SETTLE, job.settle)] {
+            if timer > 0 {
+                self.due.push(Reverse((timer, key.clone(), kind)));
+            } else if timer < 0 {
+                self.waiting.push(key.clone());
+            }
+        }
+        let parent = Some(job.description.text(PARENT)).filter(|parent| !parent.is_empty());
+        let parent = parent.map(|parent| self.file_child(parent, &key));
+        self.open.insert(key, Open { body: body.into(), parent });
+    }
+
+    /// Applies a change that leaves the job open. `at`: where the job is in `open`, if it exists.
+    pub fn update(&mut self, key: &str, at: Option<usize>, change: &Change) {
+        let at = match at {
+            Some(at) => {
+                self.replace(at, &change.body);
+                at
+            }
+            None => {
+                let key = Key::from(key);
+                self.touched.insert(key.clone(), Touched { old: None, finished: None });
+                self.open.insert_full(key, Open { body: change.body.as_str().into(), parent: None }).0
+            }
+        };
+        let key = self.key_at(at);
+        if let Some(parent) = &change.parent {
+            self.open[at].parent = Some(self.file_child(parent, &key));
+        }
+        if change.is_waiting {
+            self.waiting.push(key);
+        }
+    }
+
+    /// Removes a job whose outcome has the given index, and returns its final body.
+    pub fn finish(&mut self, key: &str, body: &str, index: u64) -> &str {
+        let mut whole = String::with_capacity(body.len() + 20);
+        whole.raw("[").integer(index).raw(&body["[0".len()..]);
+        self.add_foreign(key);
+        let at = self.retire(key);
+        self.touched[at].finished.insert(whole.into())
+    }
+
+    /// Removes a job that is finishing from the open ones, if it is there. Returns its position in `touched`.
+    pub fn retire(&mut self, key: &str) -> usize {
+        let (key, old) = self.remove(key).map_or_else(|| (key.into(), None), |(key, body)| (key, Some(body)));
+        let entry = self.touched.entry(key);
+        let at = entry.index();
+        entry.or_insert(Touched { old, finished: None });
+        at
+    }
+
+    pub fn remove(&mut self, key: &str) -> Option<(Key, Body)> {
+        let (key, job) = self.open.swap_remove_entry(key)?;
+        if let Some(parent) = job.parent {
+            let siblings = self.children.get_mut(&parent)?;
+            if siblings.swap_remove(&key) && siblings.is_empty() {
+                self.children.remove(&parent);
+            }
+        }
+        Some((key, job.body))
+    }
+
+    /// A tick was folded: starts the durations that waited for it.
+    pub fn arm(&mut self, log_time: i128) {
+        for key in std::mem::take(&mut self.waiting) {
+            let Some(at) = self.open.get_index_of(&key) else { continue };
+            let mut job = read_kept(&self.open[at].body);
+            if job.deadline >= 0 && job.settle >= 0 {
+                continue;
+            }
+            for (kind, timer) in [(DEADLINE, &mut job.deadline), (SETTLE, &mut job.settle)] {
+                if *timer < 0 {
+                    *timer = log_time - *timer;
+                    self.due.push(Reverse((*timer, key.clone(), kind)));
+                }
+            }
+            let body = job.write();
+            self.replace(at, &body);
+        }
+    }
+
+    /// Notes which jobs are silent at a milestone, and returns those that were silent before `old_before`.
+    pub fn pass_milestone(&mut self, now: i128, old_before: i128) -> Vec<Key> {
+        let mut old = Vec::new();
+        for at in 0..self.open.len() {
+            let job = read_kept(&self.open[at].body);
+            if job.silent_since == 0 {
+                let body = Job { silent_since: now, ..job }.write();
+                self.replace(at, &body);
+            } else if job.silent_since < old_before {
+                old.push(self.key_at(at));
+            }
+        }
+        old
+    }
+
+    fn key_at(&self, at: usize) -> Key {
+        self.open.get_index(at).expect("the position was just looked up").0.clone()
+    }
+
+    fn replace(&mut self, at: usize, body: &str) {
+        let old = std::mem::replace(&mut self.open[at].body, body.into());
+        self.touched.entry(self.key_at(at)).or_insert(Touched { old: Some(old), finished: None });
+    }
+
+    fn file_child(&mut self, parent: &str, key: &Key) -> Key {
+        let parent = self.children.get_key_value(parent).map_or_else(|| parent.into(), |(known, _)| known.clone());
+        self.children.entry(parent.clone()).or_default().insert(key.clone());
+        parent
+    }
+}
+
+/// Reads a body that the store has written or accepted.
+pub fn read_kept(body: &str) -> Job<'_> {
+    Job::read(body).expect("the store holds only plain jobs")
+}

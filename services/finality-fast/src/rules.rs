@@ -1,0 +1,86 @@
+//! What follows from an event or from the end of the settle window, as in `core/jobs/job_rules.py`.
+//!
+//! These functions only compute a change. The store applies it, so a job that is left to Python is untouched.
+
+use crate::description::PARENT;
+use crate::entries::Statement;
+use crate::event::{has_ended, Event};
+use crate::job::Job;
+use crate::json::NO_TIME;
+use crate::shape::Shape;
+
+const MAX_ENTRY: usize = 65_536;
+const DELAYED_LABEL: &str = "finality.delayed";
+
+/// `imported_before`: a run that settled before this time gets no action.
+#[derive(Clone, Copy)]
+pub struct Time {
+    pub log_time: i64,
+    pub imported_before: i128,
+}
+
+pub struct Change {
+    /// The job's item. That of a finished job still lacks the index of its outcome.
+    pub body: String,
+    pub entry: Option<String>,
+    pub is_final: bool,
+    /// Whether a timer of the job waits for the next tick.
+    pub is_waiting: bool,
+    /// The parent under which the job is filed from now on, if that has changed.
+    pub parent: Option<String>,
+}
+
+pub fn observe<'a>(mut job: Job<'a>, shape: &Shape, event: &Event<'a>, time: Time) -> Option<Change> {
+    let is_overdue = 0 < job.deadline && job.deadline <= time.log_time.into();
+    if is_overdue || (shape.has_schedule && event.slot != NO_TIME) {
+        return None;
+    }
+    let parent = job.description.text(PARENT);
+    let moved = job.merge(event)?;
+    if !parent.is_empty() && job.description.text(PARENT) != parent {
+        return None;
+    }
+    job.silent_since = 0;
+    let class = if has_ended(job.phase) { "due" } else { "pending" };
+    if class == "pending" {
+        job.settle = 0;
+    } else if shape.settle == 0 {
+        return conclude(event.job, job, shape, time);
+    } else if moved || job.settle == 0 {
+        job.settle = -shape.settle;
+    }
+    let findings = shape.judge(&job)?;
+    let statement = Statement { key: event.job, job: &job, shape, findings: &findings, time: time.log_time };
+    let signature = statement.signature(class);
+    let entry = (signature != job.signature).then(|| statement.delta(class));
+    let new_parent = Some(job.description.text(PARENT)).filter(|&new| new != parent).map(String::from);
+    let is_waiting = job.deadline < 0 || job.settle < 0;
+    let body = Job { signature: &signature, ..job }.write();
+    fitting(Change { body, entry, is_final: false, is_waiting, parent: new_parent })
+}
+
+/// Makes the outcome of an ended job final, unless the contract has an action for it.
+pub fn conclude(key: &str, mut job: Job, shape: &Shape, time: Time) -> Option<Change> {
+    let findings = shape.judge(&job).filter(|_| has_ended(job.phase))?;
+    let outcome = shape.outcome(&job, &findings);
+    let entry = Statement { key, job: &job, shape, findings: &findings, time: time.log_time }.outcome(outcome);
+    if !shape.compensated.is_empty() && !is_imported(&job, shape, time) {
+        if shape.compensated.iter().any(|on| on == outcome) {
+            return None;
+        }
+        job.has_rare_part = true; // Looking for an action creates it.
+    }
+    (job.deadline, job.settle, job.silent_since, job.signature) = (0, 0, 0, "");
+    fitting(Change { body: job.write(), entry: Some(entry), is_final: true, is_waiting: false, parent: None })
+}
+
+fn is_imported(job: &Job, shape: &Shape, time: Time) -> bool {
+    job.end != NO_TIME
+        && job.reason != "NEVER_BEGAN"
+        && job.description.labels.iter().all(|label| label.0 != DELAYED_LABEL)
+        && i128::from(job.end) + shape.settle < time.imported_before
+}
+
+fn fitting(change: Change) -> Option<Change> {
+    change.entry.as_ref().is_none_or(|entry| entry.len() <= MAX_ENTRY).then_some(change)
+}

@@ -1,0 +1,143 @@
+//! What the accelerator knows of a contract, and the evaluation of a job, as in `core/contracts/evaluate.py`.
+
+use crate::job::Job;
+use crate::json::{Writer, NO_TIME};
+use pyo3::prelude::*;
+use std::borrow::Cow;
+
+const DURATION_UNITS: [(&str, u128); 7] = [
+    ("d", 86_400_000_000_000),
+    ("h", 3_600_000_000_000),
+    ("m", 60_000_000_000),
+    ("s", 1_000_000_000),
+    ("ms", 1_000_000),
+    ("us", 1_000),
+    ("ns", 1),
+];
+
+/// One item of a contract. The limit is `digits / 10^places`.
+#[derive(FromPyObject)]
+pub struct Requirement {
+    item: String,
+    digits: i128,
+    places: u32,
+    comparator: String,
+    unit: String,
+}
+
+/// The twin of `Shape` in `core/jobs/fast/shapes.py`.
+#[derive(FromPyObject)]
+pub struct Shape {
+    pub name: String,
+    pub version: String,
+    /// The member `expected` of an entry, as JSON.
+    pub expected: String,
+    pub target: String,
+    pub deadline: i128,
+    pub settle: i128,
+    pub has_schedule: bool,
+    /// The outcomes for which the contract has an action.
+    pub compensated: Vec<String>,
+    requirements: Vec<Requirement>,
+}
+
+/// An item, its actual value, and its verdict, which is empty if the item is met.
+pub struct Finding<'a> {
+    pub item: &'a str,
+    pub actual: Cow<'a, str>,
+    pub verdict: &'static str,
+}
+
+type Judged<'a> = (Cow<'a, str>, &'static str);
+const MISSING: Judged = (Cow::Borrowed("MISSING"), "UNKNOWN");
+
+fn verdict(is_met: bool) -> &'static str {
+    if is_met {
+        ""
+    } else {
+        "UNMET"
+    }
+}
+
+impl Shape {
+    pub fn judge<'a>(&'a self, job: &Job<'a>) -> Option<Vec<Finding<'a>>> {
+        let finding = |wanted: &'a Requirement| {
+            let (actual, verdict) = match wanted.item.as_str() {
+                "phase" if job.phase.is_empty() => MISSING,
+                "phase" => (job.phase.into(), verdict(job.phase == self.target)),
+                "runTime" => wanted.duration(job.start(), job.end),
+                "latency" => wanted.duration(job.created, job.end),
+                "retries" if job.attempts() < 1 => MISSING,
+                "retries" => {
+                    ((job.attempts() - 1).to_string().into(), verdict(i128::from(job.attempts() - 1) <= wanted.digits))
+                }
+                item => {
+                    let name = item.strip_prefix("metrics.")?;
+                    let known = job.metrics.iter().find(|metric| metric.name == name);
+                    known.map_or(Some(MISSING), |metric| wanted.metric(metric.value))?
+                }
+            };
+            Some(Finding { item: &wanted.item, actual, verdict })
+        };
+        self.requirements.iter().map(finding).collect()
+    }
+
+    /// The outcome of a job that has ended.
+    pub fn outcome(&self, job: &Job, findings: &[Finding]) -> &'static str {
+        if job.phase == "CANCELLED" && self.target != "CANCELLED" {
+            "CANCELLED"
+        } else if findings.iter().any(|finding| finding.verdict == "UNMET") {
+            "VIOLATED"
+        } else if findings.iter().all(|finding| finding.verdict.is_empty()) {
+            "SATISFIED"
+        } else {
+            "UNPROVEN"
+        }
+    }
+}
+
+impl Requirement {
+    fn duration(&self, begin: i64, end: i64) -> Judged<'static> {
+        if begin == NO_TIME || end == NO_TIME {
+            return MISSING;
+        }
+        let length = i128::from(end) - i128::from(begin);
+        (format_duration(length).into(), if length < 0 { "UNKNOWN" } else { verdict(length <= self.digits) })
+    }
+
+    fn metric(&self, value: &str) -> Option<Judged<'static>> {
+        let (whole, fraction) = value.split_once('.').unwrap_or((value, ""));
+        let fraction = fraction.trim_end_matches('0');
+        let digits: i128 = [whole, fraction].concat().parse().ok()?;
+        let measured = digits.checked_mul(10i128.checked_pow(self.places)?)?;
+        let limit = self.digits.checked_mul(10i128.checked_pow(fraction.len().try_into().ok()?)?)?;
+        let is_met = match self.comparator.as_str() {
+            "<" => measured < limit,
+            "<=" => measured <= limit,
+            ">" => measured > limit,
+            ">=" => measured >= limit,
+            "==" => measured == limit,
+            "!=" => measured != limit,
+            _ => return None,
+        };
+        let mut text = String::from(if digits < 0 { "-" } else { "" });
+        let units = whole.trim_start_matches(['-', '0']);
+        text.raw(if units.is_empty() { "0" } else { units });
+        for (separator, part) in [(".", fraction), (" ", &self.unit)] {
+            text.raw(if part.is_empty() { "" } else { separator }).raw(part);
+        }
+        Some((text.into(), verdict(is_met)))
+    }
+}
+
+fn format_duration(nanoseconds: i128) -> String {
+    let mut text = String::from(["-", "0s", ""][(nanoseconds.signum() + 1) as usize]);
+    let mut rest = nanoseconds.unsigned_abs();
+    for (unit, size) in DURATION_UNITS {
+        if rest >= size {
+            text.integer((rest / size) as i128).raw(unit);
+            rest %= size;
+        }
+    }
+    text
+}

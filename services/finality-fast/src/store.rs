@@ -1,0 +1,316 @@
+//! The job store as Python sees it. `core/jobs/fast/state.py` describes how jobs pass between the two.
+
+use crate::contracts::Contracts;
+use crate::event::Event;
+use crate::job::Job;
+use crate::jobs::{read_kept, Jobs, Key, DEADLINE};
+use crate::json::Reader;
+use crate::rules::{conclude, observe, Change, Time};
+use crate::shake::Sum;
+use pyo3::intern;
+use pyo3::prelude::*;
+use pyo3::types::{PyBytes, PyDict, PyList};
+use std::cmp::Reverse;
+use std::collections::VecDeque;
+
+type Bytes<'py> = Bound<'py, PyBytes>;
+type Finished<'py> = Vec<(i64, String, Bytes<'py>)>;
+
+/// What the store needs to know about the fold around it. `core/jobs/fast/events.py` makes it.
+#[derive(FromPyObject)]
+struct Scene<'py>(
+    /// The log time.
+    i64,
+    /// See `Time`.
+    i128,
+    /// The horizon of each source.
+    Bound<'py, PyDict>,
+    /// The roots whose end would end other jobs.
+    Bound<'py, PyDict>,
+    /// See `Contracts`.
+    Bound<'py, PyAny>,
+);
+
+impl Scene<'_> {
+    fn time(&self) -> Time {
+        Time { log_time: self.0, imported_before: self.1 }
+    }
+
+    fn may_be_forgotten(&self, event: &Event) -> PyResult<bool> {
+        let source = event.job.rsplitn(3, '/').last().unwrap_or_default();
+        let horizon = if self.2.is_empty() { None } else { self.2.get_item(source)? };
+        match (horizon, event.date()) {
+            (Some(horizon), Some(date)) => horizon.ge(date),
+            _ => Ok(false),
+        }
+    }
+
+    /// A change that ends a root is left to Python.
+    fn allowed(&self, key: &str, change: Option<Change>) -> PyResult<Option<Change>> {
+        let is_root = change.as_ref().is_some_and(|one| one.is_final) && !self.3.is_empty() && self.3.contains(key)?;
+        Ok(change.filter(|_| !is_root))
+    }
+}
+
+fn bytes<'py>(py: Python<'py>, text: &str) -> Bytes<'py> {
+    PyBytes::new(py, text.as_bytes())
+}
+
+fn item_of(key: &str, body: &str) -> String {
+    ["j/", key, "\0", body].concat()
+}
+
+/// `made_type` is the class `Made` of `core/jobs/entries.py`.
+#[pyclass]
+pub struct Store {
+    jobs: Jobs,
+    contracts: Contracts,
+    /// Jobs whose settle window has ended in this step. Their outcomes have no index yet.
+    settled: VecDeque<(Key, Change)>,
+    made_type: Py<PyAny>,
+}
+
+impl Store {
+    fn change_for(
+        &mut self,
+        scene: &Scene,
+        event: &Event,
+        at: Option<usize>,
+        value: &Bound<PyAny>,
+    ) -> PyResult<Option<Change>> {
+        let change = if let Some(at) = at {
+            let job = read_kept(&self.jobs.open[at].body);
+            let shape = self.contracts.pinned(&scene.4, event.job, job.contract)?;
+            shape.and_then(|shape| observe(job, &shape, event, scene.time()))
+        } else if self.jobs.may_be_foreign(event.job) || scene.may_be_forgotten(event)? {
+            None
+        } else {
+            self.contracts.chosen(&scene.4, event, value)?.and_then(|shape| {
+                let mut job = Job::new((&shape.name, &shape.version));
+                job.deadline = -shape.deadline;
+                observe(job, &shape, event, scene.time())
+            })
+        };
+        scene.allowed(event.job, change)
+    }
+
+    /// Appends the change's entry to `made`, and a finished job to `finished`.
+    fn publish(
+        &mut self,
+        key: &str,
+        change: &Change,
+        place: (u64, usize),
+        made: &Bound<PyList>,
+        finished: &Bound<PyDict>,
+    ) -> PyResult<()> {
+        let (py, (index, ordinal)) = (made.py(), place);
+        let kind = if change.is_final { intern!(py, "outcome") } else { intern!(py, "delta") };
+        if let Some(entry) = &change.entry {
+            made.append(self.made_type.call1(py, (index, ordinal, kind, bytes(py, entry)))?)?;
+        }
+        if change.is_final {
+            finished.set_item(key, bytes(py, self.jobs.finish(key, &change.body, index)))?;
+        }
+        Ok(())
+    }
+}
+
+#[pymethods]
+impl Store {
+    #[new]
+    fn new(made_type: Py<PyAny>) -> Self {
+        Self { jobs: Jobs::default(), contracts: Contracts::default(), settled: VecDeque::new(), made_type }
+    }
+
+    /// Folds `values` from `number` on. Returns the number of the first event that is left to Python.
+    /// `index` is that of the last entry so far.
+    fn fold(
+        &mut self,
+        scene: Scene,
+        values: Bound<PyAny>,
+        mut number: usize,
+        mut index: u64,
+        made: Bound<PyList>,
+        finished: Bound<PyDict>,
+    ) -> PyResult<usize> {
+        let count = values.len()?;
+        while number < count {
+            let value = values.get_item(number)?;
+            let Some(event) = Event::read(value.cast::<PyBytes>()?.as_bytes()) else { break };
+            let at = self.jobs.open.get_index_of(event.job);
+            let Some(change) = self.change_for(&scene, &event, at, &value)? else { break };
+            index += u64::from(change.entry.is_some());
+            if !change.is_final {
+                self.jobs.update(event.job, at, &change);
+            }
+            self.publish(event.job, &change, (index, made.len()), &made, &finished)?;
+            number += 1;
+        }
+        Ok(number)
+    }
+
+    fn arm(&mut self, log_time: i128) {
+        self.jobs.arm(log_time);
+    }
+
+    /// Fires the timers that are due and come before the row `limit`. Returns how many jobs have settled, and the key
+    /// of the job at which it stopped because Python has to decide. Without `may_conclude`, that is every job.
+    #[pyo3(signature = (scene, limit, may_conclude))]
+    fn fire(
+        &mut self,
+        scene: Scene,
+        limit: Option<(i128, String, u8)>,
+        may_conclude: bool,
+    ) -> PyResult<(usize, Option<String>)> {
+        let before = self.settled.len();
+        let limit = limit.as_ref().map(|row| (row.0, row.1.as_str(), row.2));
+        while let Some(Reverse((due, key, kind))) = self.jobs.due.peek().cloned() {
+            if due > scene.0.into() || limit.is_some_and(|limit| (due, &*key, kind) >= limit) {
+                break;
+            }
+            self.jobs.due.pop();
+            let Some(job) = self.jobs.open.get(&key).map(|open| read_kept(&open.body)) else { continue };
+            if due != if kind == DEADLINE { job.deadline } else { job.settle } {
+                continue;
+            }
+            let shape =
+                self.contracts.pinned(&scene.4, &key, job.contract)?.filter(|_| may_conclude && kind != DEADLINE);
+            let change = shape.and_then(|shape| conclude(&key, job, &shape, scene.time()));
+            let Some(change) = scene.allowed(&key, change)? else {
+                return Ok((self.settled.len() - before, Some(key.to_string())));
+            };
+            self.jobs.retire(&key);
+            self.settled.push_back((key, change));
+        }
+        Ok((self.settled.len() - before, None))
+    }
+
+    /// Publishes the outcomes of the next `count` settled jobs. `place`: the index and the ordinal of the first one.
+    fn publish_settled(
+        &mut self,
+        count: usize,
+        place: (u64, usize),
+        made: Bound<PyList>,
+        finished: Bound<PyDict>,
+    ) -> PyResult<()> {
+        for number in 0..count {
+            let (key, change) = self.settled.pop_front().expect("`fire` has counted it");
+            self.publish(&key, &change, (place.0 + number as u64, place.1 + number), &made, &finished)?;
+        }
+        Ok(())
+    }
+
+    fn pass_milestone(&mut self, now: i128, old_before: i128) -> Vec<String> {
+        self.jobs.pass_milestone(now, old_before).iter().map(ToString::to_string).collect()
+    }
+
+    fn forget_choices(&mut self) {
+        self.contracts.forget_choices();
+    }
+
+    fn __len__(&self) -> usize {
+        self.jobs.open.len()
+    }
+
+    fn __contains__(&self, key: &str) -> bool {
+        self.jobs.open.contains_key(key)
+    }
+
+    fn keys(&self) -> Vec<&str> {
+        self.jobs.open.keys().map(|key| &**key).collect()
+    }
+
+    fn children_of(&self, parent: &str) -> Vec<&str> {
+        self.jobs.children.get(parent).into_iter().flatten().map(|key| &**key).collect()
+    }
+
+    /// The body of an open job.
+    fn body<'py>(&self, py: Python<'py>, key: &str) -> Option<Bytes<'py>> {
+        self.jobs.open.get(key).map(|open| bytes(py, &open.body))
+    }
+
+    /// Hands an open job over to Python, and returns its body.
+    fn take<'py>(&mut self, py: Python<'py>, key: &str) -> Option<Bytes<'py>> {
+        let (key, body) = self.jobs.remove(key)?;
+        self.jobs.add_foreign(&key);
+        Some(bytes(py, &body))
+    }
+
+    fn add_foreign(&mut self, key: &str) {
+        self.jobs.add_foreign(key);
+    }
+
+    fn remove_foreign(&mut self, key: &str) {
+        self.jobs.remove_foreign(key);
+    }
+
+    /// If the job has changed since the last digest, a tuple with its item at that time. With `release`, Python
+    /// accounts for the change from now on.
+    fn old_item<'py>(&mut self, py: Python<'py>, key: &str, release: bool) -> Option<(Option<Bytes<'py>>,)> {
+        let old = self.jobs.touched.get(key)?.old.as_ref().map(|body| bytes(py, &item_of(key, body)));
+        if release {
+            self.jobs.touched.swap_remove(key);
+        }
+        Some((old,))
+    }
+
+    fn touched_keys(&self) -> Vec<&str> {
+        self.jobs.touched.keys().map(|key| &**key).collect()
+    }
+
+    /// What the changes since the last call add to the sum and to the number of items. It notes them in `changed`.
+    #[pyo3(signature = (position, changed))]
+    fn digest<'py>(
+        &mut self,
+        position: Bound<'py, PyAny>,
+        changed: Option<Bound<'py, PyDict>>,
+    ) -> PyResult<(Bytes<'py>, usize)> {
+        let (py, mut sum, mut added) = (position.py(), Sum::default(), 0);
+        for (key, touched) in std::mem::take(&mut self.jobs.touched) {
+            let new = touched.finished.as_ref().unwrap_or_else(|| &self.jobs.open[&key].body);
+            match &touched.old {
+                Some(old) if old == new => continue,
+                Some(old) => sum.subtract(item_of(&key, old).as_bytes()),
+                None => added += 1,
+            }
+            let item = item_of(&key, new);
+            sum.add(item.as_bytes());
+            if let Some(changed) = &changed {
+                changed.set_item(&item[..key.len() + 2], (&position, bytes(py, &item)))?;
+            }
+        }
+        Ok((PyBytes::new(py, &sum.total()), added))
+    }
+
+    /// Keeps the plain open jobs among the items of a saved state. Returns the sum over those and over the finished
+    /// jobs, the finished jobs as (index of the outcome, key, body), and all other items.
+    fn load<'py>(&mut self, py: Python<'py>, items: Vec<Bytes<'py>>) -> (Bytes<'py>, Finished<'py>, Vec<Bytes<'py>>) {
+        let (mut sum, mut finished, mut others) = (Sum::default(), Vec::new(), Vec::new());
+        for item in items {
+            let parts =
+                std::str::from_utf8(item.as_bytes()).ok().and_then(|text| text.strip_prefix("j/")?.split_once('\0'));
+            let (key, body) = parts.unwrap_or_default();
+            if let Some(index) = outcome_index(body).filter(|&index| index > 0) {
+                self.jobs.add_foreign(key);
+                finished.push((index, key.to_string(), bytes(py, body)));
+            } else if let Some(job) = Job::read(body).filter(|_| !self.jobs.open.contains_key(key)) {
+                self.jobs.restore(key, body, &job);
+            } else {
+                others.push(item);
+                continue;
+            }
+            sum.add(item.as_bytes());
+        }
+        (PyBytes::new(py, &sum.total()), finished, others)
+    }
+
+    /// After `load`: the jobs whose deadline has already fired.
+    fn overdue_keys(&self, log_time: i128) -> Vec<&str> {
+        self.jobs.due.iter().filter(|row| row.0 .2 == DEADLINE && row.0 .0 <= log_time).map(|row| &*row.0 .1).collect()
+    }
+}
+
+/// The first element of a job's item, which is 0 while the job is open.
+pub fn outcome_index(body: &str) -> Option<i64> {
+    Reader::new(body).expect("[")?.integer()
+}

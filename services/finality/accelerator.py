@@ -1,0 +1,33 @@
+"""Internal. Finds the optional accelerator, the package `finality-fast`. No result depends on whether it is there."""
+
+from __future__ import annotations
+
+import os
+from importlib import import_module
+from typing import Any
+
+__all__ = ["ACCELERATOR", "Accelerator"]
+
+_INTERFACE = 1
+
+
+class Accelerator:
+    """module: the extension, or None if it is not in use. status: why, in a few words."""
+
+    def __init__(self) -> None:
+        self.module: Any = None
+        self.status = "turned off by FINALITY_FAST"
+        if os.environ.get("FINALITY_FAST", "").lower() in ("0", "off", "false"):
+            return
+        try:
+            module = import_module("finality_fast")
+        except ImportError as error:
+            self.status = "not installed" if isinstance(error, ModuleNotFoundError) else f"cannot be loaded: {error}"
+            return
+        if getattr(module, "INTERFACE", None) == _INTERFACE:
+            self.module, self.status = module, "in use"
+        else:
+            self.status = "not in use, because it was built for another release"
+
+
+ACCELERATOR = Accelerator()

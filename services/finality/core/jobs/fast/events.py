@@ -1,0 +1,84 @@
+"""Internal. Gives events and ticks to the accelerator's store, and to Python whatever the store leaves."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+from finality.core.jobs.compensation import imported_before
+from finality.core.jobs.entries import Made
+from finality.core.jobs.fast.shapes import Shapes
+from finality.core.jobs.fast.state import FastState
+from finality.core.jobs.job_rules import JobRules
+from finality.core.jobs.usual.events import UsualEvents
+
+__all__ = ["FastEvents", "Settled"]
+
+
+class Settled(NamedTuple):
+    """It stands for the outcomes of so many jobs of the store, among the entries of one step."""
+
+    jobs: int
+
+
+class FastEvents:
+    """accelerated, fallbacks: how many events the store and Python have folded."""
+
+    def __init__(self, state: FastState, rules: JobRules, usual: UsualEvents) -> None:
+        self._state, self._rules, self._usual = state, rules, usual
+        self._shapes = Shapes(rules)
+        self._limited = set(state.tenants.limits)
+        self.accelerated = self.fallbacks = 0
+
+    def fold(self, values: Sequence[bytes], number: int, made: list[Made]) -> int:
+        """As `UsualEvents.fold`."""
+        state, first = self._state, number
+        if state.fold_version < 3:
+            number = self._usual.fold(values, number, made)
+            self.fallbacks += number - first + (number < len(values))
+            return number
+        scene = self._scene()
+        while number < len(values):
+            finished: dict[str, bytes] = {}
+            first, known = number, len(made)
+            number = state.store.fold(scene, values, number, state.index, made, finished)
+            state.index += len(made) - known
+            self.accelerated += number - first
+            if finished:
+                state.tombstones.put_all(finished)
+            if number < len(values):
+                self.fallbacks += 1
+                if not self._usual.fold(values[number : number + 1], 0, made):
+                    break
+                number += 1
+        return number
+
+    def command_folded(self) -> None:
+        """A command may have changed the contracts, the rollouts or the limits."""
+        state = self._state
+        state.store.forget_choices()
+        if not self._limited.issuperset(state.tenants.limits):
+            state.take_limited_jobs()
+        self._limited = set(state.tenants.limits)
+
+    def fire_timers(self, settled: Callable[[Settled], None]) -> None:
+        """Start the durations that waited for this tick, and fire both sides' timers in their common order."""
+        state, timers = self._state, self._state.timers
+        state.store.arm(state.log_time)
+        if timers.waiting:
+            self._rules.arm()
+        scene = self._scene()
+        while True:
+            count, key = state.store.fire(scene, timers.first, state.fold_version >= 3)
+            if count:
+                settled(Settled(count))
+            if key is not None:
+                state.jobs.get(key)  # Its timers move to Python with it.
+            elif (row := timers.pop_due(state.log_time)) is not None:
+                self._rules.fire(*row)
+            else:
+                return
+
+    def _scene(self) -> tuple[Any, ...]:
+        state = self._state
+        return state.log_time, imported_before(state), state.horizons, state.children, self._shapes

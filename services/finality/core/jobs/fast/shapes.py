@@ -1,0 +1,91 @@
+"""Internal. Answers the accelerator's questions about contracts. None leaves the contract's jobs to Python."""
+
+from __future__ import annotations
+
+import re
+from typing import NamedTuple
+
+from finality.core.contracts.contract import Contract
+from finality.core.event import decode_event
+from finality.core.hashing import encode
+from finality.core.jobs.job_rules import JobRules
+
+__all__ = ["Shapes"]
+
+_PLAIN = re.compile(r"[ !#-\[\]-~]*")  # printable ASCII that JSON does not escape
+_LARGEST = 2**126
+
+
+class Requirement(NamedTuple):
+    """One item of a contract. Its limit is `digits / 10^places`. Only metrics have a comparator and a unit."""
+
+    item: str
+    digits: int
+    places: int = 0
+    comparator: str = ""
+    unit: str = ""
+
+
+class Shape(NamedTuple):
+    """A contract as the accelerator needs it; see `shape.rs`."""
+
+    name: str
+    version: str
+    expected: str
+    target: str
+    deadline: int
+    settle: int
+    has_schedule: bool
+    compensated: list[str]
+    requirements: list[Requirement]
+
+
+class Shapes:
+    """The contracts of one fold."""
+
+    def __init__(self, rules: JobRules) -> None:
+        self._rules, self._state = rules, rules.state
+
+    def selectors(self, tenant: str) -> tuple[bool, bool, list[str]]:
+        """Whether any selector of a tenant looks at the name and at the series, and the labels that they look at."""
+        contracts = self._state.latest.get(tenant, {}).values()
+        labels = {name for one in contracts for name, _ in one.labels}
+        return any(one.names for one in contracts), any(one.series for one in contracts), sorted(labels)
+
+    def chosen(self, value: bytes) -> Shape | None:
+        """The contract of the job that an event opens. Only Python counts a tenant's jobs and chooses canaries."""
+        event, state = decode_event(value), self._state
+        contract = self._rules.contract_of(event.job, event.name, event.labels, event.series)
+        is_special = contract.tenant in state.tenants.limits or f"{contract.tenant}/{contract.name}" in state.rollouts
+        return None if is_special else _shape_of(contract)
+
+    def pinned(self, tenant: str, name: str, version: str) -> Shape | None:
+        """The contract of an open job."""
+        return _shape_of(self._state.contracts.get((tenant, name, version)) or self._state.default(tenant))
+
+
+def _shape_of(contract: Contract) -> Shape | None:
+    limits = {"phase": 0, "runTime": contract.run_time, "latency": contract.latency, "retries": contract.retries}
+    requirements = []
+    for item, group, name in contract.items:
+        if group == "metrics":
+            bound = contract.bounds[name]
+            requirements.append(Requirement(item, *bound.limit, bound.comparator, bound.base))
+        elif (limit := limits.get(item)) is not None:
+            requirements.append(Requirement(item, limit))
+        else:
+            return None
+    is_plain = _PLAIN.fullmatch("".join((contract.name, *contract.expected)))
+    if not contract.is_simple or not is_plain or any(abs(one.digits) > _LARGEST for one in requirements):
+        return None
+    return Shape(
+        contract.name,
+        contract.version,
+        encode(contract.expected).decode(),
+        contract.target_phase,
+        contract.deadline or 0,
+        contract.settle,
+        contract.expect is not None,
+        [row.on for row in contract.compensations],
+        requirements,
+    )

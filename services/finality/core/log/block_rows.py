@@ -1,0 +1,57 @@
+"""Internal. Checks the order of a block's entries, and computes their chain values."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from itertools import chain as joined
+from itertools import repeat
+from typing import TYPE_CHECKING
+
+from finality.accelerator import ACCELERATOR
+from finality.core.hashing import MAX_INT, chain_next
+
+if TYPE_CHECKING:
+    from finality.core.log.accept_blocks import BlockRow, LogTip, OwnEntry
+
+__all__ = ["MAX_ENTRY_BYTES", "follow_rows"]
+
+MAX_ENTRY_BYTES = 65_536
+_CONTROL_MARK = b'"kind":"control"'
+
+
+def follow_rows(rows: list[BlockRow], tip: LogTip, links: list[bytes], own: Iterable[OwnEntry]) -> bytes | str | None:
+    """Append the chain value after each row to `links`. own: the reader's entries after the tip, to save hashing.
+
+    Returns the control entry that ends the block, None if there is none, or the reason why the block does not count.
+    """
+    if ACCELERATOR.module is not None and 0 <= tip.fold < 2**32:
+        last = (tip.stream, tip.fold, tip.index, tip.chain)
+        if (found := ACCELERATOR.module.follow_rows(last, rows, (tip.position, tip.ordinal))) is not None:
+            links += found
+            return None
+    chain, position, ordinal = tip.chain, tip.position, tip.ordinal
+    index, stream, fold = tip.index, tip.stream, tip.fold
+    control: bytes | None = None
+    is_ours = False  # so far the chain is that of `own`
+    for row, known in zip(rows, joined(own, repeat(None)), strict=False):
+        index += 1
+        entry = b"" + row.entry  # half of what `bytes()` costs
+        if row.position < position or (row.position == position and row.ordinal != ordinal + 1):
+            return "ORDER"
+        if row.position > position and (row.ordinal != 0 or row.position > MAX_INT):
+            return "ORDER"
+        if len(entry) > MAX_ENTRY_BYTES:
+            return "ENTRY_SIZE"
+        position, ordinal = row.position, row.ordinal
+        same = known is not None and known.entry == entry and known.position == position and known.ordinal == ordinal
+        if is_ours and same and known is not None:
+            chain = known.chain
+        else:
+            chain = chain_next(stream, index, chain, position, ordinal, fold, entry)
+            is_ours = same and known is not None and known.chain == chain
+        links.append(chain)
+        if entry.partition(_CONTROL_MARK)[1]:  # `in` first tries it as a number, and makes an exception of that
+            if index != tip.index + len(rows):
+                return "CUT"
+            control = entry
+    return control
