@@ -9,7 +9,6 @@ import msgspec
 
 from finality.core.notes import Notes
 from finality.placement.nodes import Ability, NodeClass
-from finality.settings.placement_table import SlaClass
 
 __all__ = [
     "DELIVERED",
@@ -79,7 +78,7 @@ class TenantQuota(msgspec.Struct, frozen=True):
     """A tenant's quota, use and waiting requests, in cores. share is its part of the shared capacity."""
 
     tenant: str
-    sla: SlaClass
+    sla: Literal["gold", "silver", "bronze"]
     risk: float
     weight: float
     share: float

@@ -6,9 +6,11 @@ import re
 from collections.abc import Mapping
 from decimal import Decimal
 from math import ceil
+from pathlib import Path
 from typing import Annotated, Literal
 
 import msgspec
+from msgspec.structs import replace
 
 from finality.core.contracts.quantity import parse_duration
 from finality.core.errors import UsageError
@@ -106,7 +108,17 @@ class PlacementOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     tenants: Annotated[dict[_Name, SlaClass], msgspec.Meta(max_length=500)] = {}
     zones: Annotated[dict[str, ZoneOptions], msgspec.Meta(max_length=100)] = {}
     clusters: Annotated[dict[_Name, ClusterOptions], msgspec.Meta(max_length=16)] = {}
-    pools: dict[_Name, PoolOptions] = {}
+    pools: Annotated[dict[_Name, PoolOptions], msgspec.Meta(max_length=64)] = {}
+
+    def resolved(self, folder: Path) -> PlacementOptions:
+        """The same settings, with relative paths starting at a folder."""
+
+        def placed(name: str) -> str:
+            return str(folder / name) if name and not name.startswith("~") else name
+
+        clusters = {name: replace(row, kubeconfig=placed(row.kubeconfig)) for name, row in self.clusters.items()}
+        files = {name: placed(getattr(self, name)) for name in ("cert_file", "key_file", "ca_file")}
+        return replace(self, clusters=clusters, **files)
 
     def seconds(self, name: Literal["retry_after", "max_lease", "sample"]) -> float:
         """One of the durations."""

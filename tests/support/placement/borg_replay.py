@@ -20,10 +20,11 @@ from finality.placement.nodes import Use, node_of
 from finality.placement.request import Request
 from finality.settings.placement_table import PlacementOptions
 
-__all__ = ["CLASSES", "RULES", "Task", "read_tasks", "replay"]
+__all__ = ["CLASSES", "RULES", "SCENES", "Task", "read_tasks", "replay"]
 
 CLASSES = ("gold", "silver", "bronze")
 RULES = ("placer", "static quotas", "no quotas")
+SCENES = {"roomy": (300, 0.1), "crowded": (120, 0.1), "crowded and reliable": (120, 0.0)}  # nodes, unreliable share
 _SHARES = {"gold": 1.5 / 3.2, "silver": 1 / 3.2, "bronze": 0.7 / 3.2}
 _UNIT = 32_000  # Borg's sizes are fractions of its largest machine.
 _NODE = _UNIT // 2  # its most common machine

@@ -16,7 +16,7 @@ def excess(held, limits, zone_of):
 
 
 def check_topic(values, limits, zone_of):
-    """Fail if any prefix of the topic overcommits. Returns the claims that are left, and the counts of what happened."""
+    """Fail if any prefix of the topic overcommits. Returns the claims that are left, and counts of what happened."""
     held, seen, writer, expected = {}, Counter(), None, 0
     for offset, record in enumerate(map(json.loads, values)):
         if record["number"] == 0:

@@ -47,7 +47,8 @@ class PlacedSites:
 
     def start_site(self, *more, site="primary"):
         """Start the other components. Later requests go to this site's API."""
-        served = self._serve(self.config, "--only", ",".join(("ingest", "reconciler", "api", *more)), site=site)
+        words = ("--only", ",".join(("ingest", "reconciler", "api", *more)), "--scaler-listen", "127.0.0.1:0")
+        served = self._serve(self.config, *words, site=site)
         self.url = served.url
         return served
 

@@ -113,3 +113,21 @@ def test_a_claim_survives_a_second_placer_and_ends_with_its_job(placed):
     assert faults_of("jobs-explain", placed.command("jobs", "explain", job, "--json").document) == []
     assert "└ granted on n1 in cluster own, " in placed.command("jobs", "explain", job).out
     assert [row["node"] for row in site.get(f"jobs/{job}/explanation")["placements"]] == ["n1"]
+
+
+def test_one_process_refuses_claims_while_kafka_is_frozen_and_divides_a_pool(placed, stack1):
+    pool = 'tenants = {a = "gold", b = "bronze"}\npools.all = {workers = 13, fleets = ["a", "b"]}\n'
+    fleets = "".join(f'[fleets.{name}]\ntenants = ["{name}"]\nmin_workers = 10\n' for name in "ab")
+    placed.configure(pool + TABLES.replace('"8s"', '"10m"') + fleets)
+    site = placed.start_site("placer", "scaler")
+    until(lambda: placed.claim("before", 3, nodes=["n1"], lease_seconds=600).is_success, "the first claim")
+    until(lambda: [row["workers"] for row in site.get("fleets")] == [9, 4], lambda: f"{site.get('fleets')}")
+    (broker,) = stack1.brokers()
+    broker.pause()
+    try:
+        assert placed.claim("during", 1, nodes=["n1"], lease_seconds=600).status_code == 503
+    finally:
+        broker.resume()
+    until(lambda: placed.claim("during", 1, nodes=["n1"], lease_seconds=600).is_success, "the repeated claim")
+    assert placed.claims() == {"before": "n1", "during": "n1"}
+    assert placed.claim("after", "1m", nodes=["n1"]).status_code == 409

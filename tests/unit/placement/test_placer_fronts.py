@@ -70,6 +70,11 @@ def test_invalid_settings_are_named(tmp_path, line, error):
         load_context(str(tmp_path / "f.toml"))
 
 
+def test_relative_paths_start_at_the_configurations_folder(tmp_path):
+    (tmp_path / "f.toml").write_text(f'{SITE}[placement]\nclusters.a.kubeconfig = "a.conf"\n')
+    assert load_context(str(tmp_path / "f.toml")).placement.clusters["a"].kubeconfig == str(tmp_path / "a.conf")
+
+
 def test_the_port_is_not_opened_to_other_machines_without_certificates():
     with pytest.raises(UsageError, match="other machines could reach it"):
         PlacerServer(Address("0.0.0.0", 0), PlacementOptions(), {})
