@@ -14,6 +14,7 @@ V2 = "unified"
 _V1 = ("memory", "cpuacct", "cpu", "cpuset", "freezer", "blkio")
 _NO_LIMIT = 2**62  # Version 1 shows a missing limit as a number close to 2^63.
 _MAX_DESCENDANTS = 256
+_MAX_THREADS = 2_048
 
 
 def read(path: str, size: int = 16_384) -> bytes | None:
@@ -123,6 +124,12 @@ class Cgroup:
             except OSError:
                 continue
         return found
+
+    def thread_stats(self) -> list[list[bytes]]:
+        """The fields of /proc/ID/stat from the state on, for each thread that is visible and has not ended."""
+        threads = self.members("cgroup.threads" if V2 in self.folders else "tasks")[:_MAX_THREADS]
+        lines = [(read(f"/proc/{thread}/task/{thread}/stat") or b"").rpartition(b")")[2].split() for thread in threads]
+        return [line for line in lines if len(line) > 36]
 
     def is_populated(self) -> bool:
         """Whether it or a descendant has a process, in any PID namespace on version 2."""

@@ -6,11 +6,10 @@ import os
 import re
 from pathlib import Path
 
-from finality.agent.cgroups import V2, Cgroup, cores_in, read, walk
+from finality.agent.cgroups import Cgroup, cores_in, read, walk
 
 __all__ = ["local_share", "numa_nodes"]
 
-_MOST_THREADS = 256
 _LEAST_BYTES = 64 << 20  # The placement of less memory than this does not matter.
 
 
@@ -26,18 +25,12 @@ def local_share(cgroup: Cgroup, nodes: dict[int, set[int]]) -> float | None:
     lines = (cgroup.read("memory", "memory.numa_stat", "memory.numa_stat") or b"").splitlines()
     line = next((line for line in lines if line.startswith(name)), b"")
     placed = {int(node): int(amount) * unit for node, amount in re.findall(rb"N(\d+)=(\d+)", line)}
-    if sum(placed.values()) < _LEAST_BYTES or not (cores := _cores_used(cgroup) or _cores_allowed(cgroup)):
+    if sum(placed.values()) < _LEAST_BYTES:
+        return None
+    last_cores = {int(fields[36]) for fields in cgroup.thread_stats()}
+    if not (cores := last_cores or _cores_allowed(cgroup)):
         return None
     return sum(amount for node, amount in placed.items() if nodes.get(node, set()) & cores) / sum(placed.values())
-
-
-def _cores_used(cgroup: Cgroup) -> set[int]:
-    """The cores on which its threads ran last, if the agent can see all of them."""
-    threads = cgroup.members("cgroup.threads" if V2 in cgroup.folders else "tasks")
-    if len(threads) > _MOST_THREADS:
-        return set()
-    lines = [(read(f"/proc/{thread}/task/{thread}/stat") or b"").rpartition(b")")[2].split() for thread in threads]
-    return {int(line[36]) for line in lines if len(line) > 36}
 
 
 def _cores_allowed(cgroup: Cgroup) -> set[int]:

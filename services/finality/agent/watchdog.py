@@ -30,8 +30,10 @@ class Watchdog:
         if job.warned_at is not None and (now - job.warned_at < self._grace_s or not job.is_own):
             return
         self._sample(job)
-        if _idle_s(job, now) < timeout or not job.cgroup.is_populated():
-            job.warned_at, job.awake_since = None, max(job.awake_since, now if _idle_s(job, now) >= timeout else 0)
+        if _idle_s(job, now) >= timeout and not _is_blocked(job):
+            job.awake_since = now
+        if _idle_s(job, now) < timeout:
+            job.warned_at = None
             return
         reason = f"The job has shown no activity for {_idle_s(job, now):.0f} s, and its contract allows {timeout:g} s."
         if job.warned_at is None:
@@ -53,3 +55,8 @@ class Watchdog:
 
 def _idle_s(job: WatchedJob, now: float) -> float:
     return now - max(job.active_at, job.awake_since)
+
+
+def _is_blocked(job: WatchedJob) -> bool:
+    """A job that is waiting for a core is starved, perhaps by the guard itself, and an empty one has ended."""
+    return job.cgroup.is_populated() and all(fields[0] != b"R" for fields in job.cgroup.thread_stats())
