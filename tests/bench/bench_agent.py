@@ -62,10 +62,13 @@ def agent() -> list[Table]:
 
 @contextmanager
 def _sandbox() -> Iterator[tuple[ReportedSite, Sandbox]]:
-    with TemporaryDirectory() as name, closing(ReportedSite(Path(name))) as site:
-        with Sandbox(Path(name), site.url, site.token, 1536 * MB) as box:
-            box.mount("tracefs", "tracefs")
-            yield site, box
+    with (
+        TemporaryDirectory() as name,
+        closing(ReportedSite(Path(name))) as site,
+        Sandbox(Path(name), site.url, site.token, 1536 * MB) as box,
+    ):
+        box.mount("tracefs", "tracefs")
+        yield site, box
 
 
 def _beside_hogs(guard: str) -> list[Row]:
@@ -86,7 +89,6 @@ def _beside_hogs(guard: str) -> list[Row]:
     took = sorted(run.took / 1e6 for run in runs)
     finished = [run.took / 1e9 for run in batch if run.outcome == "SATISFIED"]
     return [
-        Row(f"guard {guard}: critical job, median", took[len(took) // 2], "ms"),
         Row(f"guard {guard}: critical job, p99", took[math.ceil(0.99 * len(took)) - 1], "ms"),
         Row(f"guard {guard}: critical job, misses", sum(run.outcome != "SATISFIED" for run in runs), "runs"),
         Row(

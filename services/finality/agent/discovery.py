@@ -13,14 +13,14 @@ from finality.core.results.agent_reports import JobReference
 __all__ = ["Discovery", "is_foreign_job"]
 
 _POD = re.compile(r"(?:kubepods-|.*-)?pod([0-9a-f]{8}(?:[-_][0-9a-f]{4}){3}[-_][0-9a-f]{12})(?:\.slice)?")
-_SLURM = re.compile(r"job_([0-9]{1,10})")
+_SLURM = re.compile(r"job_([0-9]{1,10})|(s[0-9A-Z]{13})")  # From Slurm 26.05 on, the default name is an opaque ID.
 # The cgroups on the way to a job, for both cgroup drivers of the kubelet and both cgroup plugins of Slurm.
 _ON_THE_WAY = re.compile(
     r"(?:kubelet-)?kubepods(?:-burstable|-besteffort)?(?:\.slice)?|burstable|besteffort|kubelet(?:\.slice)?"
     r"|system\.slice|(?:.+_)?slurmstepd\.scope|slurm(?:_.+)?|uid_[0-9]+"
 )
 _WITHOUT_JOBS = ("system.slice", "kubelet", "kubelet.slice")
-_ARRAY = re.compile(rb"(?:^|\0)SLURM_ARRAY_(JOB|TASK)_ID=([0-9]{1,10})(?=\0)")
+_IDS = re.compile(rb"(?:^|\0)SLURM_(ARRAY_JOB|ARRAY_TASK|JOB)_ID=([0-9]{1,10})(?=\0)")
 _DNS_NAME = re.compile(r"[a-z0-9.-]{1,253}")
 _DEEPEST = 4
 
@@ -55,7 +55,7 @@ class Discovery:
             f"{path}/{name}"
             for path, folder in self.parents.items()
             for name in _names(folder)
-            if "pod" in name or name.startswith("job_")
+            if "pod" in name or _SLURM.fullmatch(name)
         }
 
     def reference(self, path: str, cgroup: Cgroup) -> JobReference | None:
@@ -69,11 +69,19 @@ class Discovery:
                     return JobReference("pod", uid, parts[1], parts[0])
             return JobReference("pod", uid)
         if job := _SLURM.fullmatch(name):
-            for pid in cgroup.members()[:8]:
-                if len(found := dict(_ARRAY.findall(read(f"/proc/{pid}/environ", 1 << 18) or b""))) == 2:
-                    return JobReference("slurm", job[1], f"{int(found[b'JOB'])}_{int(found[b'TASK'])}")
-            return JobReference("slurm", job[1])
+            return JobReference("slurm", job[1] or job[2], _slurm_name(cgroup))
         return None
+
+
+def _slurm_name(cgroup: Cgroup) -> str:
+    """The ID by which `sacct` lists the job, from the environment of its processes."""
+    for pid in cgroup.members()[:8]:
+        found = {name: value.decode() for name, value in _IDS.findall(read(f"/proc/{pid}/environ", 1 << 18) or b"")}
+        if found.keys() >= {b"ARRAY_JOB", b"ARRAY_TASK"}:
+            return f"{found[b'ARRAY_JOB']}_{found[b'ARRAY_TASK']}"
+        if b"JOB" in found:
+            return str(found[b"JOB"])
+    return ""
 
 
 def _names(folder: str) -> list[str]:

@@ -23,6 +23,7 @@ __all__ = ["MAX_WATCHED", "WatchedJobs"]
 
 MAX_WATCHED = 1_000
 _LOCALITY_ROUNDS = 6
+_NEW_S = 5.0  # A short job may have no processes left in the next round.
 
 
 class WatchedJobs:
@@ -81,6 +82,9 @@ class WatchedJobs:
             self._early |= (
                 {path for path in self._discovery.children() if path.rpartition("/")[0] in fresh} if fresh else set()
             )
+        for job in self.foreign.values():
+            if not job.entry.reference.name and time.time() - job.entry.seen < _NEW_S:
+                self._complete(job)
         paths = self._discovery.children()
         if paths == self._paths:
             return

@@ -17,15 +17,19 @@ from urllib.request import urlopen
 
 from prometheus_client.parser import text_string_to_metric_families
 
+from support.tree import ROOT
 from support.waiting import until
 
-__all__ = ["MB", "PYTHON", "RunningAgent", "Sandbox"]
+__all__ = ["MB", "PYTHON", "UNIT", "RunningAgent", "Sandbox"]
 
 MB = 1 << 20
 PYTHON = (sys.executable, "-S", "-c")
 MOUNTED = Path("/sys/fs/cgroup")
 ROLES = ("unified", "memory", "cpu", "cpuacct", "cpuset", "freezer", "blkio")
 _FINALITY = (sys.executable, "-m", "finality")
+UNIT = ROOT / "deploy" / "systemd" / "finality-agent.service"
+_CAPABILITIES = ",+".join(re.findall(r"CAP_(\w+)", UNIT.read_text())).lower()
+_AS_THE_UNIT = ("setpriv", "--no-new-privs", "--inh-caps=-all", f"--bounding-set=-all,+{_CAPABILITIES}")
 _ENTER = 'for file in $ENTER; do echo $$ > "$file" || exit 99; done; exec "$@"'
 _LONGEST_S = "240"
 
@@ -109,9 +113,17 @@ class Sandbox:
         return until(lambda: list(self.file(role, "own").glob(f"*-{script}@*")), f"the cgroup of {script}")[0] / name
 
     def agent(self, *options: str, waits: bool = True) -> RunningAgent:
+        """An agent with only the capabilities of its systemd unit."""
         own = {"cgroup": f"/{self.name}/own", "search": f"/{self.name}", "socket": self.variables["FINALITY_AGENT"]}
         own |= {name: self.folder / name for name in ("state", "tracefs", "pod-logs")}
-        words = [*_FINALITY, "agent", "--node=n1", "--http=0", *(f"--{name}={value}" for name, value in own.items())]
+        words = [
+            *_AS_THE_UNIT,
+            *_FINALITY,
+            "agent",
+            "--node=n1",
+            "--http=0",
+            *(f"--{name}={value}" for name, value in own.items()),
+        ]
         agent = RunningAgent([*words, *options], self.variables, self.folder / f"agent-{len(self._processes)}.log")
         self._processes.append(agent.process)
         if waits:

@@ -12,6 +12,7 @@ from support.agent.sandbox import MB, MOUNTED, PYTHON, ROLES
 from support.waiting import until
 
 HOLD = "kept = b'x' * (150 << 20); print(flush=True); input()"
+OTHER_USER = ("setpriv", "--reuid=65534")
 BYSTANDER = """
 import signal
 for number in (signal.SIGTERM, signal.SIGCONT): signal.signal(number, lambda *_: print("signalled"))
@@ -53,7 +54,7 @@ def crowd(site, box, *options):
     box.limit_jobs(200 * MB)
     agent, vital = box.agent("--memory-reserve=30", *options), box.exec("vital", "cat")
     until(lambda: site.actions("vital"), "the critical job's limits")
-    hog = box.exec("hog", *PYTHON, HOLD)
+    hog = box.exec("hog", *PYTHON, f"import os; os.setuid(65534); {HOLD}")
     until(lambda: any("freeze" in action for action in site.actions("hog")), lambda: f"the breaker: {agent.said}")
     return agent, vital, hog
 
@@ -118,7 +119,9 @@ def test_a_hung_job_is_warned_terminated_and_killed_but_a_quiet_one_is_not(site,
     for name in ("stubborn", "polite", "quiet"):
         site.apply(name, agent={"hangTimeout": "3s"})
     traced.agent("--grace=1s", "--ebpf" if has_ebpf else "--no-ebpf")
-    stubborn = traced.exec("stubborn", "sh", "-c", "(trap '' TERM; exec setsid sleep 200) 2>&- & echo $!; wait")
+    stubborn = traced.exec(
+        "stubborn", *OTHER_USER, "sh", "-c", "(trap '' TERM; exec setsid sleep 200) 2>&- & echo $!; wait"
+    )
     polite = traced.exec("polite", "sh", "-c", "trap 'exit 0' TERM; sleep 200 & wait")
     quiet = traced.exec(
         "quiet", *PYTHON, "import os, select\nwhile not select.select([0], [], [], 1)[0]: os.write(1, b'.')"
@@ -141,3 +144,15 @@ def test_a_hung_job_is_warned_terminated_and_killed_but_a_quiet_one_is_not(site,
     assert (site.actions("polite"), site.actions("quiet")) == (["warn", "terminate"], [])
     quiet.communicate("\n", 60)
     assert site.runs("quiet")[0].outcome == "SATISFIED"
+
+
+def test_a_job_that_the_guard_starves_is_not_hung(site, box):
+    site.apply("vital", agent={"priorityClass": "critical", "pinnedCores": box.cores[:1]})
+    site.apply("starved", agent={"priorityClass": "batch", "pinnedCores": box.cores[:1], "hangTimeout": "1s"})
+    box.agent("--guard=on", "--grace=0.5s")
+    for name in ("vital", "starved"):
+        box.exec(name, "sh", "-c", "while :; do :; done")
+        until(lambda name=name: site.actions(name), "the limits")
+    assert limits_of(box, "starved")[2] == str(box.cores[0])
+    time.sleep(8)
+    assert site.actions("starved") == ["limit"]

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import json
+import shutil
 import signal
+import subprocess
 import time
+from pathlib import Path
 
 import pytest
 
-from support.agent.sandbox import MB, PYTHON
+from support.agent.sandbox import MB, PYTHON, UNIT
+from support.engine.installing import install_packages
 from support.waiting import until
 
 WORK = """
@@ -152,3 +156,13 @@ def test_pods_and_slurm_jobs_get_their_summaries_and_are_never_changed(site, tra
     assert errors == {"write_errors": 10, "write_errors_ENOSPC": 7, "write_errors_EBADF": 3}
     assert numbers(runs[1])["write_errors"] == 0
     assert {json.loads(one.entry)["job"] for one in site.entries} == set(keys)
+
+
+def test_systemd_accepts_the_unit(tmp_path):
+    if not shutil.which("systemd-analyze"):
+        install_packages(["systemd"])
+    (unit := tmp_path / UNIT.name).write_text(
+        UNIT.read_text().replace("/opt/finality/bin", str(Path(PYTHON[0]).parent))
+    )
+    done = subprocess.run(["systemd-analyze", "verify", "--man=no", unit], check=False, capture_output=True, text=True)
+    assert (done.returncode, done.stderr) == (0, "")

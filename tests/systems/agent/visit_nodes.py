@@ -16,7 +16,7 @@ def visit(visitor: Visitor, width: int) -> None:
     rows = page.locator("#content > table tbody tr")
     expect(rows).to_have_count(3)
     expect(rows.first).to_contain_text("Short of memory")
-    expect(rows.last).to_contain_text("unknown")
+    expect(rows.nth(1)).to_contain_text("Unknown")
     visitor.look()
     page.screenshot(path=f"nodes-{width}.png", full_page=True)
     page.locator("#interventions a").first.click()

@@ -213,5 +213,5 @@ def test_both_implementations_read_the_rules_alike(rules, version, is_valid):
         return
     with pytest.raises(ContractError, match="site fold 3" if version < 3 else "spec.agent"):
         compile_contract(text, version)
-    with pytest.raises(ValueError, match="."):
+    with pytest.raises(ValueError, match=r"\w"):
         compiled(document_of(text), version)

@@ -113,6 +113,7 @@ def test_jobs_are_found_in_the_usual_layouts(root, tmp_path):
         f"kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod{slug}.slice": UID,
         f"kubelet.slice/kubelet-kubepods.slice/kubelet-kubepods-pod{slug}.slice": UID,
         "system.slice/slurmstepd.scope/job_17": "17",
+        "system.slice/n1_slurmstepd.scope/s0123456789ABC": "s0123456789ABC",
         "slurm_n1/uid_1000/job_18": "18",
     }
     for path in (*jobs, "system.slice/podman.service", "user.slice/job_3", "system.slice/slurmstepd.scope/system"):

@@ -69,8 +69,8 @@ def interventions_id(job: str, node: str, author: str) -> str:
 class JobReference(msgspec.Struct, frozen=True, omit_defaults=True):
     """What a node knows about the identity of a job.
 
-    id: NAME@ID of a script, the UID of a Pod, or the ID of a Slurm job. name: the Pod's name, or ARRAY_TASK for a task
-    of a Slurm array. namespace: the Pod's.
+    id: NAME@ID of a script, or the ID in the cgroup name of a Pod or Slurm job. name: the Pod's name, or the ID by
+    which `sacct` lists the job, which differs for the task of an array. namespace: the Pod's.
     """
 
     kind: Literal["script", "pod", "slurm"]

@@ -19,7 +19,8 @@ const note = (...parts) => element('span', { class: 'place' }, parts)
 function stateOf(node) {
   if (node.is_stale) return [1, 'unproven', 'Not reporting']
   if (node.is_short_of_memory) return [0, 'failed', 'Short of memory']
-  return node.stable_seconds === 0 && node.disturbance ? [2, 'overdue', 'Disturbed'] : [3, 'succeeded', 'Stable']
+  if (node.stable_seconds === null) return [3, 'unproven', 'Unknown']
+  return node.stable_seconds === 0 && node.disturbance ? [2, 'overdue', 'Disturbed'] : [4, 'succeeded', 'Stable']
 }
 
 /** One bar for each minute of the last hour, on a scale from 0 to 100%. */
