@@ -129,6 +129,13 @@ services:
     tmpfs: [/var/tmp]
     ports: ["127.0.0.1:8091:8091"]
     networks: [primary]
+  placer: # with an API of its own, which reaches it on loopback; it needs a token, too (docs/PLACEMENT.md)
+    <<: *service
+    profiles: [placement]
+    command: [serve, --only, "api,placer", --listen, "0.0.0.0:8080"]
+    tmpfs: [/var/tmp]
+    ports: ["127.0.0.1:8082:8080"]
+    networks: [primary, dr]
   executor: # carries out deploy/compose/actions, when contracts order it
     <<: *service
     profiles: [actions]

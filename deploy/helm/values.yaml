@@ -101,6 +101,17 @@ scaler: # tells KEDA how many workers there should be (docs/SCALING.md), at the 
   enabled: false
   scaledObjects: [] # such as {fleet: etl, deployment: workers, namespace: batch, maxReplicas: 50} or {fleet: own, service: ingest, maxReplicas: 8}
   resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}
+placer: # advises schedulers on where to run jobs (docs/PLACEMENT.md); it may read all Nodes and Pods, and bind Pods
+  enabled: false
+  settings: {} # the table [placement], such as {advise: true, tenants: {shop: gold}}
+  tlsSecret: "" # your own ca.crt, tls.crt and tls.key for its port; empty: the chart generates them
+  scheduler: # a second kube-scheduler, for Pods with this schedulerName
+    image: "" # a kube-scheduler image of your cluster's version; empty: no scheduler
+    name: finality
+    cluster: "" # this cluster's name, if settings.clusters has several Kubernetes clusters
+    ignorable: true # false: Pods wait while the placer is down, and so never exceed a quota
+    resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 1Gi}}
+  resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
 executor: # carries out what contracts order (docs/ACTIONS.md); config needs actions.folder = "/etc/actions", and targets
   enabled: false
   replicas: 1

@@ -225,6 +225,32 @@ groups:
           summary: "source {{ $labels.tenant }}/{{ $labels.source }} received values that its mapping does not cover"
           runbook: docs/PROBLEMS.md#alerts-from-metrics
 
+      - alert: FinalityPlacerNotReady
+        expr: min by (site) (finality_placer_ready) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "site {{ $labels.site }}: the placer cannot grant claims, so Pods are scheduled without it"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityZoneOvercommitted
+        expr: max by (site, cluster, zone) (finality_placer_zone_used_cores - finality_placer_zone_capacity_cores) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "zone {{ $labels.zone }} of cluster {{ $labels.cluster }} uses {{ $value }} cores more than it can commit"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
+      - alert: FinalityTenantWaitsWithinQuota
+        expr: >-
+          max by (site, tenant) (finality_placer_tenant_waiting_cores > 0
+          and finality_placer_tenant_used_cores < 0.5 * finality_placer_tenant_quota_cores)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "tenant {{ $labels.tenant }} is waiting for {{ $value }} cores, although it uses less than half of its quota"
+          runbook: docs/PROBLEMS.md#alerts-from-metrics
+
       - alert: FinalityKubernetesWatchBroken
         expr: max by (site) (finality_kubernetes_broken_watches) > 0
         for: 5m

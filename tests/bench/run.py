@@ -1,9 +1,9 @@
 """Runs benches, each in a process of its own, and prints their tables. docs/EVIDENCE.md holds what counts of them.
 
     .venv/bin/python tests/bench/run.py [--json FILE] [line] [serve] [copy] [api] [parts] [sources] [neighbours] [year]
-                                        [names] [exec] [causes] [validator]
+                                        [names] [exec] [causes] [validator] [placement]
                                         [state] [recovery] [quorum] [backlog] [distance] [quiet] [growth]
-                                        [kubernetes]
+                                        [kubernetes] [borg]
 
 Without a name it runs those of the first row, which takes about a quarter of an hour on two cores: what a record costs
 us and others, and how quick the HTTP API is. The second row is about much to remember, outages, several voters, far
@@ -45,6 +45,8 @@ BENCHES = {
     "validator": "bench_validator:validator",
     "exec": "bench_exec:starting",
     "causes": "bench_causes:causes",
+    "placement": "bench_placement:placement",
+    "borg": "bench_placement:borg",
     "state": "run:state",
     "recovery": "bench_recovery:recovery",
     "quorum": "bench_quorum:quorum",
@@ -68,6 +70,7 @@ USUAL = (
     "exec",
     "causes",
     "validator",
+    "placement",
 )
 LIMIT_S = 1_800.0  # of one bench: it ends what hangs, and leaves time for slow machines
 

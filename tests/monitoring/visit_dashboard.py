@@ -15,6 +15,7 @@ from open_pages import SCREENS
 from playwright.sync_api import Browser, expect, sync_playwright
 from visit_causes import causes
 from visit_editor import editor
+from visit_placement import placement
 from visit_promises import promises, rollout
 from visit_real_api import crowd, on_call, whole
 
@@ -287,7 +288,7 @@ VISITS: dict[str, Callable[[Browser, str], list[str]]] = {
     visit.__name__: visit
     for visit in (
         *(usual, empty, doubtful, strange, bad, keyboard, live, trouble, filters, zones),
-        *(reruns, crowd, on_call, whole, causes, promises, rollout, editor),
+        *(reruns, crowd, on_call, whole, causes, placement, promises, rollout, editor),
     )
 }
 

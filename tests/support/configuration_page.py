@@ -14,6 +14,7 @@ _MORE = (
     "sources/COLLECTORS.md",
     "sources/TOPICS.md",
     "KUBERNETES.md",
+    "PLACEMENT.md",
     "SIGN-IN.md",
     "RELOAD.md",
     "WATCHDOG.md",

@@ -38,6 +38,7 @@ The pod of one service.
 */ -}}
 {{- define "finality.pod" -}}
 {{- $values := .root.Values -}}
+{{- $placer := and $values.placer.enabled (has .name (list "api" "placer" "serve")) -}}
 {{- $certificates := and $values.strimzi.enabled $values.strimzi.users .user -}}
 {{- $secrets := list (.own.existingSecret | default $values.existingSecret) .own.secrets (.archive).secrets (.collector).secrets -}}
 {{- if $certificates -}}
@@ -157,10 +158,16 @@ spec:
         {{- if .actions }}
         - {name: actions, mountPath: /etc/actions, readOnly: true}
         {{- end }}
+        {{- if $placer }}
+        - {name: placer, mountPath: /etc/placer, readOnly: true}
+        {{- end }}
         {{- if .webhook }}
         - {name: webhook, mountPath: /etc/webhook, readOnly: true}
         {{- end }}
   volumes:
+    {{- if $placer }}
+    - {name: placer, secret: {secretName: {{ $values.placer.tlsSecret | default (printf "%s-placer" .root.Release.Name) }}, defaultMode: 0440}}
+    {{- end }}
     {{- if .webhook }}
     - {name: webhook, secret: {secretName: {{ .root.Release.Name }}-webhook, defaultMode: 0440}}
     {{- end }}

@@ -48,6 +48,17 @@ kubernetes:
   finalizer: false
   settings: {}
   resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}
+placer:
+  enabled: false
+  settings: {}
+  tlsSecret: ""
+  scheduler:
+    image: ""
+    name: finality
+    cluster: ""
+    ignorable: true
+    resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 1Gi}}
+  resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
 executor: {jobNamespaces: []}
 scaler: {scaledObjects: []}
 ingress: {enabled: false, host: "", className: "", tlsSecret: "", annotations: {}}
@@ -78,6 +89,7 @@ prometheusRule: {enabled: false, labels: {}}
 {{- end }}
 {{- printf "\n%s" (include "finality.kubernetesTable" .) }}
 {{- end }}
+{{- if $values.placer.enabled }}{{ printf "\n%s" (include "finality.placementTable" .) }}{{ end }}
 {{- end }}
 
 {{- define "finality.kubernetesTable" -}}

@@ -1,4 +1,4 @@
-{{- /* Only the component kubernetes and an executor with jobNamespaces get an account and may reach the API server. */ -}}
+{{- /* Only the component kubernetes, the placer, its scheduler and an executor with jobNamespaces get an account and may reach the API server. */ -}}
 {{- include "finality.complete" . }}
 {{- $accounts := list }}
 {{- with .Values.kubernetes }}
@@ -16,6 +16,11 @@
 {{- $accounts = append $accounts $account }}
 {{- $rules := list (dict "apiGroups" (list "batch") "resources" (list "jobs") "verbs" (list "get" "create")) }}
 {{- include "finality.grant" (dict "root" $ "name" "executor" "account" $account "namespaces" .Values.executor.jobNamespaces "rules" $rules) }}
+{{- end }}
+{{- if .Values.placer.enabled }}
+{{- $account := include "finality.host" (dict "root" $ "name" "placer") }}
+{{- $accounts = concat $accounts (list $account) (empty .Values.placer.scheduler.image | ternary list (list "scheduler")) }}
+{{- include "finality.grant" (dict "root" $ "name" "placer" "account" $account "namespaces" list "rules" (include "finality.placerRules" . | fromYamlArray)) }}
 {{- end }}
 {{- range $account := uniq $accounts }}
 {{- $labels := include "finality.labels" (dict "root" $ "name" $account) }}
@@ -35,7 +40,7 @@ spec:
   podSelector:
     matchLabels: {{- $labels | nindent 6 }}
   policyTypes: [Ingress, Egress]
-  {{- if and $.Values.kubernetes.webhook (ne $account "executor") }}
+  {{- if and $.Values.kubernetes.webhook (has $account (list "kubernetes" "serve")) }}
   ingress: [{ports: [{port: 9443}]}]
   {{- end }}
   egress:

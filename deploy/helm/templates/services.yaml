@@ -33,6 +33,9 @@ With serve.enabled, one workload replaces all others.
 {{- if .Values.executor.enabled }}
 {{- $_ := set $services "executor" (dict "own" .Values.executor "user" "executor" "kind" "Deployment" "more" list "actions" true "account" $createsJobs) }}
 {{- end }}
+{{- if .Values.placer.enabled }}
+{{- $_ := set $services "placer" (dict "own" .Values.placer "user" "placer" "kind" "Deployment" "more" list "scratch" true "account" true) }}
+{{- end }}
 {{- $archive := dict }}
 {{- if (.Values.archive).enabled }}
 {{- $archive = .Values.archive }}
@@ -58,7 +61,7 @@ With serve.enabled, one workload replaces all others.
 {{- if .Values.validator.grpc }}{{ $more = concat $more (list "--grpc-listen" "0.0.0.0:8090") }}{{ end }}
 {{- if .Values.scaler.enabled }}{{ $more = concat $more (list "--scaler-listen" "0.0.0.0:8091") }}{{ end }}
 {{- $own := merge (dict "secrets" (ternary .Values.executor.secrets "" .Values.executor.enabled)) .Values.serve }}
-{{- $services = dict "serve" (dict "own" $own "user" "serve" "kind" "StatefulSet" "more" $more "scratch" true "actions" .Values.executor.enabled "archive" $archive "collector" $collector "account" (or $watches $createsJobs) "webhook" $webhook) }}
+{{- $services = dict "serve" (dict "own" $own "user" "serve" "kind" "StatefulSet" "more" $more "scratch" true "actions" .Values.executor.enabled "archive" $archive "collector" $collector "account" (or .Values.placer.enabled $watches $createsJobs) "webhook" $webhook) }}
 {{- end }}
 {{- $scaled := list }}
 {{- range .Values.scaler.scaledObjects }}{{ $scaled = append $scaled .service }}{{ end }}

@@ -10,7 +10,7 @@ metadata:
   labels: {strimzi.io/cluster: {{ $.Values.strimzi.cluster }}}
   annotations: {helm.sh/resource-policy: keep}
 spec:
-  partitions: {{ if eq (int .partitions) 1 }}1{{ else }}{{ $.Values.setup.partitions }}{{ end }}
+  partitions: {{ if or (eq (int .partitions) 1) (eq .name (printf "%s.placement" (include "finality.namespace" $))) }}{{ int .partitions }}{{ else }}{{ $.Values.setup.partitions }}{{ end }}
   replicas: {{ $copies }}
   config: {{- merge (dict "min.insync.replicas" (ternary "2" "1" (ge $copies 3))) .options | toYaml | nindent 4 }}
 {{- end }}

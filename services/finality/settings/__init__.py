@@ -177,6 +177,7 @@ def _placed(context: Context, folder: Path) -> Context:
     return replace(
         context,
         kubernetes=kubernetes,
+        placement=context.placement.resolved(folder),
         topics=replace(context.topics, registries=registries),
         alerts=replace(resolved(context.alerts, "ca_file"), receivers=receivers),
         collectors={name: resolved(resolved(row, "token_file"), "ca_file") for name, row in context.collectors.items()},

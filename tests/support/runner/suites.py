@@ -45,6 +45,7 @@ SUITES = {
     "kubernetes": Suite(("tests/systems/kubernetes",), ("kube", "sources/kubernetes", "../../deploy/helm/templates")),
     "kubernetes-actions": Suite(("tests/systems/kubernetes_actions",), ("executor", "sources/kubernetes")),
     "old-airflow": Suite(("tests/systems/old_airflow",), ("client/airflow.py",)),
+    "placer": Suite(("tests/systems/placer",), ("placement", "placer", "api/placement")),
     "registry": Suite(("tests/systems/registry",), ("topics",)),
     "rollouts": Suite(("tests/systems/rollouts",), ("rollouts", "api/rollouts", "site/audit", "alerting/changes.py")),
     "schedules": Suite(("tests/systems/schedules",), ("site/schedules",)),

@@ -29,6 +29,7 @@ _TITLES = {  # address to title; the module that fills a page is called as its t
     "/sites": "Sites",
     "/fleets": "Fleets",
     "/nodes": "Nodes",
+    "/placement": "Placement",
     "/drills": "Drills",
     "/contracts": "Contracts",
 }

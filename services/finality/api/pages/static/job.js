@@ -5,6 +5,7 @@ import { ask, askAll, contractPath, keyIn, partsOf, pathOf, query, Refused, seri
 import { element, facts, heading, notice, section, table, users } from './shared/elements.js'
 import { explanation } from './shared/explanation.js'
 import { origin } from './shared/job_rows.js'
+import { placements } from './shared/placements.js'
 import { approvalList, isWaiting, rerunActions, rerunButton, rerunTable } from './shared/reruns.js'
 import { actionList, result } from './shared/result.js'
 import { riskPart } from './shared/risks.js'
@@ -132,7 +133,7 @@ function draw({ state, history, orders, explained, family, alerts, silences, ses
     waiting.length ? section('approvals', 'Waiting for approval', approvalList(waiting, session)) : null,
     told ? section('alerts', 'Alerts', told) : null,
     known(reruns).length ? section('reruns', 'Reruns', rerunTable(reruns)) : null,
-    explained instanceof Refused ? null : explanation(explained),
+    explained instanceof Refused ? null : [explanation(explained), placements('Placement', explained.placements)],
     section('history', 'Timeline', history instanceof Refused ? notice('The full history is unavailable', history.detail) : null,
       timeline(state, known(history), known(interventions)), family.jobs?.length ? children(family) : null),
     known(orders).length ? section('orders', 'Actions', actionList(orders.map((order) => ({ order })))) : null,
