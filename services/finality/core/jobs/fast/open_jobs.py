@@ -45,8 +45,8 @@ class SharedJobs(dict[str, Job]):
         return iter([*dict.keys(self), *self._store.keys()])
 
     def keys(self) -> Any:
-        """All keys, as a list."""
-        return list(self)
+        """The keys that there are now."""
+        return dict.fromkeys(self).keys()
 
     def values(self) -> Any:
         """All jobs, for reading only."""
