@@ -7,10 +7,10 @@ import time
 from collections.abc import Mapping
 
 from finality.agent.cgroups import Cgroup
+from finality.agent.ebpf.write_probe import LAST_WRITE
 from finality.agent.numa import local_share
 from finality.agent.outbox import Entry
 from finality.agent.usage import Usage
-from finality.agent.write_probe import LAST_WRITE
 from finality.core.results.agent_reports import JobPolicy
 
 __all__ = ["WatchedJob"]

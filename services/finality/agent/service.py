@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from finality.agent.api_link import ApiLink
 from finality.agent.cgroups import read, root_cgroup
 from finality.agent.discovery import Discovery, is_foreign_job
+from finality.agent.ebpf.write_probe import NoProbe, WriteProbe
 from finality.agent.exec_socket import ExecSocket
 from finality.agent.guard import Guard
 from finality.agent.job import WatchedJob
@@ -25,7 +26,6 @@ from finality.agent.state_file import State, StateFile, lock
 from finality.agent.thaw_on_exit import ThawOnExit
 from finality.agent.watchdog import Watchdog
 from finality.agent.watched_jobs import MAX_WATCHED, WatchedJobs
-from finality.agent.write_probe import NoProbe, WriteProbe
 from finality.core.figures import Figure
 from finality.core.results.agent_reports import Action, AgentReport, Intervention
 from finality.runtime.service_log import SERVICE_LOG

@@ -11,11 +11,11 @@ from contextlib import suppress
 
 from finality.agent.cgroups import V2, Cgroup
 from finality.agent.discovery import Discovery
+from finality.agent.ebpf.write_probe import WriteProbe
 from finality.agent.job import WatchedJob
 from finality.agent.numa import numa_nodes
 from finality.agent.outbox import Entry, Outbox
 from finality.agent.own_tree import JOB_CGROUP, OwnTree
-from finality.agent.write_probe import WriteProbe
 from finality.core.results.agent_reports import JobReference
 from finality.runtime.service_log import SERVICE_LOG
 
@@ -90,8 +90,8 @@ class WatchedJobs:
             return
         for path in self._paths - paths:
             self._early.discard(path)
-            if (job := self.foreign.pop(path, None)) is not None:
-                self._end_foreign(job)
+            if path in self.foreign:
+                self._end_foreign(self.foreign.pop(path))
         for path in sorted(paths - self._paths):
             self._add_foreign(path)
         self._paths = paths

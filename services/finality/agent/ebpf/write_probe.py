@@ -11,7 +11,7 @@ from collections.abc import Collection
 from pathlib import Path
 
 from finality.agent.cgroups import number, read
-from finality.agent.write_program import program
+from finality.agent.ebpf.write_program import program
 
 __all__ = ["LAST_WRITE", "NoProbe", "WriteProbe"]
 
