@@ -1,14 +1,18 @@
 """The watchdog, with stand-in components in a process of their own."""
 
+import gc
 import json
+import os
 import signal
 import subprocess
 import sys
 import time
 from math import inf
+from types import SimpleNamespace
 
 import pytest
 
+from finality.core.errors import UsageError
 from finality.host.runner import Phase, Policy, Runner
 from finality.host.watchdog import Watchdog
 from finality.runtime.telemetry.pulse import Pulse
@@ -157,8 +161,6 @@ def test_neither_a_stopped_process_nor_a_long_step_that_progresses_is_stuck(watc
 
 @pytest.mark.slow
 def test_sighup_stops_the_process_only_once_its_terminal_is_closed(watched):
-    import os
-
     ours, theirs = os.openpty()
     host = watched("progresses", stdin=theirs)
     os.close(theirs)
@@ -212,3 +214,29 @@ def test_each_interruption_doubles_the_limit():
             case.watchdog.tick()
         case.runner.pulse.beat()
     assert case.failures == []
+
+
+def test_a_rebuild_that_finds_a_damaged_file_waits_instead_of_ending_the_process():
+    files, host = ["good"], SimpleNamespace(step=int, figures=list, close=str)
+
+    def build():
+        if files[-1] != "good":
+            raise UsageError("tls.crt cannot be used")
+        return host
+
+    runner = Runner({"service": "part", "site": "a"}, build, Policy(0))
+    interval, thresholds = sys.getswitchinterval(), gc.get_threshold()
+    runner.start(lambda: None)
+    until(lambda: runner.phase is Phase.STEPPING, "the first build")
+    runner.pause()
+    until(lambda: runner.is_at_rest, "the pause")
+    files.append("damaged")
+    runner.resume()
+    until(lambda: runner.pulse.lacks_readiness() == "tls.crt cannot be used", "the reason")
+    files.append("good")
+    until(lambda: not runner.pulse.lacks_readiness(), "the recovery")
+    runner.stop()
+    assert (runner.join(60), runner.error) == (True, None)
+    sys.setswitchinterval(interval)  # A running loop tunes the interpreter.
+    gc.set_threshold(*thresholds)
+    gc.unfreeze()
