@@ -30,7 +30,7 @@ class ClaimAsked(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_onl
     series: Annotated[str, Meta(max_length=512)] = ""
     namespace: _Text = ""
     contract: _Text = ""
-    clusters: Annotated[tuple[_Text, ...], Meta(max_length=16)] = ()
+    clusters: Annotated[list[_Text], Meta(max_length=16)] = []
     nodes: Annotated[list[_Text], Meta(max_length=10_000)] | None = None
     annotations: Annotated[dict[_Text, _Text], Meta(max_length=64)] = {}
     lease_seconds: Annotated[float, Meta(ge=1, le=3_600)] | None = None

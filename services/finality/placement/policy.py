@@ -70,9 +70,9 @@ class PreemptibleFallback(msgspec.Struct, frozen=True, forbid_unknown_fields=Tru
 class PolicySpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """A policy applies to the jobs of its tenant that match any entry of its scope."""
 
-    scope: Annotated[tuple[_Scope, ...], Meta(min_length=1, max_length=16)]
+    scope: Annotated[list[_Scope], Meta(min_length=1, max_length=16)]
     constraints: PolicyConstraints = PolicyConstraints()
-    actions: Annotated[tuple[TopologyAware | PreemptibleFallback, ...], Meta(max_length=8)] = ()
+    actions: Annotated[list[TopologyAware | PreemptibleFallback], Meta(max_length=8)] = []
 
 
 class _Metadata(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
