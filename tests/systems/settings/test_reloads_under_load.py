@@ -5,6 +5,7 @@ import signal
 import socket
 import ssl
 import time
+from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -110,23 +111,30 @@ def test_bad_reloads_keep_the_last_good_settings_and_lose_no_event_or_alert(site
     site.lost_nothing()
     assert [kind for kind, _ in pager.told] == ["opened"] * 7
     assert rebuilt(served, "reconciler") == 1
+    check_the_trail(site, served.process.said + str(status))
+
+
+def check_the_trail(site, shown):
     trail = site.command("audit", "--kind", "setting", "--json").out
     assert (trail.count('"rejected: '), trail.count('"rolled back: ')) == (4, 2)
     assert "sites.primary.kafka.sasl.password" in trail
     for secret in (KEY, "wrong-kafka", "wrong-redis", "wrong-receiver", "first-password", "plugin-token", "a-secret"):
-        assert secret not in trail + served.process.said + str(status)
+        assert secret not in trail + shown
+
+
+def issue_certificate(site):
+    files = site.secured.authority.issue("api")
+    site.files |= dict(zip(("tls.crt", "tls.key"), map(Path.read_text, files), strict=True))
+
+
+def example_plugins(folder, more=""):
+    tables = plugin("backups", "source", more) + plugin("spool", "target", more, folder=folder / "spool")
+    tables += plugin("logbook", "receiver", more, path=folder / "alerts.ndjson")
+    return f'{QUICK}{tables}[alerts.receivers.book]\nkind = "plugin"\nplugin = "logbook"\n'
 
 
 def test_good_reloads_rotate_credentials_and_turn_plugins_on_and_off(site):
-    def certificate():
-        files = site.secured.authority.issue("api")
-        site.files |= dict(zip(("tls.crt", "tls.key"), map(Path.read_text, files), strict=True))
-
-    def presented():
-        host, port = served.url.removeprefix("https://").split(":")
-        return ssl.get_server_certificate((host, int(port)), timeout=60)
-
-    certificate()
+    issue_certificate(site)
     site.set_up(QUICK)
     site.login = {"bootstrap.servers": site.secured.open_address}  # This user may create the topic of a plugin.
     site.write(QUICK)
@@ -143,20 +151,15 @@ def test_good_reloads_rotate_credentials_and_turn_plugins_on_and_off(site):
     def connects():
         socket.create_connection(("127.0.0.1", port), 5).close()
 
-    certificate()
+    issue_certificate(site)
     assert "tls.cert" in site.reloads(served, QUICK, "reloaded", connects)
-    assert presented() == site.files["tls.crt"]
+    assert ssl.get_server_certificate(("127.0.0.1", port), timeout=60) == site.files["tls.crt"]
 
     (spool := site.folder / "spool").mkdir()
     logbook = site.folder / "alerts.ndjson"
     call = {"plugin": {"name": "spool", "arguments": {"backup": "${id}"}}, "rerun": False}
     site.files["actions/again.json"] = document("Action", "again", call)
-
-    def plugins(more=""):
-        tables = plugin("backups", "source", more) + plugin("spool", "target", more, folder=spool)
-        tables += plugin("logbook", "receiver", more, path=logbook)
-        return f'{QUICK}{tables}[alerts.receivers.book]\nkind = "plugin"\nplugin = "logbook"\n'
-
+    plugins = partial(example_plugins, site.folder)
     site.reloads(served, plugins() + "[fleets.etl]\nmin_workers = 3\n", "reloaded", connects)
     served.runs(*base, "executor", "scaler")
     action, site.files["actions/again.json"] = site.files["actions/again.json"], "{"
