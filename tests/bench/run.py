@@ -1,7 +1,7 @@
 """Runs benches, each in a process of its own, and prints their tables. docs/EVIDENCE.md holds what counts of them.
 
     .venv/bin/python tests/bench/run.py [--json FILE] [line] [serve] [copy] [api] [parts] [sources] [neighbours] [year]
-                                        [names] [exec] [causes] [validator] [placement]
+                                        [names] [exec] [causes] [validator] [agent] [placement]
                                         [state] [recovery] [quorum] [backlog] [distance] [quiet] [growth]
                                         [kubernetes] [borg]
 
@@ -56,6 +56,7 @@ BENCHES = {
     "growth": "bench_growth:growth",
     "kubernetes": "bench_kubernetes:kubernetes",
     "year": "bench_year:year",
+    "agent": "bench_agent:agent",
 }
 USUAL = (
     "line",
@@ -70,6 +71,7 @@ USUAL = (
     "exec",
     "causes",
     "validator",
+    "agent",
     "placement",
 )
 LIMIT_S = 1_800.0  # of one bench: it ends what hangs, and leaves time for slow machines
