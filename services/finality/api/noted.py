@@ -55,7 +55,7 @@ class Noted:
         self.rollouts = rollout_notes(notes, now)
         self.actions = actions_in(notes, now)
         orders = notes.changes_of(ORDER) + notes.changes_of(APPROVAL)
-        decisions = notes.changes_of(DECISION)  # There may be many of both.
+        decisions = notes.changes_of(DECISION) + notes.changes_of(FLEET)  # There may be many of both.
         if decisions != self._seen[1]:
             self.fleets = notes.all(FLEET, FleetState, now)
             self.decisions = decisions_in(notes, now)
