@@ -78,7 +78,6 @@ def test_usage_and_faults_appear_on_the_right_job(site, traced):
         "VIOLATED",
         "SATISFIED",
     )
-    assert "usage.throttled" in runs["slowed"].all_labels
     assert not [one for one in site.entries if b'"amendment"' in one.entry]
     assert (agent.metric("finality_agent_write_errors_total"), agent.metric("finality_agent_oom_kills_total")) == (7, 1)
     node = site.access.gate.noted.nodes.nodes()["n1"]

@@ -10,6 +10,7 @@ import pytest
 from litestar.testing import TestClient
 
 from finality.core.contracts.contract import ContractError, compile_contract
+from finality.index.usage_labels import usage_labels
 from finality.verify.refold.owed.contracts import compiled
 from finality.verify.refold.reading import document_of
 from support.agent.reported_site import ReportedSite
@@ -215,3 +216,9 @@ def test_both_implementations_read_the_rules_alike(rules, version, is_valid):
         compile_contract(text, version)
     with pytest.raises(ValueError, match=r"\w"):
         compiled(document_of(text), version)
+
+
+def test_a_wait_becomes_a_label_from_a_quarter_of_the_run_time_on():
+    metrics = {"usage_throttled_seconds": "2.5", "usage_io_wait_seconds": "2.4", "usage_oom_kills": "0"}
+    assert usage_labels(metrics, 10 * 10**9) == {"usage.throttled": "true"}
+    assert usage_labels(metrics, None) == {}
