@@ -78,7 +78,8 @@ def test_usage_and_faults_appear_on_the_right_job(site, traced):
         "VIOLATED",
         "SATISFIED",
     )
-    assert not [one for one in site.entries if b'"amendment"' in one.entry]
+    first = {entry["name"]: entry["metrics"] for entry in site.partition.said if entry["kind"] == "outcome"}
+    assert first == {name: run.metrics for name, run in runs.items()}, "no summary needed an amendment"
     assert (agent.metric("finality_agent_write_errors_total"), agent.metric("finality_agent_oom_kills_total")) == (7, 1)
     node = site.access.gate.noted.nodes.nodes()["n1"]
     assert (node.has_ebpf, node.guard, 0 < node.memory < 1) == (True, "on", True)
