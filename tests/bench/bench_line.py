@@ -46,7 +46,7 @@ from finality.site.open_site import OpenSite
 from finality.site.replay import send_files
 from support.histories.borg_history import SAMPLE, event_records, sample_events
 
-__all__ = ["OUTCOMES", "fold_line", "line"]
+__all__ = ["OUTCOMES", "check_log", "fold_line", "line", "outcomes_in"]
 
 OUTCOMES = {"SATISFIED": 29_782, "CANCELLED": 19_570, "VIOLATED": 682}
 _ROUNDS = 5
@@ -61,8 +61,8 @@ class _Said(msgspec.Struct):
     outcome: str = ""
 
 
-def fold_line(site: OpenSite, rounds: Rounds) -> None:
-    """One round of our own services on filled raw topics."""
+def fold_line(site: OpenSite, rounds: Rounds, contracts: int = 0) -> None:
+    """One round of our own services on filled raw topics. With contracts, it lasts until all jobs have settled."""
     ingest = ingest_of(site)
     rounds.add(INGEST, drive(ingest.step, lambda: ingest.counts["events"] >= rounds.events, "ingest"))
     ingest.close()
@@ -72,38 +72,52 @@ def fold_line(site: OpenSite, rounds: Rounds) -> None:
     replicas = [seat.replica for seat in loop.seats.values()]
 
     def done() -> bool:
+        if contracts and any(replica.fold.state.jobs for replica in replicas):
+            return False
         return all(replica.input.position >= ends[replica.partition] and not replica.window for replica in replicas)
 
     rounds.add(RECONCILER, drive(loop.step, done, "the reconciler"))
     loop.close()
-    _project(site, {replica.partition: replica.tip.index for replica in replicas}, rounds)
+    _project(site, {replica.partition: replica.tip.index for replica in replicas}, rounds, contracts)
 
 
-def _project(site: OpenSite, ends: dict[int, int], rounds: Rounds) -> None:
+def _project(site: OpenSite, ends: dict[int, int], rounds: Rounds, contracts: int) -> None:
     """The published log as output topics, in transactions, and as the table of jobs; each alone."""
     loop = plain_projector_of(site, "0/1")
 
     def done() -> bool:
-        return all(max(tails.values()) >= ends[partition] for partition, tails in loop.marks.items())
+        written = sum(count for name, count in loop.counts.items() if name.startswith("written."))
+        is_at_end = all(max(tails.values()) >= ends[partition] for partition, tails in loop.marks.items())
+        return is_at_end and written >= sum(ends.values()) - contracts * len(ends)  # Control entries go to no topic.
 
     rounds.add(TOPICS, drive(loop.step, done, "the projector"))
     loop.close()
-    written = sum(count for name, count in loop.counts.items() if name.startswith("written."))
-    assert written >= sum(ends.values()), f"{written} records for {ends}"
     writer = read_model_writer_of(site, "0/1")
     rounds.add(TABLE, drive(writer.step, lambda: writer.behind() == 0, "the table of jobs"))
     writer.close()
 
 
-def _check_log(site: OpenSite) -> None:
+def check_log(site: OpenSite, expected: Counter[str]) -> None:
     """The outcomes in the certified log must be the known ones."""
-    follower = Follower(site)
-    _require(follower.count(), "the reconciler")
-    follower.close()
+    with closing(Follower(site)) as follower:
+        found = follower.count()
+    assert found == expected, f"the outcomes of the reconciler are not the known ones: {found}"
 
 
-def _require(found: Counter[str], whose: str) -> None:
-    assert found == Counter(OUTCOMES), f"the outcomes of {whose} are not the known ones: {found}"
+def _said(kafka: KafkaSettings, topic: str) -> Iterable[_Said]:
+    """What Kafka Streams wrote last about each job."""
+    decode = msgspec.json.Decoder(_Said).decode
+    words = {}
+    for partition in range(PARTITIONS):
+        for record in read_to_end(kafka, topic, partition, isolation="read_committed"):
+            one = decode(record.value or b"")
+            words[one.job] = one
+    return words.values()
+
+
+def outcomes_in(kafka: KafkaSettings, topic: str) -> Counter[str]:
+    """How many jobs ended how, according to Kafka Streams."""
+    return Counter(one.outcome for one in _said(kafka, topic) if one.outcome)
 
 
 def _fill(kafka: KafkaSettings, topic: str) -> int:
@@ -193,19 +207,10 @@ class _Peers:
 
     def check(self) -> None:
         """What they wrote in the last round must be what is known."""
-        phases = Counter(one.phase for one in self._said(self._phases))
+        phases = Counter(one.phase for one in _said(self._kafka, self._phases))
         assert phases["SUCCEEDED"] == OUTCOMES["SATISFIED"], f"the phases are not the known ones: {phases}"
-        _require(Counter(one.outcome for one in self._said(self._outcomes) if one.outcome), SAME)
-
-    def _said(self, topic: str) -> Iterable[_Said]:
-        """The last word on each job."""
-        decode = msgspec.json.Decoder(_Said).decode
-        words = {}
-        for partition in range(PARTITIONS):
-            for record in read_to_end(self._kafka, topic, partition, isolation="read_committed"):
-                one = decode(record.value or b"")
-                words[one.job] = one
-        return words.values()
+        found = outcomes_in(self._kafka, self._outcomes)
+        assert found == Counter(OUTCOMES), f"the outcomes of {SAME} are not the known ones: {found}"
 
     def close(self) -> None:
         """End them."""
@@ -229,7 +234,7 @@ def line() -> list[Table]:
             peers = opened.enter_context(closing(_Peers(classes, kafka, events, rounds))) if classes else None
             for number in range(_ROUNDS):
                 print(f"line: round {number + 1} of {_ROUNDS}", flush=True)
-                site, _ = new_site(stack, f"line{number}")
+                site, _ = new_site(stack, f"line{number}", log_time="ticks")
                 *_, sent = send_files(site, "google-borg", [SAMPLE])
                 assert sent == rounds.events
                 log = site.names.topic("input")
@@ -239,7 +244,7 @@ def line() -> list[Table]:
                     peers.warm_up(log)
                 if peers:
                     peers.fold(log)
-            _check_log(site)
+            check_log(site, Counter(OUTCOMES))
             if peers:
                 peers.check()
         rows = latency(quick, config, event_records(sample_events()), _RATE)

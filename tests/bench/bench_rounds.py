@@ -8,7 +8,7 @@ from bench.bench_ratios import Ratio, ratio_of
 from bench.bench_rows import Row
 from bench.bench_site import Spent
 
-__all__ = ["BARE", "INGEST", "MINIMAL", "RECONCILER", "SAME", "TABLE", "TOPICS", "WARM_ROUNDS", "Rounds"]
+__all__ = ["BARE", "INGEST", "LINE", "MINIMAL", "RECONCILER", "SAME", "TABLE", "TOPICS", "WARM_ROUNDS", "Rounds"]
 
 WARM_ROUNDS = 3  # of Kafka Streams, while its JVM compiles
 
@@ -48,12 +48,12 @@ class Rounds:
 
     def rows(self) -> list[Row]:
         """The middle round of everything."""
-        bare = statistics.median(self.costs(BARE))
+        bare = statistics.median(self.costs(BARE)) if BARE in self._spent else 0.0
         rows = []
         for name in self._spent:
             cost = statistics.median(self.costs(name))
             note = f"{1e6 / cost:,.0f}/CPU s, {self.rate(name):,.0f}/s of wall time"
-            rows.append(Row(name, cost, "µs", cost / bare, note))
+            rows.append(Row(name, cost, "µs", cost / bare if bare else None, note))
         for name, cost in self.starting.items():
             note = f"{WARM_ROUNDS + 1} rounds of a new JVM"
             rows.append(Row(f"{name}, its start included", cost, "µs", cost / bare, note))

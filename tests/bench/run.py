@@ -1,7 +1,7 @@
 """Runs benches, each in a process of its own, and prints their tables. docs/EVIDENCE.md holds what counts of them.
 
     .venv/bin/python tests/bench/run.py [--json FILE] [line] [serve] [copy] [api] [parts] [sources] [neighbours] [year]
-                                        [names] [exec] [causes] [validator] [agent] [placement]
+                                        [realistic] [names] [exec] [causes] [validator] [agent] [placement]
                                         [state] [recovery] [quorum] [backlog] [distance] [quiet] [growth]
                                         [kubernetes] [borg]
 
@@ -35,6 +35,7 @@ from bench.bench_rows import Table  # noqa: E402
 
 BENCHES = {
     "line": "bench_line:line",
+    "realistic": "bench_realistic:realistic",
     "serve": "bench_serve:serving",
     "copy": "bench_copy:copying",
     "api": "bench_api:api",
@@ -60,6 +61,7 @@ BENCHES = {
 }
 USUAL = (
     "line",
+    "realistic",
     "serve",
     "copy",
     "api",

@@ -20,7 +20,15 @@ from finality.core.log import accept_blocks as attested
 from property.test_fold_acceptance import DR, PRIMARY, play
 from unit.core.quorum import test_signing as signed
 
-JUDGES = ("accept_log", "_accept_leader", "_check_proof", "_accept_block", "follow_rows", "_check_head", "apply_control")
+JUDGES = (
+    "accept_log",
+    "_accept_leader",
+    "_check_proof",
+    "_accept_block",
+    "follow_rows",
+    "_check_head",
+    "apply_control",
+)
 REFUSAL = re.compile(r'return "([A-Z_]+)"|else "([A-Z_]+)"')
 
 

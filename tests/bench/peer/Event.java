@@ -1,10 +1,10 @@
 import com.fasterxml.jackson.annotation.JsonIgnoreProperties;
 import com.fasterxml.jackson.annotation.JsonProperty;
+import java.util.Map;
 
-/** What one event says of one job. What no built-in contract needs is skipped; a field that nobody knows is refused. */
+/** What one event says of one job. Fields that the workloads do not use are skipped, and unknown ones rejected. */
 @JsonIgnoreProperties({
-    "answers", "conditions", "holder", "labels", "lease", "max_attempts", "metrics", "name", "parent", "parts",
-    "precision", "root", "slot", "snapshot"})
+    "answers", "conditions", "holder", "lease", "max_attempts", "parts", "precision", "root", "slot", "snapshot"})
 final class Event {
     static final long NO_TIME = Long.MIN_VALUE;
 
@@ -14,10 +14,17 @@ final class Event {
     public long created = NO_TIME;
     public boolean deleted;
     public long end = NO_TIME;
+    public Map<String, String> labels;
+    public String message;
+    public Map<String, String> metrics;
+    public String name;
+    public String parent;
     public Phase phase;
     public String reason = "";
     public long revision = -1;
     @JsonProperty("revision_epoch") public long revisionEpoch;
+    public String series;
     public long start = NO_TIME;
+    public String url;
     public String word = "";
 }

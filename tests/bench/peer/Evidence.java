@@ -1,5 +1,4 @@
 import java.nio.ByteBuffer;
-import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 
 /**
@@ -7,7 +6,7 @@ import java.util.Arrays;
  * phase back. The phase is that of the greatest order key (rank, epoch, tier, place, step), compared left to right.
  */
 final class Evidence {
-    private static final int FIXED = 64;
+    private static final ThreadLocal<ByteBuffer> BUFFER = ThreadLocal.withInitial(() -> ByteBuffer.allocate(65_536));
     private static final int MOST_STARTS = 256;
     private static final Phase[] PHASES = Phase.values();
 
@@ -23,11 +22,15 @@ final class Evidence {
     long end = Event.NO_TIME;
     long[] starts = {};
     private int attempts;
-    Phase told; // of the last delta
+    int told; // a hash of the class, phase and unmet items of the last delta
+    int contract; // its place among those that were applied
+    long deadline; // see Timers
+    long settle;
+    final Description description = new Description();
     boolean isFinal;
 
-    /** Join an event into it. */
-    void merge(final Event event) {
+    /** Joins an event into it, and says whether the event is the newest one. */
+    boolean merge(final Event event) {
         final long made = event.created == Event.NO_TIME ? event.at : event.created;
         if (made != Event.NO_TIME && (created == Event.NO_TIME || made < created)) {
             created = made;
@@ -42,12 +45,12 @@ final class Evidence {
             }
         }
         final Phase claimed = event.phase == null && event.deleted ? Phase.CANCELLED : event.phase;
-        if (claimed != null) {
-            claim(event, claimed);
-        }
+        final boolean isNewest = claimed != null && claim(event, claimed);
+        description.merge(event, isNewest);
+        return isNewest;
     }
 
-    private void claim(final Event event, final Phase claimed) {
+    private boolean claim(final Event event, final Phase claimed) {
         final boolean isNumbered = event.revision >= 0;
         final int newRank = claimed == Phase.UNKNOWN ? -1 : isNumbered ? 1 : 0;
         final long newEpoch = newRank == 1 ? event.revisionEpoch : event.attempt;
@@ -60,7 +63,7 @@ final class Evidence {
         order = order != 0 ? order : Long.compare(newPlace, place);
         order = order != 0 ? order : Integer.compare(newStep, step);
         if (order < 0) {
-            return;
+            return false;
         }
         final long over = !claimed.isEnd() ? Event.NO_TIME : event.end == Event.NO_TIME ? event.at : event.end;
         if (order > 0) {
@@ -78,6 +81,7 @@ final class Evidence {
             reason = event.reason;
             word = event.word;
         }
+        return order > 0;
     }
 
     private boolean isGreater(final Phase claimed, final Event event) {
@@ -95,17 +99,18 @@ final class Evidence {
     }
 
     byte[] toBytes() {
-        final byte[] why = reason.getBytes(StandardCharsets.UTF_8);
-        final byte[] said = word.getBytes(StandardCharsets.UTF_8);
-        final ByteBuffer into = ByteBuffer.allocate(FIXED + 8 * starts.length + why.length + said.length);
+        final ByteBuffer into = BUFFER.get().clear();
         into.put((byte) rank).putLong(epoch).put((byte) tier).putLong(place).put((byte) step);
-        into.put(number(phase)).put(number(told)).put((byte) (isFinal ? 1 : 0));
+        into.put(number(phase)).putInt(told).put((byte) (isFinal ? 1 : 0));
+        into.putInt(contract).putLong(deadline).putLong(settle);
         into.putLong(created).putLong(end).putInt(attempts);
         into.putShort((short) starts.length);
         for (final long start : starts) {
             into.putLong(start);
         }
-        into.putShort((short) why.length).put(why).putShort((short) said.length).put(said);
+        Description.put(into, reason);
+        Description.put(into, word);
+        description.write(into);
         return Arrays.copyOf(into.array(), into.position());
     }
 
@@ -118,8 +123,11 @@ final class Evidence {
         made.place = from.getLong();
         made.step = from.get();
         made.phase = phase(from.get());
-        made.told = phase(from.get());
+        made.told = from.getInt();
         made.isFinal = from.get() == 1;
+        made.contract = from.getInt();
+        made.deadline = from.getLong();
+        made.settle = from.getLong();
         made.created = from.getLong();
         made.end = from.getLong();
         made.attempts = from.getInt();
@@ -127,16 +135,10 @@ final class Evidence {
         for (int number = 0; number < made.starts.length; number++) {
             made.starts[number] = from.getLong();
         }
-        made.reason = text(from);
-        made.word = text(from);
+        made.reason = Description.text(from);
+        made.word = Description.text(from);
+        made.description.read(from);
         return made;
-    }
-
-    private static String text(final ByteBuffer from) {
-        final int length = from.getShort();
-        final String found = new String(from.array(), from.position(), length, StandardCharsets.UTF_8);
-        from.position(from.position() + length);
-        return found;
     }
 
     private static byte number(final Phase phase) {

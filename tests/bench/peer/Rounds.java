@@ -31,7 +31,7 @@ public final class Rounds {
 
     private Rounds() { }
 
-    /** So many events more were folded. */
+    /** So many more events were folded, or timers concluded a job. */
     static void saw(final int events) {
         if (LEFT.addAndGet(-events) == 0) {
             done.countDown();

@@ -1,8 +1,12 @@
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.ObjectReader;
 import com.fasterxml.jackson.databind.ObjectWriter;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.List;
 import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.header.Headers;
 import org.apache.kafka.common.serialization.Deserializer;
@@ -17,14 +21,14 @@ import org.apache.kafka.streams.state.StoreBuilder;
 import org.apache.kafka.streams.state.Stores;
 
 /**
- * The work of our reconciler, as far as Kafka Streams can do it, exactly once: it reads the very same input topic, drops
- * repeats and what comes behind a gap, keeps the evidence of every job, finished ones too, and holds it against the
- * built-in contract. It writes a delta when what is missing changes, an outcome when a job has ended, and an amendment
- * when late evidence changes what was said.
+ * The work of our reconciler, as far as Kafka Streams can do it, exactly once. It reads the same input topic, drops
+ * duplicates and what follows a gap, and keeps the evidence and description of every job, including finished ones. It
+ * selects each job's contract and runs its deadline and settle window. It writes a delta when what is missing changes,
+ * an outcome when a job is final, and an amendment when late evidence changes that outcome.
  *
- * What it cannot do: it has no log whose order and content can be proven, so no chain, no votes, no second opinion, no
- * digest of its state, and an amendment does not name the entry that it amends. What is left out, to its advantage:
- * other contracts and their timers, families, commands, bounds on each field, and marks on contradictions.
+ * It has no log whose order and content can be proven, so it has no hash chain, votes or state digests. To its advantage,
+ * it also leaves out what the workloads do not use: other contract fields, families, limits on each field, marks on
+ * contradictions, and forgetting. It keeps contracts in memory only.
  */
 public final class SameWork implements Processor<byte[], byte[], byte[], byte[]> {
     private final ObjectMapper mapper = new ObjectMapper();
@@ -33,6 +37,8 @@ public final class SameWork implements Processor<byte[], byte[], byte[], byte[]>
     private ProcessorContext<byte[], byte[]> context;
     private KeyValueStore<String, Evidence> jobs;
     private KeyValueStore<String, Mark> marks;
+    private Timers timers;
+    private final List<Contract> contracts = new ArrayList<>(List.of(Contract.BUILT_IN));
 
     static void build(final StreamsBuilder builder, final String input, final String output) {
         builder.addStateStore(store("jobs", (topic, one) -> one.toBytes(), (topic, bytes) -> Evidence.of(bytes)));
@@ -52,6 +58,7 @@ public final class SameWork implements Processor<byte[], byte[], byte[], byte[]>
         this.context = context;
         this.jobs = context.getStateStore("jobs");
         this.marks = context.getStateStore("marks");
+        this.timers = new Timers(jobs);
     }
 
     @Override
@@ -61,6 +68,18 @@ public final class SameWork implements Processor<byte[], byte[], byte[], byte[]>
         if (kind.equals("event") || kind.equals("pack")) {
             final String steps = text(headers, "fn-steps");
             take(record, steps.isEmpty() ? new String[0] : steps.split(" "));
+        } else if (kind.equals("tick")) {
+            timers.tick(tree(record).get("at").asLong(), key -> fire(key, record.timestamp()));
+        } else if (kind.equals("command") && tree(record).has("document")) {
+            contracts.add(Contract.of(tree(record).get("document")));
+        }
+    }
+
+    private JsonNode tree(final Record<byte[], byte[]> record) {
+        try {
+            return mapper.readTree(record.value());
+        } catch (final IOException fault) {
+            throw new UncheckedIOException(fault);
         }
     }
 
@@ -102,34 +121,79 @@ public final class SameWork implements Processor<byte[], byte[], byte[], byte[]>
         try {
             final Event event = reader.readValue(lines, begin, length);
             final Evidence known = jobs.get(event.job);
-            final Evidence job = known == null ? new Evidence() : known;
+            final Evidence job = known == null ? open(event) : known;
             final Entry entry = judge(event, job, known == null);
             jobs.put(event.job, job);
-            if (entry != null) {
-                final byte[] key = event.job.getBytes(StandardCharsets.US_ASCII);
-                context.forward(new Record<>(key, writer.writeValueAsBytes(entry), timestamp));
-            }
+            write(entry, timestamp);
         } catch (final IOException fault) {
             final String refusal = "{\"code\":\"BAD_EVENT\",\"kind\":\"rejected\",\"length\":" + length + "}";
             context.forward(new Record<>(null, refusal.getBytes(StandardCharsets.US_ASCII), timestamp));
         }
     }
 
-    /** Join an event into a job, and say what is new of it; null when nothing is. */
-    private static Entry judge(final Event event, final Evidence job, final boolean isFirst) {
-        final Entry said = job.isFinal ? Entry.outcome("outcome", event.job, job) : null;
-        job.merge(event);
+    private void write(final Entry entry, final long timestamp) {
+        if (entry == null) {
+            return;
+        }
+        try {
+            final byte[] key = entry.job.getBytes(StandardCharsets.US_ASCII);
+            context.forward(new Record<>(key, writer.writeValueAsBytes(entry), timestamp));
+        } catch (final IOException fault) {
+            throw new UncheckedIOException(fault);
+        }
+    }
+
+    private Evidence open(final Event event) {
+        final Evidence job = new Evidence();
+        job.contract = contracts.size() - 1;
+        while (job.contract > 0 && !contracts.get(job.contract).selects(event)) {
+            job.contract--;
+        }
+        job.deadline = -contracts.get(job.contract).deadline;
+        if (job.deadline < 0) {
+            timers.start(event.job);
+        }
+        return job;
+    }
+
+    /** Joins an event into a job, and returns the entry that results, or null. */
+    private Entry judge(final Event event, final Evidence job, final boolean isFirst) {
+        final Contract owed = contracts.get(job.contract);
+        final Entry said = job.isFinal ? Entry.outcome("outcome", event.job, job, owed, timers.now) : null;
+        final boolean isNewest = job.merge(event);
         if (said != null) {
-            return Entry.outcome("amendment", event.job, job).unless(said);
+            return Entry.outcome("amendment", event.job, job, owed, timers.now).unless(said);
         }
-        if (job.phase != null && job.phase.isEnd()) {
-            job.isFinal = true;
-            return Entry.outcome("outcome", event.job, job).at(event.at);
+        final boolean hasEnded = job.phase != null && job.phase.isEnd();
+        if (hasEnded && owed.settle == 0) {
+            return conclude(event.job, job);
         }
-        if (isFirst || job.phase != job.told) {
-            job.told = job.phase;
-            return Entry.delta(event.job, job).at(event.at);
+        if (isNewest) {
+            job.settle = hasEnded ? -owed.settle : 0;
+            if (hasEnded) {
+                timers.start(event.job);
+            }
         }
-        return null;
+        final Entry delta = Entry.delta(event.job, job, owed, timers.now, isFirst);
+        final int before = job.told;
+        job.told = delta.signature();
+        return isFirst || job.told != before ? delta : null;
+    }
+
+    private void fire(final String key, final long timestamp) {
+        final Evidence job = jobs.get(key);
+        if (!job.isFinal && timers.isDue(job.settle != 0 ? job.settle : job.deadline)) {
+            final Entry entry = conclude(key, job);
+            jobs.put(key, job);
+            write(entry, timestamp);
+            Rounds.saw(1);
+        }
+    }
+
+    private Entry conclude(final String key, final Evidence job) {
+        job.isFinal = true;
+        job.deadline = 0;
+        job.settle = 0;
+        return Entry.outcome("outcome", key, job, contracts.get(job.contract), timers.now);
     }
 }

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from finality.accelerator import ACCELERATOR
-from finality.core.log import block_rows
+from finality.core.log import accept_blocks, block_rows
 from finality.core.log.accept_blocks import Block, Leader, VoterRow, accept_log, encode_log_record
 from finality.core.quorum.replica import Replica
 from finality.core.records import BLOCK, COPY, KIND, LEADER, Record
