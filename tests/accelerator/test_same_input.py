@@ -11,11 +11,14 @@ from random import Random
 import pytest
 
 from accelerator.test_same_fold import damaged
+from bench.workloads import write_workload
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.records import TRACE, Record
 from finality.options import RedactOptions
 from finality.sources.event_rules import RuleSettings, with_rules
+from finality.sources.own_events.times import TIMES
 from finality.sources.registry import source_by_name
+from finality.workers.ingest import map_batch
 from finality.workers.ingest.delays import Delays
 from finality.workers.ingest.map_batch import BatchMapper, Session, by_job, by_root
 from support.histories.borg_history import SAMPLE
@@ -68,6 +71,44 @@ def test_own_events(seed):
     assert written("canonical", own_events(rng, 3_000), rng) > 0.03
     assert written("canonical", own_events(rng, 500), rng, RedactOptions(drop_messages=True)) > 0
     assert written("canonical", own_events(rng, 100), rng, RedactOptions(mask_labels=("team",))) == 0
+
+
+def some_time(rng):
+    """JSON of a time as programs write it. Some are no valid time."""
+    if rng.random() < 0.3:
+        return rng.choice(("", "", "", "-", "0")) + str(rng.randrange(10 ** rng.choice((9, 10, 10, 13, 16, 19, 20))))
+    year = rng.choice((1970, 1971, 2000, 2024, 2026, 2100, 2199, 2200, 2300))
+    day = f"{year}-{rng.choice((2, 2, 12, rng.randrange(14))):02}-{rng.choice((1, 28, 29, rng.randrange(33))):02}"
+    clock = f"{rng.randrange(25):02}:{rng.randrange(61):02}:{rng.randrange(61):02}"
+    fraction = rng.choice(("", "." + "".join(rng.choices("0123456789", k=rng.randrange(11)))))
+    return f'"{day}T{clock}{fraction}{rng.choice(("Z", "Z", "Z", "+00:00", "-23:59", "+05:30", "+24:00", ""))}"'
+
+
+def some_number(rng):
+    digits = "".join(rng.choices("00123456789", k=rng.choice((1, 2, 3, 8, 15, 16, 17, 19, 41))))
+    cut = rng.randrange(2 * len(digits))
+    number = rng.choice(("", "", "-")) + (f"{digits[:cut]}.{digits[cut:]}" if cut < len(digits) else digits)
+    return rng.choice((number, number, f'"{number}"'))
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_times_and_numbers_as_programs_write_them(seed, monkeypatch):
+    monkeypatch.setattr(map_batch, "_UNUSUAL", 1)  # The accelerator then tries every record.
+    rng, values = Random(seed), []
+    for value in own_events(rng, 12_000):
+        fields = {name: one for name, one in json.loads(value).items() if name not in TIMES or rng.random() < 0.05}
+        fields = {"job": "a/b/c/d/e"} if rng.random() < 0.5 else fields
+        fields |= rng.choice(({"reason": rng.choice(("A__B", "_A", "A_B"))}, {"revision": ""}, *[{}] * 20))
+        texts = {name: json.dumps(one, ensure_ascii=False) for name, one in fields.items()}
+        texts |= {name: some_time(rng) for name in rng.sample(TIMES, rng.randrange(3))}
+        texts |= rng.choice(({}, {"metrics": f'{{"rows":{some_number(rng)}}}'}))
+        values.append(("{" + ",".join(f'"{name}":{text}' for name, text in texts.items()) + "}").encode())
+    assert written("canonical", values, rng, damage=0.05) > 0.15
+
+
+def test_the_benchmark_events_take_the_fast_path(tmp_path):
+    events = write_workload("realistic", tmp_path, 300).events.read_bytes().splitlines()
+    assert written("canonical", events, Random(0), damage=0) > 0.9
 
 
 @pytest.mark.parametrize("seed", SEEDS)

@@ -75,10 +75,14 @@ fn is_metric(value: &str) -> bool {
     value.len() <= 40 && value.strip_prefix('-').unwrap_or(value).splitn(2, '.').all(digits)
 }
 
-fn read_pairs<'a>(reader: &mut Reader<'a>, most: usize) -> Option<Pairs<'a>> {
+pub fn read_pairs<'a>(
+    reader: &mut Reader<'a>,
+    most: usize,
+    value: impl Fn(&mut Reader<'a>) -> Option<&'a str>,
+) -> Option<Pairs<'a>> {
     let mut pairs = Pairs::new();
     reader.each(OBJECT, |reader| {
-        pairs.push((reader.text().filter(|name| is_plain_name(name))?, reader.expect(":")?.text()?));
+        pairs.push((reader.text().filter(|name| is_plain_name(name))?, value(reader.expect(":")?)?));
         (pairs.len() <= most).then_some(())
     })?;
     pairs.sort_unstable();
@@ -93,18 +97,27 @@ impl<'a> Event<'a> {
     }
 
     pub fn read(value: &'a [u8]) -> Option<Self> {
+        Self::read_with(value, Self::read_field)
+    }
+
+    /// `read` reads one field, as `read_field` does.
+    #[inline(always)]
+    pub fn read_with(
+        value: &'a [u8],
+        mut read: impl FnMut(&mut Self, &str, &mut Reader<'a>) -> Option<u8>,
+    ) -> Option<Self> {
         let mut reader = Reader::new(std::str::from_utf8(value).ok().filter(|text| text.len() <= MAX_BYTES)?);
         let (mut event, mut seen) = (Self::empty(), 0u32);
         reader.each(OBJECT, |reader| {
             let name = reader.text()?;
-            let field = 1 << event.read_field(name, reader.expect(":")?)?;
+            let field = 1 << read(&mut event, name, reader.expect(":")?)?;
             (seen & field == 0).then(|| seen |= field)
         })?;
         (reader.is_at_end() && event.is_usual()).then_some(event)
     }
 
     /// Returns a number for the field, by which a repeated one is recognised.
-    fn read_field(&mut self, name: &str, reader: &mut Reader<'a>) -> Option<u8> {
+    pub fn read_field(&mut self, name: &str, reader: &mut Reader<'a>) -> Option<u8> {
         fn set<T>(field: &mut T, value: Option<T>, number: u8) -> Option<u8> {
             *field = value?;
             Some(number)
@@ -115,10 +128,10 @@ impl<'a> Event<'a> {
             "created" => set(&mut self.created, reader.time(), 2),
             "end" => set(&mut self.end, reader.time(), 3),
             "job" => set(&mut self.job, reader.text(), 4),
-            "labels" => set(&mut self.labels, read_pairs(reader, MAX_LABELS), 5),
+            "labels" => set(&mut self.labels, read_pairs(reader, MAX_LABELS, Reader::text), 5),
             "max_attempts" => set(&mut self.max_attempts, reader.integer(), 6),
             "message" => set(&mut self.message, reader.text(), 7),
-            "metrics" => set(&mut self.metrics, read_pairs(reader, MAX_METRICS), 8),
+            "metrics" => set(&mut self.metrics, read_pairs(reader, MAX_METRICS, Reader::text), 8),
             "name" => set(&mut self.name, reader.text(), 9),
             "parent" => set(&mut self.parent, reader.text(), 10),
             "phase" => set(&mut self.phase, reader.text(), 11),

@@ -1,8 +1,8 @@
 //! Maps source records to events, and groups them by input partition, as `workers/ingest/map_batch.py` does.
 
-use crate::borg;
 use crate::event::{Event, MAX_BYTES};
 use crate::json::{is_plain, NO_TIME};
+use crate::{borg, written};
 use indexmap::IndexMap;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -27,10 +27,10 @@ fn is_spelled_plainly(key: &str) -> bool {
     key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._~:@!$'()*+,;=-".contains(&byte))
 }
 
-/// Whether a time cannot be meant in another unit than nanoseconds.
-fn is_nanoseconds(time: i64, precision: &str) -> bool {
-    let digits = time.checked_ilog10().map_or(0, |log| log + 1);
-    time == NO_TIME || precision == "ns" || digits == 19
+/// Whether no time of an event can be meant in another unit than nanoseconds.
+fn has_nanoseconds(event: &Event) -> bool {
+    let times = [event.at, event.start, event.end, event.created, event.slot];
+    event.precision == "ns" || times.into_iter().all(|time| time == NO_TIME || time >= 10i64.pow(18))
 }
 
 fn is_link(url: &str) -> bool {
@@ -51,15 +51,16 @@ impl Kernel {
         };
         match &self.borg_prefixes {
             Some(prefixes) => borg::map(value, prefixes, take),
-            None => take(&Event::read(value).filter(|event| self.stands_as_it_is(event))?),
+            None => {
+                let exact = Event::read(value).filter(has_nanoseconds);
+                take(&exact.or_else(|| written::read(value)).filter(|event| self.stands_as_it_is(event))?)
+            }
         }
     }
 
     fn stands_as_it_is(&self, event: &Event) -> bool {
-        let times = [event.at, event.start, event.end, event.created, event.slot];
         [event.job, event.parent, event.root].into_iter().all(is_spelled_plainly)
             && ["", "none", "s", "ms", "us", "ns"].contains(&event.precision)
-            && times.into_iter().all(|time| is_nanoseconds(time, event.precision))
             && (event.url.is_empty() || is_link(event.url))
             && (event.message.is_empty() || self.keeps_messages)
     }

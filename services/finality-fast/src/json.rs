@@ -69,6 +69,19 @@ impl<'a> Reader<'a> {
         Some(&self.source[start..self.at - 1])
     }
 
+    pub fn is_at_text(&mut self) -> bool {
+        self.peek() == Some(b'"')
+    }
+
+    /// The digits, signs and points that come next. The caller checks that they are a number.
+    pub fn bare_number(&mut self) -> Option<&'a str> {
+        self.peek()?;
+        let rest = &self.source[self.at..];
+        let length = rest.bytes().position(|byte| !matches!(byte, b'-' | b'.' | b'0'..=b'9'))?;
+        self.at += length;
+        Some(&rest[..length])
+    }
+
     /// A whole number that is not in quotes.
     pub fn integer(&mut self) -> Option<i64> {
         self.peek()?;

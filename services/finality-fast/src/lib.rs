@@ -18,6 +18,7 @@ mod rules;
 mod shake;
 mod shape;
 mod store;
+mod written;
 
 use pyo3::prelude::*;
 
