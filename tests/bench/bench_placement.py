@@ -1,6 +1,7 @@
 """How long the extender takes for 1,000 nodes, how long the solver takes, and the replay of the Borg task sample.
 
-The target for filter and prioritize together is 20 ms at the 99th percentile, in wall time and over HTTP.
+The target for filter and prioritize together is 20 ms at the 99th percentile, in wall time and over HTTP. On a busy
+machine, only the CPU time is meaningful; it includes that of the client.
 """
 
 from __future__ import annotations
@@ -60,16 +61,18 @@ def _busy_desk() -> Desk:
     return desk
 
 
-def _both_verbs(connection: HTTPConnection, number: int) -> float:
+def _both_verbs(connection: HTTPConnection, number: int) -> tuple[float, float]:
     metadata = {"namespace": "t", "name": f"p{number}", "uid": f"u{number}"}
     metadata["annotations"] = _STABLE | {"finality.dev/series": "s"}
     pod = {"metadata": metadata, "spec": {"containers": [{"resources": {"requests": {"cpu": "1", "memory": "1Gi"}}}]}}
     body, began = orjson.dumps({"Pod": pod, "NodeNames": _NODES}), time.perf_counter()
+    spent = time.process_time()
     for verb in ("filter", "prioritize"):
         connection.request("POST", f"/extender/{verb}", body)
         answer = orjson.loads(connection.getresponse().read())
+    took = ((time.perf_counter() - began) * 1_000, (time.process_time() - spent) * 1_000)
     assert max(row["Score"] for row in answer) > 5
-    return (time.perf_counter() - began) * 1_000
+    return took
 
 
 def placement() -> list[Table]:
@@ -79,7 +82,7 @@ def placement() -> list[Table]:
         "/extender/filter": lambda asked: {"NodeNames": asked["NodeNames"]},
         "/extender/prioritize": lambda _: scores,
     }
-    times: tuple[list[float], list[float]] = ([], [])
+    times: tuple[list, list] = ([], [])
     spare_collector()
     with serving(desk) as ours, closing(PlacerServer(Address("127.0.0.1", 0), desk.options, idle)) as bare:
         connections = [HTTPConnection(*server.address) for server in (ours, bare)]
@@ -88,11 +91,13 @@ def placement() -> list[Table]:
             for connection, own in zip(connections, times, strict=True):
                 own.append(_both_verbs(connection, number))
             desk.engine.withdraw(desk.pending.pop(f"u{number}").request.key)
-    (median, p99), (bare_median, _) = ((statistics.median(own), statistics.quantiles(own, n=100)[98]) for own in times)
-    verdict = f"target {_TARGET_MS:g} ms: {'met' if p99 < _TARGET_MS else 'MISSED'}"
+    (wall, cpu), (_, bare_cpu) = ([statistics.quantiles(one, n=100) for one in zip(*own, strict=True)] for own in times)
+    verdict = f"target {_TARGET_MS:g} ms: {'met' if wall[98] < _TARGET_MS else 'MISSED'}"
     rows = [
-        Row("filter and prioritize, median", median, "ms", median / bare_median, "beside a port that decides nothing"),
-        Row("filter and prioritize, p99", p99, "ms", None, verdict),
+        Row("filter and prioritize, median", wall[49], "ms"),
+        Row("filter and prioritize, p99", wall[98], "ms", None, verdict),
+        Row("their CPU time, median", cpu[49], "ms", cpu[49] / bare_cpu[49], "beside a port that decides nothing"),
+        Row("their CPU time, p99", cpu[98], "ms"),
         Row("solver: 20 policies, 100 contracts and 8 classes", _solver_ms(desk), "ms", None, "not while placing"),
     ]
     return [Table("Placement on 1,000 nodes", rows)]
