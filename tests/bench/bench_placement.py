@@ -91,13 +91,16 @@ def placement() -> list[Table]:
             for connection, own in zip(connections, times, strict=True):
                 own.append(_both_verbs(connection, number))
             desk.engine.withdraw(desk.pending.pop(f"u{number}").request.key)
-    (wall, cpu), (_, bare_cpu) = ([statistics.quantiles(one, n=100) for one in zip(*own, strict=True)] for own in times)
+    (wall, cpu), (bare_wall, bare_cpu) = (
+        [statistics.quantiles(one, n=100) for one in zip(*own, strict=True)] for own in times
+    )
     verdict = f"target {_TARGET_MS:g} ms: {'met' if wall[98] < _TARGET_MS else 'MISSED'}"
     rows = [
         Row("filter and prioritize, median", wall[49], "ms"),
         Row("filter and prioritize, p99", wall[98], "ms", None, verdict),
-        Row("their CPU time, median", cpu[49], "ms", cpu[49] / bare_cpu[49], "beside a port that decides nothing"),
-        Row("their CPU time, p99", cpu[98], "ms"),
+        Row("a port that decides nothing, p99", bare_wall[98], "ms", None, "shows how busy the machine is"),
+        Row("CPU time, median", cpu[49], "ms", cpu[49] / bare_cpu[49], "beside a port that decides nothing"),
+        Row("CPU time, p99", cpu[98], "ms"),
         Row("solver: 20 policies, 100 contracts and 8 classes", _solver_ms(desk), "ms", None, "not while placing"),
     ]
     return [Table("Placement on 1,000 nodes", rows)]
