@@ -19,7 +19,7 @@ $(STAMP): deploy/locks/dev.txt pyproject.toml
 	@touch $(STAMP)
 
 # The accelerator is optional. Without cargo, or if its build fails, everything runs in Python.
-$(FAST): $(wildcard services/finality-fast/src/*.rs services/finality-fast/Cargo.*) | $(STAMP)
+$(FAST): $(wildcard services/finality-fast/src/*.rs services/finality-fast/Cargo.toml) | $(STAMP)
 	@$(BIN)/python -c 'import importlib.util as u, sys; sys.exit(not u.find_spec("finality_fast"))' && $(BIN)/pip uninstall --quiet --yes finality-fast || true
 	@if command -v cargo >/dev/null; then \
 		echo "building the accelerator (about a minute the first time)"; \

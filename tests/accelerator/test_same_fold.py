@@ -8,6 +8,7 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
+from accelerator.plain_jobs import plain_history, python_alone
 from finality.accelerator import ACCELERATOR
 from finality.core.hashing import item_sum
 from finality.core.jobs.fast.state import FastState
@@ -17,7 +18,6 @@ from finality.core.quorum.replica import Replica
 from finality.core.quorum.state_topic import MARKER, Contents
 from finality.core.records import EVENT, KIND
 from support.histories.drawn import HOME, History
-from support.histories.plain_jobs import plain_history, python_alone
 
 ROUNDS = range(int(os.environ.get("FINALITY_EFFORT", "0")) or 1)
 SPLINTERS = (

@@ -10,6 +10,7 @@ from random import Random
 
 import pytest
 
+from accelerator.plain_jobs import event, python_alone
 from accelerator.test_same_fold import damaged
 from bench.workloads import write_workload
 from finality.core.interfaces import RawRecord, SourcePartition
@@ -22,7 +23,6 @@ from finality.workers.ingest import map_batch
 from finality.workers.ingest.delays import Delays
 from finality.workers.ingest.map_batch import BatchMapper, Session, by_job, by_root
 from support.histories.borg_history import SAMPLE
-from support.histories.plain_jobs import event, python_alone
 
 NOW = 1_790_000_000 * 10**9
 PLACE = SourcePartition("raw", "id", 0)

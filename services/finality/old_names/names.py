@@ -22,6 +22,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
     },
     "finality.kafka.plain_topics": {name: f"finality.core.records:{name}" for name in ("COPY", "KIND", "SEED")},
     "finality.site.takeover.order": {name: f"finality.core.records:{name}" for name in ("COMMAND", "KIND")},
+    "finality.core.jobs.state": {"NO_TIME": "finality.core.jobs.job:NO_TIME"},
     "finality.cli.setup": {
         "SOURCES": "finality.sources.registry:SOURCES",
     },

@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import tarfile
 import time
+from functools import partial
 from urllib.request import Request, urlopen
 
 import pytest
@@ -35,14 +36,49 @@ def opa():
     return home / "opa"
 
 
+def run_in(folder, *words):
+    return subprocess.run(words, cwd=folder, capture_output=True, text=True, timeout=60, check=False)
+
+
+def settings_of(site, algorithm, public):
+    polling = {"long_polling_timeout_seconds": 60, "min_delay_seconds": 600, "max_delay_seconds": 600}
+    return {
+        "labels": {"app": "billing"},
+        "services": {"finality": {"url": f"{site.url}/api/v1/opa", "credentials": {"bearer": {"token": site.token}}}},
+        "keys": {"finality": {"algorithm": algorithm, "key": public}},
+        "bundles": {"finality": {"resource": "bundles/default", "polling": polling, "signing": {"keyid": "finality"}}},
+        "status": {"service": "finality", "partition_name": "default"},
+    }
+
+
+def check_tampering(opa, site, tmp_path, algorithm):
+    with urlopen(
+        Request(f"{site.url}/api/v1/opa/bundles/default", headers={"Authorization": f"Bearer {site.token}"})
+    ) as answer:
+        body = io.BytesIO(answer.read())
+    with tarfile.open(fileobj=body) as archive:
+        archive.extractall(tmp_path / "bundle", filter="data")
+    check = (opa, "build", "--bundle", "bundle", "--verification-key", "public.pem", "--signing-alg", algorithm)
+    signed = tmp_path / "bundle" / "data.json"
+
+    def verified():
+        with tarfile.open(tmp_path / "packed.tar.gz", "w:gz") as archive:
+            for file in (tmp_path / "bundle").iterdir():
+                archive.add(file, file.name)
+        return run_in(tmp_path, *check[:3], "packed.tar.gz", *check[4:], "--signing-key", "key.pem")
+
+    assert verified().returncode == 0
+    signed.write_text(signed.read_text().replace('"1h"', '"9h"'))
+    assert "digest mismatch" in "".join((done := verified()).stdout + done.stderr)
+
+
 @pytest.mark.parametrize(
     ("algorithm", "key_options"), [("ES256", ("EC", "-pkeyopt", "ec_paramgen_curve:P-256")), ("RS256", ("RSA",))]
 )
 def test_opa_activates_the_bundle_acknowledges_it_and_rejects_a_tampered_one(
     opa, serve, stack1, tmp_path, algorithm, key_options
 ):
-    def tool(*words):
-        return subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, timeout=60, check=False)
+    tool = partial(run_in, tmp_path)
 
     def command(*words):
         done = finality("--config", config, *words, folder=tmp_path)
@@ -59,10 +95,7 @@ def test_opa_activates_the_bundle_acknowledges_it_and_rejects_a_tampered_one(
         command(*words, "c.yaml")
 
     tool("openssl", "genpkey", "-algorithm", *key_options, "-out", "key.pem")
-    public = (
-        tool("openssl", "pkey", "-in", "key.pem", "-pubout", "-out", "public.pem")
-        and (tmp_path / "public.pem").read_text()
-    )
+    tool("openssl", "pkey", "-in", "key.pem", "-pubout", "-out", "public.pem")
     config = write_config(tmp_path, stack1, more='[api]\nbundle_key_file = "key.pem"\n')
     site = serve(config)
     site.logs("alerts_begin")
@@ -71,15 +104,7 @@ def test_opa_activates_the_bundle_acknowledges_it_and_rejects_a_tampered_one(
         "api", "token", "add", "--name", "worker", "--role", "reader", "--tenant", "default"
     ).out.strip()
     until(lambda: request(f"{site.url}/api/v1/jobs")[0] == 401, "the token")
-    polling = {"long_polling_timeout_seconds": 60, "min_delay_seconds": 600, "max_delay_seconds": 600}
-    settings = {
-        "labels": {"app": "billing"},
-        "services": {"finality": {"url": f"{site.url}/api/v1/opa", "credentials": {"bearer": {"token": site.token}}}},
-        "keys": {"finality": {"algorithm": algorithm, "key": public}},
-        "bundles": {"finality": {"resource": "bundles/default", "polling": polling, "signing": {"keyid": "finality"}}},
-        "status": {"service": "finality", "partition_name": "default"},
-    }
-    (tmp_path / "opa.json").write_text(json.dumps(settings))
+    (tmp_path / "opa.json").write_text(json.dumps(settings_of(site, algorithm, (tmp_path / "public.pem").read_text())))
     address, log = f"unix://{tmp_path.name[-8:]}.sock", tmp_path / "opa.log"
     words = [opa, "run", "--server", "--skip-version-check", "--addr", address, "-c", "opa.json", "-l", "debug"]
 
@@ -109,21 +134,4 @@ def test_opa_activates_the_bundle_acknowledges_it_and_rejects_a_tampered_one(
         in command("rollouts", "status").out
     )
 
-    with urlopen(
-        Request(f"{site.url}/api/v1/opa/bundles/default", headers={"Authorization": f"Bearer {site.token}"})
-    ) as answer:
-        body = io.BytesIO(answer.read())
-    with tarfile.open(fileobj=body) as archive:
-        archive.extractall(tmp_path / "bundle", filter="data")
-    check = (opa, "build", "--bundle", "bundle", "--verification-key", "public.pem", "--signing-alg", algorithm)
-    signed = tmp_path / "bundle" / "data.json"
-
-    def verified():
-        with tarfile.open(tmp_path / "packed.tar.gz", "w:gz") as archive:
-            for file in (tmp_path / "bundle").iterdir():
-                archive.add(file, file.name)
-        return tool(*check[:3], "packed.tar.gz", *check[4:], "--signing-key", "key.pem")
-
-    assert verified().returncode == 0
-    signed.write_text(signed.read_text().replace('"1h"', '"9h"'))
-    assert "digest mismatch" in "".join((done := verified()).stdout + done.stderr)
+    check_tampering(opa, site, tmp_path, algorithm)

@@ -20,6 +20,7 @@ import typer
 from rich.cells import cell_len
 
 from finality import __version__
+from finality.accelerator import ACCELERATOR
 from finality.cli.main import COMMANDS, command_line
 from support.command import finality
 from support.records.mapped_files import DATA
@@ -92,7 +93,8 @@ def test_every_option_says_what_it_is(words: tuple[str, ...]) -> None:
 
 
 def test_the_version_is_the_package_s(tmp_path: Path) -> None:
-    assert finality("--version", folder=tmp_path) == (0, f"finality {__version__}\n", "")
+    expected = (0, f"finality {__version__}\n", f"accelerator: {ACCELERATOR.status}\n")
+    assert finality("--version", folder=tmp_path) == expected
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])

@@ -17,7 +17,7 @@ from support.tree import ROOT, text_of
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.M | re.S)
 INLINE = re.compile(r"`(finality [^`]+)`")
 PLACEHOLDER = re.compile(r"\b(N|P|INDEX)\b")  # stands for a number
-ACTS_AT_ONCE = "--install-completion"  # so it is looked up only
+ACT_AT_ONCE = (["--install-completion"], ["--version"])  # so they are looked up only
 
 
 @cache
@@ -43,8 +43,8 @@ def test_the_command_exists(document: str, line: str, tmp_path: Path, monkeypatc
     monkeypatch.chdir(tmp_path)
     words = shlex.split(PLACEHOLDER.sub("1", re.split(r" [&|>]", line)[0]), comments=True)[1:]
     command = command_tree()
-    if words == [ACTS_AT_ONCE]:
-        assert ACTS_AT_ONCE in {name for option in command.params for name in option.opts}
+    if words in ACT_AT_ONCE:
+        assert words[0] in {name for option in command.params for name in option.opts}
         return
     context = command.make_context("finality", words)
     while rest := [*context._protected_args, *context.args]:

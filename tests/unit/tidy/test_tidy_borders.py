@@ -42,6 +42,9 @@ CORE_SYS = {"intern"}  # the only name of `sys` that is no state of the process
 
 # Who may use threads or processes, and why.
 THREADS = {
+    "services/finality/rollouts/controller.py": "replaying runs takes time, and the validator's loop must not wait",
+    "services/finality/api/rollouts/signed_bundles.py": "a lock: a bundle is signed once for all who ask",
+    "services/finality/api/rollouts/opa_routes.py": "a long poll waits without holding a thread",
     "services/finality/kafka/client/topic_ids.py": "the admin client answers with futures",
     "services/finality/kafka/retention/margin.py": "its questions block, and the reconciler's loop must not",
     "services/finality/kafka/client/transaction.py": "commits of the transaction sink block, with the GIL released",

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from typing import Any
 
 from finality.core.event import Event
@@ -37,8 +36,10 @@ class SharedJobs(dict[str, Job]):
         return dict.__contains__(self, key) or key in self._store
 
     def __len__(self) -> int:
-        with suppress(RuntimeError):  # The thread for metrics may ask while the store calls back into Python.
+        try:
             self._count = len(self._store)
+        except RuntimeError:  # The thread for metrics may ask while the store calls back into Python.
+            return dict.__len__(self) + self._count
         return dict.__len__(self) + self._count
 
     def __iter__(self) -> Iterator[str]:
