@@ -6,7 +6,8 @@ import pytest
 from litestar.testing import TestClient
 
 from finality.api.access.gate import COOKIE
-from finality.core.event import MAX_MESSAGE
+from finality.api.intake.script_runs import ScriptReport, record_of
+from finality.core.event import MAX_MESSAGE, decode_event
 from support.api.intake_case import IntakeCase
 from support.records.folded import folded
 
@@ -102,3 +103,9 @@ def test_no_page_and_no_cookie_can_send_a_ping(case):
         assert {client.get("backup", headers=page, auth=("", token)).status_code for page in pages} == {403}
         assert client.get("backup", auth=("", token)).status_code == 200
     assert [event.job.split("/")[0] for event in case.events] == ["default", "acme"]
+
+
+def test_an_end_that_arrives_first_says_when_the_run_was_created():
+    """Otherwise the late start would amend the outcome."""
+    event = decode_event(record_of("acme", ScriptReport("backup", "a" * 32, "SUCCEEDED", start=5, end=9))[1])
+    assert (event.created, event.at) == ("5", "9")

@@ -42,6 +42,7 @@ def record_of(tenant: str, report: ScriptReport) -> Sent:
         event = Event(
             at=end or start,
             attempt=1,
+            created=start,  # The end may arrive before the start.
             end=end,
             job=job_key(tenant, "script", "default", "run", f"{check_name(report.name)}@{report.id}"),
             labels={"host": report.host} if report.host else {},
