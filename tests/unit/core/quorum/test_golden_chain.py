@@ -12,6 +12,7 @@ from collections.abc import Iterator
 import msgspec
 import pytest
 
+from accelerator.plain_jobs import plain_history
 from finality.core.hashing import encode
 from finality.core.jobs.fold import Fold
 from finality.core.jobs.state import State
@@ -36,6 +37,7 @@ GOLDEN = ROOT / "tests" / "golden" / "borg_chain.txt"
 VARIED = {"log_time": "ticks", "digest_every": 500, "memory": str(3600 * 10**9), "hold_for": str(15 * 10**9)}
 CONTRACTS = {"borg-contract": CONTRACT, "borg-default": None}
 VERSION_2 = ("varied-2", "borg-packs-2")
+VERSION_3 = ("varied-3", "borg-packs-3", "described-3")
 
 
 def fold(first: bytes, records: list[Record]) -> Told:
@@ -67,6 +69,17 @@ def of_version_2(name: str) -> Told:
     if name == "varied-2":
         return fold(first, head(first) + varied_records(7, 6_000))
     return fold(first, head(first, CONTRACT) + pack_records(sample_events(limit=40_000)))
+
+
+def of_version_3(name: str) -> Told:
+    """The same two in ticks mode, and jobs with descriptions, timers, limits, reruns and rollouts."""
+    if name == "described-3":
+        history = plain_history(3, 4_000)
+        return fold(history.genesis, list(history.all))
+    first = encode(msgspec.json.decode(genesis(**VARIED)) | {"fold_version": 3})
+    if name == "varied-3":
+        return fold(first, head(first) + varied_records(7, 6_000))
+    return fold(first, head(first, CONTRACT) + pack_records(sample_events(limit=20_000)))
 
 
 def lines(name: str, told: Told) -> Iterator[str]:
@@ -126,6 +139,11 @@ def test_fold_version_2_gives_the_chains_that_were_written_down(name: str) -> No
     assert list(lines(name, of_version_2(name))) == expected(name)
 
 
+@pytest.mark.parametrize("name", VERSION_3)
+def test_fold_version_3_gives_the_chains_that_were_written_down(name: str) -> None:
+    assert list(lines(name, of_version_3(name))) == expected(name)
+
+
 def test_records_handed_out_twice_give_the_entries_of_one() -> None:
     first = genesis(digest_every=10**9)
     records = event_records(sample_events(revisions=False, limit=20_000))
@@ -146,6 +164,8 @@ def write() -> None:
         made += lines(name, fold(first, head(first, contract) + event_records(sample_events(revisions=False))))
     for name in VERSION_2:
         made += lines(name, of_version_2(name))
+    for name in VERSION_3:
+        made += lines(name, of_version_3(name))
     GOLDEN.write_text("\n".join(sorted(made)) + "\n")
 
 
