@@ -120,7 +120,7 @@ class Problems:
             self._tell_failure(tenant, row)
         elif said.outcome == "SATISFIED":
             self._alerting.met(tenant, said.contract[0], said.ended or 0)
-            if (tenant, said.group) in self._failing:
+            if said.group and (tenant, said.group) in self._failing:  # Alerts by contract have no series either.
                 latest = self._finished(JobQuery(tenant=tenant, series=said.group, order="time"), 1)
                 if latest and latest[0].said.outcome == "SATISFIED":
                     self._alerting.recovered(tenant, said.group)

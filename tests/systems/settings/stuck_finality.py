@@ -40,5 +40,5 @@ def trap(kind, method, name):
 if __name__ == "__main__":
     sys.path.pop(0)
     trap(Replica, "feed", "reconciler")
-    trap(BatchMapper, "_take", "ingest")
+    trap(BatchMapper, "_map_run", "ingest")
     run()

@@ -93,6 +93,19 @@ def test_each_series_without_a_contract_has_its_own_alert_until_it_recovers(site
     assert here.sent() == [], "nor does an earlier failure count"
 
 
+def test_a_success_without_a_series_resolves_no_alert_of_another_contract(site, tmp_path):
+    """Both outcomes are read in one step, as they are under load or after a restart."""
+    here = site()
+    runs = (("VIOLATED", NIGHTLY), ("SATISFIED", ["hourly", "v1"]))
+    entries = [
+        run_entry(f"run-{at}", at / 100 - 0.1, outcome, series="", contract=name)
+        for at, (outcome, name) in enumerate(runs)
+    ]
+    index_runs(tmp_path / "index", [{**entry, "name": "", "time": str(T0)} for entry in entries], 1)
+    here._problems.step()
+    assert [kind for kind, _ in here.sent()] == ["opened"]
+
+
 @pytest.mark.parametrize(("alerts", "count"), [({}, 1), ({"groupBy": "series"}, 2)])
 def test_a_contract_keeps_its_grouping_unless_it_asks_for_series(site, alerts, count):
     here = site(**alerts)
