@@ -14,10 +14,9 @@ import redis
 from confluent_kafka.admin import ConfigResource
 
 from finality.core.quorum.state_topic import MARKER
-from finality.core.records import Record
 from finality.kafka import load_state as recovery
 from finality.kafka.client.connection import KafkaSettings, open_admin
-from finality.kafka.client.read_to_end import read_to_end
+from finality.kafka.client.read_to_end import messages_to_end, read_to_end
 from finality.lab.stack import Stack
 from support.cases.fault_case import Case
 from support.cases.running import Running
@@ -198,15 +197,15 @@ def test_a_state_that_is_compacted_while_it_is_read_is_read_on(
         records = read_to_end(here.kafka, site.names.topic("state"), 0, isolation="read_committed", upto=upto)
         return sum(record.key != MARKER for record in records)
 
-    def late(settings: KafkaSettings, topic: str, *place: Any, upto: int) -> Iterable[Record]:
+    def late(settings: KafkaSettings, topic: str, *place: Any, upto: int) -> Iterable[Any]:
         if topic == site.names.topic("state"):
             if not ends:
                 there = items(upto)
                 until(lambda: items(upto) < there, lambda: f"the cleaner; {service}", load.step)
             ends.append(upto)
-        return read_to_end(settings, topic, *place, upto=upto)
+        return messages_to_end(settings, topic, *place, upto=upto)
 
-    monkeypatch.setattr(recovery, "read_to_end", late)
+    monkeypatch.setattr(recovery, "messages_to_end", late)
     try:
         found = recovery.recover(here.kafka, site.names, site.genesis_value, site.home, [0])[0]
     finally:

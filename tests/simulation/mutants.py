@@ -228,7 +228,7 @@ def hunt(mutant: Mutant, seeds: int = MOST_SEEDS, processes: int = 0) -> Caught:
         ]
         if mutant.needs_corpus:  # a copy, since what breaks is added to it
             words += ["--corpus", shutil.copy(CORPUS, folder)]
-        environment = {**os.environ, "PYTHONPATH": folder}
+        environment = {**os.environ, "PYTHONPATH": folder, "FINALITY_FAST": "off"}  # The bugs are in Python.
         done = subprocess.run(
             [*words, "--processes", str(processes)], env=environment, capture_output=True, check=False
         )

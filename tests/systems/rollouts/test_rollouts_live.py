@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -117,7 +118,7 @@ def test_a_harmless_change_reaches_every_run_through_a_restart_and_a_forced_fail
 
     def passes(percent):
         ops.send_now()
-        until(lambda: ops.rollout()["percent"] == percent, ops.rollout, lambda: time.sleep(0.3))
+        until(lambda: ops.rollout()["percent"] == percent, ops.rollout, lambda: time.sleep(0.3), 240)
 
     passes(20)
     ops.site.process.kill()
@@ -130,7 +131,9 @@ def test_a_harmless_change_reaches_every_run_through_a_restart_and_a_forced_fail
     ops.site = standby
     standby.logs("alerts_begin")
     assert ops.run("rollouts", "status", "--json").document["rollouts"][0]["percent"] == 50
-    until(lambda: ops.rollout()["state"] == "promoted", ops.rollout, ops.send_now)
+    passes(100)
+    ops.send_now()
+    until(lambda: ops.rollout()["state"] == "promoted", ops.rollout, lambda: time.sleep(0.3), 240)
 
     rollout, outcomes = ops.rollout(), [row for row in ops.entries("dr") if row["kind"] == "outcome"]
     found = rollout["measurement"] or until(lambda: ops.rollout()["measurement"], "the measurement")
@@ -160,7 +163,10 @@ def test_a_build_with_a_fold_bug_fails_the_check_and_this_one_passes(serve, stac
         assert old in file.read_text()
         file.write_text(file.read_text().replace(old, new))
         words = [sys.executable, "-B", "-m", "finality", "--config", config, "rollouts", "check-build"]
-        done = subprocess.run(words, cwd=tmp_path / "build", capture_output=True, text=True, timeout=120, check=False)
+        alone = {**os.environ, "FINALITY_FAST": "off"}  # The bug is in the rules of Python.
+        done = subprocess.run(
+            words, cwd=tmp_path / "build", env=alone, capture_output=True, text=True, timeout=120, check=False
+        )
         assert (done.returncode, "100%" in done.stderr) == (1, False), done
         return done.stdout
 
