@@ -139,11 +139,10 @@ def test_an_upgrade_from_the_released_chart_keeps_the_site_and_its_data(node):
     shell(node, f"{inside} replay --source canonical - <<<'{event.replace('before', 'after')}'")
     until(lambda: shell(node, f"{inside} jobs list --json").count("/run/") >= 2, "both jobs")
     checked = "helm upgrade finality deploy/helm -n old --reuse-values --set checkBuild.enabled=true"
-    shell(node, checked)
-    assert "Succeeded" in shell(node, "helm test finality -n old")
     assert "check-build" in shell(node, f"! {checked} --set image.repository=busybox --set-string image.tag=1 2>&1")
     assert "busybox" not in shell(node, "kubectl -n old get statefulsets,deployments -o yaml")
-    shell(node, "kubectl -n old delete job finality-check-build --cascade=foreground")
+    shell(node, checked)
+    assert "Succeeded" in shell(node, "helm test finality -n old")
     shell(node, "helm uninstall finality -n old --wait")
     only_left(node, "old", {"pod/finality-test"})
 
