@@ -19,7 +19,8 @@ from finality.runtime.telemetry.pulse import Pulse
 from support.waiting import until
 
 PROGRAM = """
-import ctypes, os, sys, time
+import ctypes, os, signal, sys, time
+signal.signal(signal.SIGHUP, signal.SIG_DFL)  # The tests may run under nohup.
 from math import inf
 from finality.core.errors import FinalityError
 from finality.host.host import Host
