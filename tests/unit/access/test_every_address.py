@@ -52,6 +52,10 @@ class Door(NamedTuple):
         bodies = {"/api/v1/contracts": {"text": str(CONTRACT)}, "/api/v1/events/{source}": {"job": self.job}}
         bodies["/api/v1/silences"] = {"tenant": "acme", "contract": "c", "reason": "r", "minutes": 1}
         bodies["/api/v1/approvals/{ident}"] = {"decision": "approved"}
+        bodies["/api/v1/claims"] = {"id": "one", "tenant": "acme", "cpu": 1}
+        constraints = {"max_end_to_end_delay_ms": 42}
+        bodies["/v1/policy/elastic"] = {"policy_id": "one", "scope": ["namespace:acme"], "constraints": constraints}
+        place = place.replace("{claim_id}", "one").replace("{policy_id}", "one")
         sent = {"authorization": f"Bearer {text}"} if text else {}
         body = None if method == "get" else bodies.get(path, {})
         return self.client.request(method, place, json=body, headers=sent | headers)

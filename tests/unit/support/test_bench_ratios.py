@@ -103,7 +103,7 @@ def test_a_run_writes_its_ratios(
 
 @pytest.mark.parametrize(
     ("words", "said"),
-    [(["lines"], "lines: use line, serve, copy"), (["--json", "nowhere/ratios.json"], "there is no such folder")],
+    [(["lines"], "lines: use line, realistic, serve"), (["--json", "nowhere/ratios.json"], "there is no such folder")],
 )
 def test_a_slip_is_told_before_minutes_are_spent(
     words: list[str], said: str, capsys: pytest.CaptureFixture[str]
