@@ -50,11 +50,17 @@ class Release:
     """What a user has after the manual's steps. printed: the output of each step."""
 
     def __init__(self, cluster, forwards):
-        self.cluster, self.process, self._forwards = cluster, "the chart's release", forwards
+        self.cluster, self._forwards = cluster, forwards
         *commands, self._forward = manual_steps()
         self.printed = [shell(cluster, command) for command in commands]
         self.token = self.printed[-1].strip()
         forwards.start("forward", shlex.split(self._forward), lambda: "Forwarding" in forwards.log("forward"))
+
+    @property
+    def process(self):
+        """What a failed wait reports: the Pods, and the end of the release's logs."""
+        logs = "kubectl logs -l app.kubernetes.io/instance=finality --prefix --tail 12 --max-log-requests 20"
+        return shell(self.cluster, f"kubectl get pods,jobs -A; {logs} | cut -c 1-400")
 
     def get(self, path):
         """The JSON response, or None. The port forward is started again if its Pod or the API server was replaced."""

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
+from finality.kafka.setup.rights import services
 from support.command import faults_of, finality
 from support.tree import ROOT
 
@@ -33,3 +35,8 @@ def test_the_plan_in_the_chart_is_that_of_set_up(tmp_path: Path) -> None:
     done = finality("--config", str(ROOT / "deploy/compose/host.toml"), "setup", "plan", "--json", folder=tmp_path)
     same = json.loads((ROOT / "deploy/helm/files/plan.json").read_text()) == done.document
     assert same, f"set-up plans otherwise now: {AGAIN}"
+
+
+def test_the_secured_compose_setup_has_a_login_for_each_service() -> None:
+    (listed,) = re.findall(r"^users finality-\{(.*)\}", (ROOT / "deploy/compose/secured/make").read_text(), re.M)
+    assert sorted(listed.split(",")) == sorted(services())
