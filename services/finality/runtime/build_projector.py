@@ -30,6 +30,7 @@ from finality.workers.read_model_writer import ReadModelWriter
 __all__ = ["origin_of", "plain_projector_of", "projector_of", "read_model_writer_of"]
 
 _AHEAD = 100  # batches that a plain topic's sink takes while a transaction is under way
+_REST_S = 30.0  # A sink that writes nothing for this long closes its producer.
 
 
 def projector_of(site: OpenSite, slot: str, probe: StepHook | None = None) -> Loop:
@@ -66,6 +67,7 @@ def plain_projector_of(site: OpenSite, slot: str, probe: StepHook | None = None)
             lambda: plain_tail(kafka, name, partition, names),
             max_bytes=write_limit(topic),
             ahead=_AHEAD,
+            rest_s=_REST_S,
         )
         tell_troubles("topic_not_written", f"{name}/{partition}", sink, topic=name, partition=partition)
         return sink

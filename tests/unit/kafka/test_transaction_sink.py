@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import queue
+import time
 from collections.abc import Sequence
 
 import pytest
@@ -24,7 +25,7 @@ class Broker:
         self.words: queue.Queue[str] = queue.Queue()
         self.held: list[int] = []
         self.transactions: list[list[int]] = []
-        self.commits = 0
+        self.commits = self.dropped = 0
 
     def tail(self) -> int:
         return self.held[-1] if self.held else 0
@@ -55,7 +56,8 @@ class Producer:
         if word != "ok":
             raise KafkaException(KafkaError(KafkaError._TIMED_OUT))
 
-    def purge(self) -> None: ...
+    def purge(self) -> None:
+        self._broker.dropped += 1
 
 
 @pytest.fixture
@@ -65,9 +67,9 @@ def broker(monkeypatch: pytest.MonkeyPatch) -> Broker:
     return made
 
 
-def sink_of(broker: Broker, ahead: int) -> KafkaTransactionSink:
+def sink_of(broker: Broker, ahead: int, rest_s: float = 600) -> KafkaTransactionSink:
     settings = KafkaSettings.of({"bootstrap.servers": "127.0.0.1:1"})
-    return KafkaTransactionSink(settings, "t", 0, "id", broker.tail, deadline_s=600, ahead=ahead)
+    return KafkaTransactionSink(settings, "t", 0, "id", broker.tail, deadline_s=600, ahead=ahead, rest_s=rest_s)
 
 
 def outs(*places: int) -> list[Out]:
@@ -133,3 +135,32 @@ def test_after_a_doubt_nothing_is_missing_or_there_twice(broker: Broker, word: s
     assert link.opened == 2
     assert broker.held == [1, 2, 3]
     link.close()
+
+
+@pytest.mark.parametrize("by_another", [[], [2]])
+def test_an_idle_sink_drops_its_producer_and_later_continues_at_the_tail(broker: Broker, by_another) -> None:
+    """Another projector may have written while this one had no producer."""
+    sink = sink_of(broker, ahead=4, rest_s=0.2)
+    link = Transfer("t", sink, batch=1)
+
+    def pump() -> None:
+        link.poll()
+        while link.ready:
+            link.send()
+
+    link.put(*outs(1))
+    until(lambda: broker.commits == 1, "the first commit", pump)
+    time.sleep(0.3)
+    pump()
+    assert broker.dropped == 0, "a transaction is under way"
+    for _ in range(3):
+        broker.words.put("ok")
+    until(lambda: broker.dropped == 1, "the producer to be dropped", pump)
+    broker.held += by_another
+    for out in outs(2, 3):
+        link.put(out)
+    until(lambda: link.tail == 3, lambda: f"the end, not {link.tail}", pump)
+    assert broker.held == [1, 2, 3]
+    assert (link.opened, sink.failures, sink.trouble) == (2, 0, "")
+    link.close()
+    assert not sink.ready

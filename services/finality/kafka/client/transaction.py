@@ -24,6 +24,7 @@ import queue
 import threading
 from collections.abc import Callable, Iterable
 from itertools import chain
+from math import inf
 from operator import length_hint
 from time import monotonic, sleep
 from typing import NamedTuple
@@ -73,7 +74,9 @@ class KafkaTransactionSink:
     """A `Sink`, one transaction at a time. deadline_s: of one. ahead: batches that it takes before the first of them is
     committed. failures: attempts that ended in doubt, for metrics.
 
-    read_tail: the greatest place that the target holds, read by committed records only.
+    read_tail: the greatest place that the target holds, read by committed records only. rest_s: after this long without
+    a batch, the sink drops its producer, whose threads and connections use CPU time even when idle. The next batch is
+    then not written. It makes the sink begin again at the tail, and the caller submits it again, as after any doubt.
     """
 
     def __init__(
@@ -87,6 +90,7 @@ class KafkaTransactionSink:
         deadline_s: float = 10.0,
         max_bytes: int = 1_048_588,
         ahead: int = 1,
+        rest_s: float = inf,
     ) -> None:
         self._settings = settings
         self._topic = topic
@@ -96,6 +100,9 @@ class KafkaTransactionSink:
         self._deadline_s = deadline_s
         self._max_bytes = max_bytes
         self._ahead = ahead
+        self._rest_s = rest_s
+        self._is_resting = False
+        self._heard_at = 0.0
         self._reports: queue.Queue[_Said] = queue.Queue()
         self._attempt: _Attempt | None = None
         self._open = False
@@ -103,16 +110,13 @@ class KafkaTransactionSink:
         self._due = 0.0
         self.failures = 0
         self.last_error = ""
-        self._begin()
+        self._begin(0.0)
 
     def poll(self) -> list[SinkReport]:
         """What happened since the last call; begins again after a doubt or a deadline. Raises named faults."""
         found: list[SinkReport] = []
-        while True:
-            try:
-                attempt, report, batches = self._reports.get_nowait()
-            except queue.Empty:
-                break
+        while not self._reports.empty():
+            attempt, report, batches = self._reports.get()
             if attempt is not self._attempt:
                 continue
             if isinstance(report, FinalityError):
@@ -120,15 +124,23 @@ class KafkaTransactionSink:
                 break
             self._open = True
             self._under_way -= batches
-            self._due = monotonic() + self._deadline_s  # of the next one
+            self._heard_at = monotonic()
+            self._due = self._heard_at + self._deadline_s  # of the next one
             found.append(report)
         if self._under_way and monotonic() > self._due:
             self._leave("its transaction was not committed in time")
+        elif self._open and not self._under_way and monotonic() - self._heard_at > self._rest_s:
+            self.close()
+            self._is_resting = True
         return found
 
     def submit(self, records: Iterable[Out]) -> None:
         """Write a batch within one transaction. The records are taken on the sink's thread, one by one."""
         assert self.ready
+        if self._is_resting:
+            self._is_resting, self.last_error = False, ""
+            self._begin(0.0)
+            return
         assert self._attempt is not None
         if not self._under_way:
             self._due = monotonic() + self._deadline_s
@@ -137,8 +149,8 @@ class KafkaTransactionSink:
 
     @property
     def ready(self) -> bool:
-        """Open, and willing to take another batch."""
-        return self._open and self._under_way < self._ahead
+        """Willing to take another batch."""
+        return self._is_resting or (self._open and self._under_way < self._ahead)
 
     @property
     def trouble(self) -> str:
@@ -151,7 +163,7 @@ class KafkaTransactionSink:
             self._attempt.left = True
             self._attempt.jobs.put(None)
             self._attempt = None
-        self._open = False
+        self._open = self._is_resting = False
 
     def _doubt(self, error: FinalityError) -> None:
         if error.disposition is Disposition.HALT:
@@ -165,12 +177,11 @@ class KafkaTransactionSink:
         self.last_error = why
         self.close()
         self._under_way = 0
-        self._begin()
+        self._begin(_BACKOFF_S[min(self.failures, len(_BACKOFF_S)) - 1])
 
-    def _begin(self) -> None:
+    def _begin(self, wait: float) -> None:
         attempt = _Attempt()
         self._attempt = attempt
-        wait = _BACKOFF_S[min(self.failures, len(_BACKOFF_S)) - 1] if self.failures else 0.0
         name = f"sink-{self._topic}-{self._partition}"
         threading.Thread(target=self._run, args=(attempt, wait), name=name, daemon=True).start()
 
