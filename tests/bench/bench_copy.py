@@ -35,7 +35,7 @@ from support.cases.running import Running, launch
 from support.servers.mirror_maker import mirror_maker
 from support.servers.proxy import Distance
 
-__all__ = ["copy_ratios", "copying", "distance"]
+__all__ = ["Copying", "copy_ratios", "copying", "distance"]
 
 _WARM = (300, 120_000)  # bytes, records
 _PARTS = ((300, 50_000), (2_000, 15_000))
@@ -48,22 +48,18 @@ _PATIENCE_S = 120.0
 _MAKERS = ("copier", "MirrorMaker 2")
 
 
-class _Copying:
+class Copying:
     """One copying process in a namespace of its own, and who reads what it copies."""
 
-    def __init__(self, stack: Stack, folder: Path, maker: str) -> None:
-        namespace = "copied" if maker == "copier" else "mirrored"
-        self.site, config = new_site(stack, namespace)
+    def __init__(self, config: Path, process: Running) -> None:
+        self.process = process
+        self.site = open_site(load_context(str(config)), "primary")
         self.dr: OpenSite = open_site(load_context(str(config)), "dr")
         self._appender = KafkaAppender(self.site.kafka, self.site.names.topic("input"), linger_ms=5)
         starts = dict.fromkeys(range(PARTITIONS), 0)
         self._reader = KafkaReader(self.dr.kafka, self.dr.names.topic("input"), starts, Clock(), "read_committed")
         self.copied = 0
         self._sent = PARTITIONS  # the genesis
-        if maker == "copier":
-            self.process: Running = launch(folder / f"{namespace}.log", "copier", config, "--site", "dr")
-        else:
-            self.process = mirror_maker(folder, self.site.kafka.servers, self.dr.kafka.servers, namespace)
 
     def send(self, count: int, size: int) -> None:
         """Append so many records of so many bytes."""
@@ -141,8 +137,14 @@ def _ages(timestamps: list[int]) -> list[int]:
 
 
 @contextmanager
-def _running(stack: Stack, folder: Path, maker: str) -> Iterator[_Copying]:
-    made = _Copying(stack, folder, maker)
+def _running(stack: Stack, folder: Path, maker: str) -> Iterator[Copying]:
+    namespace = "copied" if maker == "copier" else "mirrored"
+    site, config = new_site(stack, namespace)
+    if maker == "copier":
+        process = launch(folder / f"{namespace}.log", "copier", config, "--site", "dr")
+    else:
+        process = mirror_maker(folder, site.kafka.servers, stack.cluster("dr").bootstrap, namespace)
+    made = Copying(config, process)
     try:
         yield made
     finally:

@@ -33,7 +33,9 @@ def latency(
     follower = Follower(site)
     with VoterProcesses(config, voters) as processes:
         processes.await_leaders(follower)
+        before = _machine_ticks()
         seen, sent = _send_and_read(site, follower, records, rate)
+        idle, total = (later - earlier for earlier, later in zip(before, _machine_ticks(), strict=True))
     follower.close()
     appended = {
         (partition, position): record.timestamp
@@ -48,7 +50,14 @@ def latency(
         Row("latency p50", statistics.median(times), "ms", None, note),
         Row("latency p99", times[len(times) * 99 // 100], "ms"),
         Row("CPU of all voters, start included", processes.cpu_s * 1e6 / sent, "µs/event"),
+        Row("idle time of the machine", idle * 100 / total, "%"),
     ]
+
+
+def _machine_ticks() -> tuple[int, int]:
+    """Idle time and all time of the machine's cores so far."""
+    ticks = [int(word) for word in Path("/proc/stat").read_text().split()[1:9]]
+    return ticks[3] + ticks[4], sum(ticks)
 
 
 def _send_and_read(

@@ -224,7 +224,7 @@ def line() -> list[Table]:
         tempfile.TemporaryDirectory(prefix="finality-bench-") as folder,
         Stack.start(Path(folder), "bench", with_dr=False, jvm=LARGE_JVM, tied=True) as stack,
     ):
-        quick, config = new_site(stack, "latency")
+        quick, config = new_site(stack, "latency", log_time="ticks")
         kafka = quick.kafka
         events = new_topic(kafka, "events")
         rounds = Rounds(_fill(kafka, events))

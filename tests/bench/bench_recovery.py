@@ -36,7 +36,7 @@ from finality.settings import load_context
 from finality.site.open_site import OpenSite, open_site
 from finality.workers.reconciler.flusher import Flusher
 
-__all__ = ["recovery"]
+__all__ = ["JOBS", "recovery", "save_state", "start"]
 
 JOBS = 1_000_000
 _AT = "1000000000"
@@ -137,8 +137,8 @@ def start(config: str, service: str, jobs: int) -> Row:
     return Row(f"start of a {service}", took, "s", None, f"{most:,.0f} MB at most")
 
 
-def _measure(stack: Stack, jobs: int, kind: str) -> Table:
-    site, config = new_site(stack, kind)
+def save_state(site: OpenSite, jobs: int, kind: str) -> float:
+    """Give a new site a saved state of open or finished jobs. Return the seconds that the flushes took."""
     _input(site)
     flushes = 0.0
     for partition in range(PARTITIONS):
@@ -147,6 +147,12 @@ def _measure(stack: Stack, jobs: int, kind: str) -> Table:
         _publish(site, replica)
         flushes += _flush(site, replica)
         del replica
+    return flushes
+
+
+def _measure(stack: Stack, jobs: int, kind: str) -> Table:
+    site, config = new_site(stack, kind, log_time="ticks")
+    flushes = save_state(site, jobs, kind)
     _project(site)
     rows = [Row("first flush", flushes, "s", None, f"one transaction for each of {PARTITIONS} partitions")]
     there = {**os.environ, "PYTHONPATH": str(Path(__file__).parents[1])}

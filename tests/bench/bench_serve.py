@@ -61,7 +61,7 @@ def _is_done(parts: list[Served]) -> bool:
 
 
 def _measure(stack: Stack, namespace: str, commands: list[tuple[str, ...]]) -> _Run:
-    site, config = new_site(stack, namespace, partitions=8)
+    site, config = new_site(stack, namespace, partitions=8, log_time="ticks")
     parts = [_start(stack.home, f"{namespace}-{words[-1]}", "--config", str(config), *words) for words in commands]
     pids = [part.process.pid for part in parts]
     try:

@@ -2,8 +2,8 @@
 
     .venv/bin/python tests/bench/run.py [--json FILE] [line] [serve] [copy] [api] [parts] [sources] [neighbours] [year]
                                         [realistic] [names] [exec] [causes] [validator] [agent] [placement]
-                                        [state] [recovery] [quorum] [backlog] [distance] [quiet] [growth]
-                                        [kubernetes] [borg]
+                                        [state] [recovery] [quorum] [voters] [backlog] [distance] [quiet] [growth]
+                                        [kubernetes] [borg] [release-line] [release-start] [release-load] [release-copy]
 
 Without a name it runs those of the first row, which takes about a quarter of an hour on two cores: what a record costs
 us and others, and how quick the HTTP API is. The second row is about much to remember, outages, several voters, far
@@ -51,6 +51,7 @@ BENCHES = {
     "state": "run:state",
     "recovery": "bench_recovery:recovery",
     "quorum": "bench_quorum:quorum",
+    "voters": "bench_quorum:few_and_many",
     "backlog": "bench_backlog:backlog",
     "distance": "bench_copy:distance",
     "quiet": "bench_quiet:quiet",
@@ -58,6 +59,10 @@ BENCHES = {
     "kubernetes": "bench_kubernetes:kubernetes",
     "year": "bench_year:year",
     "agent": "bench_agent:agent",
+    "release-line": "bench_release:release_line",
+    "release-start": "bench_release:release_start",
+    "release-load": "bench_release:release_load",
+    "release-copy": "bench_release:release_copy",
 }
 USUAL = (
     "line",

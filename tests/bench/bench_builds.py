@@ -1,0 +1,54 @@
+"""The builds that `bench_release.py` compares. Each runs today's benchmark code and dependencies on its own source."""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import subprocess
+import sys
+import tarfile
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from support.cases.running import Running
+from support.tree import ROOT
+
+__all__ = ["FAST", "PYTHON", "RELEASE", "Build", "builds_in"]
+
+RELEASE = "7594eb5"
+PYTHON = "Python alone"
+FAST = "this build"
+_CALL = "import json, sys; from {} import {} as work; print(json.dumps(work(*json.loads(sys.argv[1]))))"
+
+
+class Build(NamedTuple):
+    """variables: the environment that selects the build."""
+
+    name: str
+    variables: dict[str, str]
+
+    def call(self, function: Callable[..., Any], *arguments: object) -> Any:
+        """Call a function in a new process. Its arguments and its result are JSON."""
+        command = [sys.executable, "-c", _CALL.format(function.__module__, function.__name__), json.dumps(arguments)]
+        done = subprocess.run(command, stdout=subprocess.PIPE, env=self.variables, timeout=600, check=True)
+        return json.loads(done.stdout.splitlines()[-1])
+
+    def service(self, config: Path, *words: str) -> Running:
+        """Start `finality run`."""
+        command = [sys.executable, "-m", "finality", "--config", str(config), "run", *words]
+        return Running(self.name, command, config.with_suffix(".log"), variables=self.variables, fresh=True)
+
+
+def builds_in(folder: Path) -> list[Build]:
+    """The release, which is unpacked into the folder, and this checkout without and with the accelerator."""
+    words = ["git", "archive", RELEASE, "services", "deploy/rights"]
+    with tarfile.open(fileobj=io.BytesIO(subprocess.check_output(words, cwd=ROOT))) as archive:
+        archive.extractall(folder / RELEASE, filter="data")
+
+    def build(name: str, source: Path, **more: str) -> Build:
+        path = os.pathsep.join([str(source / "services"), str(ROOT / "tests")])
+        return Build(name, {**os.environ, "PYTHONPATH": path, **more})
+
+    return [build(RELEASE, folder / RELEASE), build(PYTHON, ROOT, FINALITY_FAST="off"), build(FAST, ROOT)]

@@ -1,0 +1,157 @@
+"""This checkout beside release 7594eb5, with and without the accelerator. The builds take turns on the same brokers.
+
+Each build sets up its own sites, so each uses its default fold version, and log time comes from ticks. A ratio is the
+release's cost divided by this checkout's, so higher is better.
+"""
+
+from __future__ import annotations
+
+import statistics
+import tempfile
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
+from types import SimpleNamespace
+
+from bench import bench_recovery
+from bench.bench_builds import FAST, PYTHON, RELEASE, Build, builds_in
+from bench.bench_copy import Copying
+from bench.bench_line import OUTCOMES, check_log, fold_line
+from bench.bench_quiet import LIGHT_RATE, light_load_us
+from bench.bench_ratios import ratio_of
+from bench.bench_rounds import LINE, RECONCILER, Rounds
+from bench.bench_rows import Row, Table
+from bench.bench_site import PARTITIONS, Follower, new_site
+from finality.lab.stack import Stack
+from finality.lab.stack.broker import LARGE_JVM
+from finality.settings import load_context
+from finality.site.open_site import OpenSite, open_site
+from finality.site.replay import send_files
+from support.histories.borg_history import SAMPLE, sample_events
+
+__all__ = ["release_copy", "release_line", "release_load", "release_start"]
+
+_ROUNDS = 5
+_SUFFIXES = {FAST: "", PYTHON: "_in_python"}
+Costs = dict[str, list[float]]  # of each round, by build
+
+
+def set_up(home: str, context: str, namespace: str, partitions: int) -> str:
+    """Create a site, and return the path of its configuration. This runs under a build."""
+    stack = SimpleNamespace(home=Path(home), context_path=Path(context))
+    return str(new_site(stack, namespace, partitions=partitions, log_time="ticks")[1])
+
+
+def run_line(config: str) -> dict[str, float]:
+    """CPU microseconds for each Borg event. This runs under a build."""
+    site = _site_of(config)
+    *_, sent = send_files(site, "google-borg", [SAMPLE])
+    rounds = Rounds(sent)
+    fold_line(site, rounds)
+    check_log(site, Counter(OUTCOMES))
+    return {"reconciler": rounds.costs(RECONCILER)[0], "line": rounds.costs(*LINE)[0]}
+
+
+def save_state(config: str, kind: str) -> float:
+    """Save a million jobs. This runs under a build."""
+    return bench_recovery.save_state(_site_of(config), bench_recovery.JOBS, kind)
+
+
+def _site_of(config: str | Path) -> OpenSite:
+    return open_site(load_context(str(config)), "primary")
+
+
+@contextmanager
+def _stage(with_dr: bool = False) -> Iterator[tuple[list[Build], Callable[..., Path]]]:
+    """The builds, and a function that lets one of them set up a new site."""
+    with (
+        tempfile.TemporaryDirectory(prefix="finality-bench-") as folder,
+        Stack.start(Path(folder), "bench", with_dr=with_dr, jvm=LARGE_JVM, tied=True) as stack,
+    ):
+
+        def new_config(build: Build, partitions: int = PARTITIONS) -> Path:
+            namespace = f"site{len(list(stack.home.glob('site*.toml')))}"
+            return Path(build.call(set_up, str(stack.home), str(stack.context_path), namespace, partitions))
+
+        yield builds_in(Path(folder)), new_config
+
+
+def _in_turn(what: str, builds: Sequence[Build], measure: Callable[[Build], object]) -> dict[str, list]:
+    found: dict[str, list] = {build.name: [] for build in builds}
+    for number in range(_ROUNDS):
+        print(f"{what}: round {number + 1} of {_ROUNDS}", flush=True)
+        for build in builds:
+            found[build.name].append(measure(build))
+    return found
+
+
+def _table(heading: str, name: str, unit: str, costs: Costs) -> Table:
+    rows = [Row(build, statistics.median(values), unit) for build, values in costs.items()]
+    ours = [build for build in costs if build != RELEASE]
+    ratios = [ratio_of(f"{name}{_SUFFIXES[build]}_to_release", costs[build], costs[RELEASE]) for build in ours]
+    return Table(heading, rows, tuple(ratios))
+
+
+def release_line() -> list[Table]:
+    """The pipeline on a backlog of the Borg events."""
+    with _stage() as (builds, new_config):
+        found = _in_turn("pipeline", builds, lambda build: build.call(run_line, str(new_config(build))))
+    return [
+        _table(
+            f"The {part} on a backlog", part, "µs/event", {name: [row[part] for row in found[name]] for name in found}
+        )
+        for part in ("reconciler", "line")
+    ]
+
+
+def release_start() -> list[Table]:
+    """The start of a reconciler with a million jobs, in wall time. Both forms of this checkout read the same state."""
+    with _stage() as (builds, new_config):
+        return [_starts(builds, new_config, kind) for kind in ("open", "finished")]
+
+
+def _starts(builds: list[Build], new_config: Callable[..., Path], kind: str) -> Table:
+    configs = {}
+    for build in [build for build in builds if build.name != PYTHON]:
+        print(f"start: {build.name} saves a million {kind} jobs", flush=True)
+        configs[build.name] = str(new_config(build))
+        build.call(save_state, configs[build.name], kind)
+
+    def start(build: Build) -> float:
+        config = configs.get(build.name, configs[FAST])
+        return Row(*build.call(bench_recovery.start, config, "reconciler", bench_recovery.JOBS)).value
+
+    heading = f"Start of a reconciler with a million {kind} jobs"
+    return _table(heading, f"start_{kind}", "s", _in_turn("start", builds, start))
+
+
+def release_load() -> list[Table]:
+    """A reconciler of eight partitions under light load."""
+    with _stage() as (builds, new_config), ExitStack() as opened:
+        running = {}
+        for build in builds:
+            config = new_config(build, 8)
+            process = build.service(config, "reconciler")
+            opened.callback(process.kill)
+            running[build.name] = (_site_of(config), process, iter(sample_events()))
+        time.sleep(15)  # until each leads its partitions
+        costs = _in_turn("light load", builds, lambda build: light_load_us(*running[build.name]))
+        for site, process, _ in running.values():
+            assert process.code is None, str(process)
+            assert opened.enter_context(closing(Follower(site))).count(), "no job got an outcome"
+    return [_table(f"The reconciler at {LIGHT_RATE} events/s", "light_load", "µs/event", costs)]
+
+
+def release_copy() -> list[Table]:
+    """The copier on records of 300 bytes. See `bench_copy.py` for the method."""
+    with _stage(with_dr=True) as (builds, new_config), ExitStack() as opened:
+        builds, copiers = [build for build in builds if build.name != PYTHON], {}
+        for build in builds:
+            config = new_config(build)
+            copying = Copying(config, build.service(config, "copier", "--site", "dr"))
+            copiers[build.name] = opened.enter_context(closing(copying))
+            copying.part(300, 120_000)
+        costs = _in_turn("copier", builds, lambda build: copiers[build.name].part(300, 100_000)[0] * 10)
+    return [_table("The copier", "copier", "µs/record", costs)]
