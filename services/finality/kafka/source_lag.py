@@ -34,7 +34,7 @@ from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import translate
 from finality.kafka.client.reader import CONSUMER
 from finality.kafka.client.shared_admin import shared_admin
-from finality.kafka.client.watch import Edge, ask_offsets
+from finality.kafka.client.watch import Edge, ask_offsets, offsets_at_once
 
 __all__ = ["KafkaLagWatch", "Unread"]
 
@@ -212,18 +212,21 @@ class _Round:
             if row.error is not None:
                 raise KafkaException(row.error)
         stands = {(row.topic, row.partition): row.offset for row in rows}
-        fresh = [place for place, offset in stands.items() if offset < 0]  # ingest begins where the partition does
-        stands |= self._edges(fresh, "start", "read_uncommitted")
         now = self._clock.monotonic_ns()
         before = self._ends if now - self._ends_at < self._young_ns else {}
         ends = self._edges(places, "end", "read_uncommitted")  # before the other, so that none looks open that is not
-        self._ends, self._ends_at = self._edges(places, "end", "read_committed"), now
+        fresh = [place for place, offset in stands.items() if offset < 0]  # ingest begins where the partition does
+        stands |= dict.fromkeys(fresh, 0) | self._edges(
+            [one for one in fresh if ends[one]], "start", "read_uncommitted"
+        )
+        moved = [place for place in places if ends[place] != self._ends.get(place, 0)]  # or with an open transaction
+        self._ends, self._ends_at = ends | self._edges(moved, "end", "read_committed"), now
         self._open = {place: end for place, end in self._ends.items() if end < ends[place]}
         return {place: stands[place] for place, end in self._ends.items() if stands[place] < before.get(place, end)}
 
     def _edges(self, places: list[_Place], edge: Edge, isolation: str) -> dict[_Place, int]:
-        found: dict[_Place, int] = {}
-        for topic in dict.fromkeys(topic for topic, _ in places):
+        found = offsets_at_once(self._admin, places, edge, isolation, _CALL_S / 5)
+        for topic in dict.fromkeys(place[0] for place in places if place not in found):  # This retries and explains.
             wanted = [partition for name, partition in places if name == topic]
             offsets = ask_offsets(self._admin, topic, wanted, edge, isolation, self._where, _CALL_S)
             found |= {(topic, partition): offset for partition, offset in offsets.items()}

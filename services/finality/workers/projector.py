@@ -43,13 +43,13 @@ _BLOCKS = 20  # log records read in one step; what many of them hold leaves the 
 
 class ProjectorOptions(NamedTuple):
     """batch: records of one transaction. window: records waiting for a target before the log is read no further.
-    poll_s: how long a step waits for a record; quiet_s: the same when none came for as long, and the time between two
-    looks at all targets."""
+    poll_s: how long a step waits for a record; quiet_s: the same when there was nothing to do for as long, and the time
+    between two looks at all targets."""
 
     batch: int = 2_000
     window: int = 20_000
     poll_s: float = 0.05
-    quiet_s: float = 0.2
+    quiet_s: float = 0.5
 
 
 class _Target:
@@ -122,7 +122,10 @@ class Projector:
             self._round_at = now + int(self._options.quiet_s * 1e9)
         for partition, targets in self._targets.items():
             for topic, target in targets.items():
-                if is_round or target.read or len(target.link):
+                is_busy = bool(target.read or len(target.link))
+                if is_busy:
+                    self._heard_at = now
+                if is_round or is_busy:
                     self._serve(partition, topic, target)
         return read
 

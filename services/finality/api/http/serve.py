@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import socket
 from contextlib import suppress
@@ -21,6 +22,15 @@ __all__ = ["Server", "check_certificate"]
 
 _GRACE_S = 5  # for answers that are under way when the service ends
 _BACKLOG = 1024
+
+
+class _CalmServer(uvicorn.Server):
+    """Checks for a request to stop twice a second instead of ten times, which an idle process notices."""
+
+    async def main_loop(self) -> None:
+        """Tick 0 also renews the `Date` header."""
+        while not await self.on_tick(0):
+            await asyncio.sleep(0.5)
 
 
 class Server:
@@ -46,7 +56,7 @@ class Server:
         said = logging.getLogger("uvicorn")
         said.handlers, said.propagate = [LibraryLines(SERVICE_LOG, "http_server")], False
         said.setLevel(logging.WARNING)
-        self._server = uvicorn.Server(
+        self._server = _CalmServer(
             uvicorn.Config(
                 MarkProxied(app),
                 log_config=None,

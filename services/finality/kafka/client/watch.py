@@ -14,8 +14,8 @@ handed out for up to two seconds before the fault.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from concurrent.futures import Future
+from collections.abc import Iterable, Mapping, Sequence
+from concurrent.futures import Future, wait
 from time import monotonic, sleep
 from typing import Any, Literal
 
@@ -29,7 +29,17 @@ from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.errors import TopicAbsent, error_of, meaning, translate
 from finality.kafka.client.shared_admin import shared_admin
 
-__all__ = ["GONE", "Edge", "TopicWatch", "ask", "ask_offsets", "describe_patiently", "list_offsets", "topic_ids"]
+__all__ = [
+    "GONE",
+    "Edge",
+    "TopicWatch",
+    "ask",
+    "ask_offsets",
+    "describe_patiently",
+    "list_offsets",
+    "offsets_at_once",
+    "topic_ids",
+]
 
 _ENDS_EVERY_NS = 1_000_000_000
 _HURRY_NS = 100_000_000
@@ -117,14 +127,30 @@ def list_offsets(
 ) -> Offsets:
     """Ask for the start or end offsets, or for those of the first records at or after a time, ms UTC (-1 = none); one
     future for each partition. isolation: as for a consumer."""
+    futures = _list_places(admin, [(topic, partition) for partition in partitions], edge, isolation, timeout_s)
+    return {place.partition: future for place, future in futures.items()}
+
+
+def offsets_at_once(
+    admin: AdminClient, places: Sequence[tuple[str, int]], edge: Edge, isolation: str, timeout_s: float
+) -> dict[tuple[str, int], int]:
+    """Start or end offsets of several topics, in one attempt. A partition without an answer is left out."""
+    futures = _list_places(admin, places, edge, isolation, timeout_s) if places else {}
+    wait(futures.values(), timeout_s + 1)
+    answered = {place: one.result().offset for place, one in futures.items() if one.done() and not one.exception()}
+    return {(place.topic, place.partition): offset for place, offset in answered.items() if offset >= 0}
+
+
+def _list_places(
+    admin: AdminClient, places: Sequence[tuple[str, int]], edge: Edge | int, isolation: str, timeout_s: float
+) -> dict[TopicPartition, Future[Any]]:
     if isinstance(edge, int):
         spec = OffsetSpec.for_timestamp(edge)
     else:
         spec = OffsetSpec.latest() if edge == "end" else OffsetSpec.earliest()  # type: ignore[no-untyped-call]
     level = IsolationLevel.READ_COMMITTED if isolation == "read_committed" else IsolationLevel.READ_UNCOMMITTED
-    request = {TopicPartition(topic, partition): spec for partition in partitions}
-    futures = admin.list_offsets(request, isolation_level=level, request_timeout=timeout_s)
-    return {place.partition: future for place, future in futures.items()}
+    request = {TopicPartition(*place): spec for place in places}
+    return admin.list_offsets(request, isolation_level=level, request_timeout=timeout_s)
 
 
 def topic_ids(description: Any) -> tuple[str, int]:

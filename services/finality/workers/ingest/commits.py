@@ -38,6 +38,11 @@ class Commits:
         self._gathering.pop(place, None)
         self._waiting.pop(place, None)
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether all offsets have been stored."""
+        return not self._gathering and not self._waiting
+
     def take(self) -> list[tuple[SourcePartition, int]]:
         """What may be stored now."""
         ready: _Offsets = {}

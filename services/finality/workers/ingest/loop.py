@@ -45,6 +45,7 @@ from finality.workers.ingest.rate_windows import RateWindows
 
 __all__ = ["Ingest", "IngestOptions", "PartitionKey", "Roles", "by_job", "by_root"]
 
+_IDLE_POLLS = 4  # With nothing to commit, a poll may wait this many times longer. A record ends the wait.
 _ASK_NS = 2_000_000_000  # between two questions whether there may be packs
 
 
@@ -142,7 +143,8 @@ class Ingest:
         if self._work is None:
             self._restart_recreated()
             packs = self._may_pack()
-            batch = self._reader.poll(self._options.batch, self._options.poll_s)
+            wait_s = self._options.poll_s * (_IDLE_POLLS if self._commits.is_empty else 1)
+            batch = self._reader.poll(self._options.batch, wait_s)
             self._follow_group()
             if not batch:
                 return 0
