@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import deque
 from itertools import islice
+from operator import attrgetter
 
 from finality.core.log.accept_blocks import MAX_BLOCK_BYTES, OwnEntry
 
@@ -11,13 +13,15 @@ __all__ = ["BlockEnd"]
 
 _ROW_BYTES = 40  # JSON around an entry in a block
 _HEAD_BYTES = 2_048  # a block's other fields, with voters
+_AT_ONCE = 128  # Rows are measured in groups, which is several times faster than one by one.
+_entry, _kind, _position = attrgetter("entry"), attrgetter("kind"), attrgetter("position")
 
 
 class BlockEnd:
     """The greatest index at which a block that begins with the window may end: before the input record that would take
     it past 900 kB (only a single record's larger entries are cut inside), and at a control entry."""
 
-    __slots__ = ("_end", "_first", "_is_final", "_position", "_size", "_whole")
+    __slots__ = ("_end", "_first", "_is_final", "_size")
 
     def __init__(self) -> None:
         self._begin(0)
@@ -25,8 +29,6 @@ class BlockEnd:
     def _begin(self, first: int) -> None:
         self._first = first
         self._end = first - 1
-        self._whole = first - 1  # end of the input record before the one at hand
-        self._position = -1
         self._size = _HEAD_BYTES
         self._is_final = False
 
@@ -34,19 +36,25 @@ class BlockEnd:
         """The index; the window must not be empty."""
         if window[0].number != self._first:
             self._begin(window[0].number)
-        if self._is_final:
-            return self._end
-        for row in islice(window, self._end + 1 - self._first, None):
-            if row.position != self._position:
-                self._position, self._whole = row.position, self._end
+        if not self._is_final:
+            rest = islice(window, self._end + 1 - self._first, None)
+            while not self._is_final and (rows := list(islice(rest, _AT_ONCE))):
+                size = self._size + sum(map(len, map(_entry, rows))) + _ROW_BYTES * len(rows)
+                if size > MAX_BLOCK_BYTES or "control" in map(_kind, rows):
+                    self._end_among(rows, window)
+                else:
+                    self._size, self._end = size, rows[-1].number
+        return self._end
+
+    def _end_among(self, rows: list[OwnEntry], window: deque[OwnEntry]) -> None:
+        for row in rows:
             self._size += len(row.entry) + _ROW_BYTES
             if self._size > MAX_BLOCK_BYTES and self._end >= self._first:
-                if self._whole >= self._first:
-                    self._end = self._whole
+                earlier = bisect_left(window, row.position, hi=row.number - self._first, key=_position)
+                self._end = self._first + earlier - 1 if earlier else self._end
                 self._is_final = True
-                break
+                return
             self._end = row.number
             if row.kind == "control":
                 self._is_final = True
-                break
-        return self._end
+                return

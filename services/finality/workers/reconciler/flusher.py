@@ -20,7 +20,7 @@ After any doubt the sink opens again, and everything is compared again: what the
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from itertools import islice
+from itertools import filterfalse, islice
 
 from finality.core.interfaces import Sink, StepHook
 from finality.core.jobs.state import Changes
@@ -67,6 +67,7 @@ class Flusher:
             if marker is None or marker.position <= self.flushed:
                 return
             self._sink = self._open_sink(self._replica.partition, self._told.append)
+            self._replica.fold.state.changed = {}  # What changes while the sink opens needs no comparison.
         for report in self._sink.poll():
             if report.afresh:
                 self._begin(self._told.pop())
@@ -103,13 +104,12 @@ class Flusher:
         state = self._replica.fold.state
         self._held = held
         self._rest = state.keys()
-        state.changed = {}
         self._marker, self._batch, self._submitted = None, {}, False
 
     def _compare(self, rest: Iterator[str]) -> None:
         state = self._replica.fold.state
         keys = list(islice(rest, self._slice))
-        for key in keys:
+        for key in filterfalse((state.changed or {}).__contains__, keys):
             self._hold_against(key, state.at_digest(key))
         if len(keys) == self._slice:
             return
