@@ -46,7 +46,7 @@ COPIER = "workers/copier/loop.py"
 FLUSHER = "workers/reconciler/flusher.py"
 WRITER = "workers/reconciler/input_writer.py"
 BALLOTS, REPLICA = "core/quorum/votes.py", "core/quorum/replica.py"
-SUCCESSION = "workers/reconciler/succession.py"
+SUCCESSION, VOTING = "workers/reconciler/succession.py", "workers/reconciler/voting.py"
 AGEING = (
     Mutant(
         "a recreated source topic keeps its old id", INGEST, "            self._restart_recreated()\n", "", "recreate"
@@ -199,7 +199,7 @@ MUTANTS = (
     Mutant(
         "a standby does not order itself to lead", SUCCESSION, "        return order\n", "        return None\n", "none"
     ),
-    Mutant("a site that was replaced goes on", LOOP, "elsewhere.epoch > replica.input.epoch", "False", "none"),
+    Mutant("a site that was replaced goes on", VOTING, "elsewhere.epoch > replica.input.epoch", "False", "none"),
 )
 
 

@@ -33,6 +33,7 @@ from finality.redis.server_clock import RedisClock
 from finality.runtime.build_ingest import ingest_of
 from finality.runtime.elsewhere import lag_watch_of, others_of, retention_watch_of
 from finality.runtime.learner_start import learner_starts
+from finality.runtime.run_loop import spare_collector
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_copier_start, require_start
 from finality.runtime.telemetry.traces import TracedInput, Traces
@@ -55,6 +56,7 @@ __all__ = [
 ]
 
 _INSPECT_S = 5.0
+_GATHER_S = 0.01  # Input arrives in bursts, and each block has a fixed cost, so a burst should become one block.
 
 
 def slot_of(slot: str, partitions: int) -> list[int]:
@@ -84,6 +86,7 @@ def reconciler_of(
         )
     require_start(site, "reconciler" if site.name == site.genesis.site else "standby")
     began_at = SystemClock().monotonic_ns()
+    spare_collector()  # Loading a state allocates millions of objects and leaves no cycles.
     found = _recovered(site, partitions)
     origins = {partition: ReplicaStart(row.position, row.reason, row.records) for partition, row in found.items()}
     ports = _ports_of(site, replica, found, boot, probe if probe is not None else NoStepHook())
@@ -109,6 +112,7 @@ def _ports_of(
     ledger.check()
     SERVICE_LOG.asks("redis_away", lambda: "; ".join(ledger.troubles), site=site.name)
     readers = (site.reader("input", inputs), site.reader("log", logs))
+    readers[0].gather_s = _GATHER_S
     tell_troubles("kafka_away", site.name, *readers, site=site.name)
     return ReconcilerInterfaces(
         input=readers[0],

@@ -9,9 +9,11 @@ from __future__ import annotations
 import json
 
 import pytest
+from msgspec.structs import replace
 
 from finality.core.interfaces import End, NoStepHook
 from finality.core.log.accept_blocks import Block, decode_log_record
+from finality.core.log.genesis import Voters
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.votes import LeaderLease, LeaseWrite, PartitionView, Vote, VoterState
 from finality.core.records import EVENT, GENESIS, KIND, Record
@@ -120,6 +122,18 @@ def test_a_stuck_reader_costs_the_lease_and_one_more_of_waiting() -> None:
     assert [desk.at(at) for at in (15, 18, 19.1)] == ["", "", "acquire"]
 
 
+def test_a_partition_that_waits_for_its_turn_in_a_backlog_keeps_its_lease() -> None:
+    desk = Desk("p1")
+    desk.at(10)
+    desk.reader.well = False
+    for at in range(11, 20):
+        desk.feeds[0].excuse(at * SECOND)
+        assert desk.feeds[0].is_alive(at * SECOND)
+    assert not desk.feeds[0].is_alive(23 * SECOND), "the backlog is over, and the partition still does not move"
+    desk.feeds[0].excuse(23 * SECOND)
+    assert not desk.feeds[0].is_alive(23 * SECOND)
+
+
 def test_a_fold_that_a_quorum_of_others_has_left_behind_costs_the_lease() -> None:
     desk = Desk("p1")
     desk.at(10)
@@ -169,6 +183,25 @@ def test_a_leader_of_three_waits_for_one_other_voice_and_not_for_its_own() -> No
     desk.rows["p1"] = VoterState("p1", "boot", 0)
     assert seat.publish(desk.view, 0)
     assert [(block.last, [row.replica for row in block.voters]) for block in log.blocks] == [(3, ["p1", "p2"])]
+
+
+@pytest.mark.parametrize("voters", [("p1",), NAMES])
+def test_only_a_sole_voter_publishes_without_an_exchange(voters) -> None:
+    desk, log = Desk("p1"), Log()
+    replica = desk.replica
+    replica.tip = replace(replica.tip, sites=(Voters(quorum=len(voters) // 2 + 1, site="primary", voters=voters),))
+    seat = Leadership(replica, desk.feeds[1], Identity("p1", "boot", "", ""), log, NoStepHook())  # type: ignore[arg-type]
+    desk.rows["p1"] = VoterState("p1", "boot", 0)
+    assert seat.with_sole_vote(desk.view) is None, "a follower publishes nothing"
+    seat.role = Role.LEADER
+    view = seat.with_sole_vote(desk.view)
+    if len(voters) > 1:
+        assert view is None
+        return
+    assert seat.has_more
+    assert seat.publish(view, 0)
+    assert [(block.last, [row.replica for row in block.voters]) for block in log.blocks] == [(replica.number, ["p1"])]
+    assert not seat.has_more
 
 
 def test_a_clock_counts_while_it_is_seen_to_move() -> None:

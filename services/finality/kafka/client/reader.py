@@ -66,7 +66,8 @@ class KafkaReader:
     """A `RecordReader`. starts: first offset to hand out of each partition.
 
     ignored: records below the position that were dropped (0 unless the client repeats itself). topic_id: Kafka's id of
-    the topic, 22 characters. events: what the client reported beside its records.
+    the topic, 22 characters. events: what the client reported beside its records. gather_s: how long a record that
+    ends a wait is held back, so that the records just behind it come in the same batch. A backlog is never delayed.
     """
 
     def __init__(
@@ -86,6 +87,7 @@ class KafkaReader:
         self._topic = topic
         self._dense = dense
         self.ignored = 0
+        self.gather_s = 0.0
         self._watch = TopicWatch(settings, topic, starts, clock, isolation)
         self._watch.open(timeout_s)
         self._positions: dict[int, int] = self._resolve(starts, timeout_s)
@@ -169,7 +171,7 @@ class KafkaReader:
             if not messages and timeout_s > 0:
                 messages = self._consumer.consume(1, timeout_s)
                 if messages and limit > 1:
-                    messages += self._consumer.consume(limit - 1, 0)
+                    messages += self._consumer.consume(limit - 1, min(self.gather_s, timeout_s))
         except KafkaException as error:
             self._stale = True
             raise translate(error, self._where) from None

@@ -163,6 +163,12 @@ class Leadership:
         """Nothing in flight and no doubt: an append may go out."""
         return self._flight is None and self._doubt_since < 0
 
+    @property
+    def has_more(self) -> bool:
+        """Some entries are neither in the log nor in the block that is in flight."""
+        replica, flight = self.replica, self._flight
+        return bool(replica.window) and (flight is None or flight.last < replica.number)
+
     def stand(self, now: int, epoch: int, proof: EpochProof | None = None) -> None:
         """The lease is mine and I am fit: append LEADER for the next term, once. proof: where it opens an epoch."""
         tip = self.replica.tip
@@ -252,6 +258,15 @@ class Leadership:
             return False
         self._append(replica.offer(block), BLOCK, now, block.term, block.last)
         return True
+
+    def with_sole_vote(self, view: PartitionView) -> PartitionView | None:
+        """The view with this leader's vote for its own proposal added. None unless it is the site's only voter."""
+        replica, row = self.replica, view.rows.get(self._me.replica)
+        voters = replica.tip.voters_of(replica.home.site)
+        if row is None or voters is None or voters.voters != (row.replica,) or replica.tip.active != replica.home:
+            return None
+        vote = self.vote(self.proposal())
+        return None if vote is None else replace(view, rows={row.replica: replace(row, votes=(*row.votes, vote))})
 
     def votes_for(self, view: PartitionView, index: int) -> tuple[Vote, ...]:
         """The votes of a quorum of this site for the own fact at an index; none while they are too few."""

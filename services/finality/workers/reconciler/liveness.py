@@ -38,6 +38,11 @@ class Liveness:
             self._caught_up_at = end.fetched_at
             self._alive_at = max(self._alive_at, end.fetched_at)
 
+    def excuse(self, now: int) -> None:
+        """The reader delivers as much as it is asked for, so this partition may only be waiting for its turn."""
+        if self.is_alive(now):
+            self._alive_at = now
+
     def is_alive(self, now: int) -> bool:
         """Moved, or stood at a fresh end, within the window."""
         return now - self._alive_at <= WINDOW_NS

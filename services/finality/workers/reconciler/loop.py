@@ -12,14 +12,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from typing import NamedTuple
 
 from finality.core.alerts import Alert
-from finality.core.errors import Retry
 from finality.core.figures import Figure, Spread, by_label
 from finality.core.interfaces import (
-    ActiveSite,
     Alerts,
     Appender,
     Clock,
@@ -36,13 +33,7 @@ from finality.core.portion import Portion
 from finality.core.quorum.replica import Replica
 from finality.core.quorum.votes import (
     LeaseWrite,
-    PartitionView,
-    Proposal,
-    ProposeWrite,
-    Vote,
-    VoterState,
     VoteStore,
-    VoteWrite,
     Write,
 )
 from finality.workers.reconciler.catch_up import CatchUps
@@ -55,6 +46,7 @@ from finality.workers.reconciler.liveness import Liveness
 from finality.workers.reconciler.partition import Place
 from finality.workers.reconciler.raise_alerts import Alarms
 from finality.workers.reconciler.succession import Succession
+from finality.workers.reconciler.voting import Voting
 
 __all__ = ["Reconciler", "ReconcilerInterfaces", "ReconcilerOptions"]
 
@@ -77,7 +69,7 @@ class ReconcilerOptions(NamedTuple):
     stall_ms: int = 10_000
     batch: int = 1_000
     flush_ms: int = 10_000
-    calm_exchange_ms: int = 250
+    calm_exchange_ms: int = 500
 
 
 class ReconcilerInterfaces(NamedTuple):
@@ -118,6 +110,7 @@ class Reconciler:
         self._portion = Portion(self._options.batch)
         self._control = ControlLog()
         self._writer = InputWriter(ports, self._control, ports.reference_clock)
+        self._voting = Voting(me, ports, self._options, self._writer)
         self._places: dict[int, Place] = {}
         for partition, replica in replicas.items():
             feeds = (Liveness(ports.input, partition), Liveness(ports.log, partition))
@@ -128,8 +121,8 @@ class Reconciler:
             if ports.open_state is not None:
                 flusher = Flusher(replica, ports.open_state, ports.probe, self._options.flush_ms)
             self._places[partition] = Place(seat, feeds, claim, alarms, flusher, Succession(replica, self._control))
-        self._exchanged_at = self._told_at = self._round_at = -(2**62)
-        self._fold_times, self._quorum_times = Spread(), Spread()
+        self._told_at = self._round_at = -(2**62)
+        self._fold_times = Spread()
         self._open_alerts: Counter[str] = Counter()
         self._last_save: LastSave | None = None
 
@@ -141,7 +134,10 @@ class Reconciler:
     def step(self) -> int:
         """One step; how many records it read."""
         read = self._read_log()
-        read += self._fold_input()
+        if folded := self._fold_input():
+            read += folded
+            if not all(place.seat.is_idle for place in self._places.values()):
+                read += self._read_log()  # The last block has usually landed during the wait for input.
         now = self._ports.clock.monotonic_ns()
         places: Mapping[int, Place] = self._places
         is_round = self._read_control() or now >= self._round_at
@@ -149,7 +145,7 @@ class Reconciler:
             places = {partition: place for partition, place in places.items() if place.is_awake}
         if places:
             self._land(places, now)
-        self._vote(is_round, now)
+        self._voting.step(places, is_round, now)
         for place in places.values():
             if place.seat.role is Role.LEADER and self._last_save is None:
                 self._writer.lead(place, now)
@@ -166,7 +162,7 @@ class Reconciler:
         now = self._ports.clock.monotonic_ns()
         found = [
             Figure("finality_fold_seconds", self._fold_times),
-            Figure("finality_quorum_seconds", self._quorum_times),
+            Figure("finality_quorum_seconds", self._voting.times),
         ]
         found += by_label("finality_alerts", self._open_alerts)
         for place in self._places.values():
@@ -198,8 +194,10 @@ class Reconciler:
 
     def _fold_input(self) -> int:
         records = self._ports.input.poll(self._portion.count, self._wait_s())
-        self._portion.learn(records)
         places = self._places
+        for place in places.values() if len(records) == self._portion.count else ():
+            place.feeds[0].excuse(self._ports.clock.monotonic_ns())
+        self._portion.learn(records)
         for record in records:
             place = places[record.partition]
             place.has_news = True
@@ -213,7 +211,7 @@ class Reconciler:
         options, now = self._options, self._ports.clock.monotonic_ns()
         due, most_ms = self._round_at, 2 * options.idle_exchange_ms  # a command does not end the wait
         if any(place.is_awake for place in self._places.values()):
-            due, most_ms = self._exchanged_at + options.busy_exchange_ms * 1_000_000, options.poll_ms
+            due, most_ms = self._voting.due_at, options.poll_ms
         left_ms = -((now - due) // 1_000_000)  # rounded up: the client knows whole milliseconds
         return min(left_ms if left_ms > 0 else options.poll_ms, most_ms) / 1000
 
@@ -259,112 +257,6 @@ class Reconciler:
         if any(report.error for report in ports.input_appender.poll()):
             ports.input_appender.reset()  # ticks and commands are compared again: a lost one is written again
 
-    # -- votes ------------------------------------------------------------------------------
-
-    def _vote(self, is_round: bool, now: int) -> None:
-        """Exchange votes: in a round for all partitions, else for those that wait for a quorum."""
-        if is_round:
-            self._exchange(self._places, now)
-        elif now - self._exchanged_at >= self._options.busy_exchange_ms * 1_000_000:
-            places = {partition: place for partition, place in self._places.items() if place.awaits_votes}
-            if places:
-                self._exchange(places, now)
-
-    def _exchange(self, places: Mapping[int, Place], now: int) -> None:
-        self._exchanged_at = now
-        wall = self._ports.clock.wall_ns()
-        elsewhere = self._ports.others.newest()
-        writes: list[Write] = []
-        reads: dict[int, Sequence[str]] = {}
-        for partition, place in places.items():
-            replica = place.seat.replica
-            voters = replica.tip.voters_of(replica.home.site)
-            if voters is None:
-                continue
-            reads[partition] = voters.voters
-            place.claim.is_over = _is_over(replica, elsewhere)
-            lease = place.claim.write(place.view, place.clocks.moving(now), place.seat.take_lost_term(), now)
-            if lease is not None:
-                writes.append(lease)
-                if lease.verb == "release":
-                    place.seat.step_down()
-                    place.view = None
-            if replica.home not in (replica.tip.active, replica.input.active):
-                # a standby's lease says who flushes the state, its row how far it has verified; nothing else follows
-                writes += self._attest(partition, place, None, now, wall)
-                continue
-            proposal = place.seat.proposal()
-            if proposal is None and place.claim.holds(place.view):
-                proposal = place.succession.proposal()
-            if proposal is not None and place.asked[0] != replica.tip.index:
-                place.asked = (replica.tip.index, now)
-            known = place.view.proposal if place.view is not None else None
-            if proposal is not None and proposal != known:
-                writes.append(ProposeWrite(partition, proposal))
-            writes += self._attest(partition, place, proposal or known, now, wall)  # who may become a voter, too
-        if not reads:
-            return
-        self._ports.probe.at("ballots.exchange", -1)
-        views = self._ports.ledger.exchange(writes, reads)
-        self._ports.probe.at("ballots.exchanged", -1)
-        for partition in reads:
-            place = self._places[partition]
-            place.view = views.get(partition) if views is not None else None
-            if place.view is not None:
-                self._decide(place, place.view, now)
-
-    def _attest(self, partition: int, place: Place, proposal: Proposal | None, now: int, wall: int) -> list[Write]:
-        """The own row: whenever what it should say is not what Redis shows, and every second for its clock.
-
-        It says what is proposed, for a quorum must meet at one index; and where work is open, how far this replica is:
-        most often that is enough, and nobody waits for a proposal. Both are written together, so that many of the one
-        do not push out the other.
-        """
-        seat, row = place.seat, place.view.rows.get(self._me.replica) if place.view is not None else None
-        is_due = now - place.clock_at >= self._options.clock_ms * 1_000_000
-        is_open = bool(seat.replica.window) and seat.replica.home in (
-            seat.replica.tip.active,
-            seat.replica.input.active,
-        )
-        said = (seat.standing() if is_due or is_open else None, seat.vote(proposal))
-        votes = {vote.index: vote for vote in said if vote is not None}
-        if is_due:
-            place.clock_at = now
-        elif all(row is not None and _is_said(vote, row, self._me.sign is not None) for vote in votes.values()):
-            return []
-        return [VoteWrite(partition, tuple([seat.signed(vote) for vote in votes.values()]), wall)]
-
-    def _decide(self, place: Place, view: PartitionView, now: int) -> None:
-        seat = place.seat
-        place.clocks.look(view.rows, now)
-        place.claim.look(view, now)
-        if not place.claim.holds(view):
-            if seat.role is not Role.FOLLOWER:
-                seat.step_down()
-            return
-        if not place.claim.is_fit(now):
-            return
-        if seat.replica.tip.active != seat.replica.home:
-            self._succeed(place, view, now)
-            return
-        seat.stand(now, seat.replica.tip.epoch)
-        if seat.publish(view, now):
-            self._quorum_times.add((self._ports.clock.monotonic_ns() - place.asked[1]) / 1e9)
-
-    def _succeed(self, place: Place, view: PartitionView, now: int) -> None:
-        """Take the next step to lead, where this site is to."""
-        seat, succession = place.seat, place.succession
-        if seat.role is Role.LEADER:
-            seat.step_down()  # the log was passed on to another site
-        order, entry = succession.lacks, succession.entry
-        if order is not None:
-            with suppress(Retry):
-                self._writer.append(place, order, now)
-        elif entry is not None:
-            proof = succession.proof(seat.votes_for(view, entry.number))
-            if proof is not None:
-                seat.stand(now, seat.replica.input.epoch, proof)
-
     def _tell(self, now: int) -> None:
         """Alerts: levels, told again and again; a partition that is not read to its end yet is no news."""
         wall = self._ports.clock.wall_ns()
@@ -380,21 +272,3 @@ class Reconciler:
         sure = [partition for partition, place in self._places.items() if place.claim.is_sure(now)]
         self._open_alerts = Counter([alert.name for alert in opened])
         self._ports.alerts.show(opened, sure)
-
-
-def _is_over(replica: Replica, elsewhere: ActiveSite | None) -> bool:
-    """Another site leads in an epoch that the own input knows nothing of."""
-    return (
-        elsewhere is not None
-        and elsewhere.epoch > replica.input.epoch
-        and (elsewhere.site, elsewhere.generation) != replica.home
-    )
-
-
-def _is_said(vote: Vote, row: VoterState, signs: bool) -> bool:
-    """The row says this already; or it holds another value there, which is kept whatever is said again."""
-    if row.conflict is not None and row.conflict.index <= vote.index:
-        return True
-    return any(
-        known.index == vote.index and known.fact == vote.fact and (known.signature or not signs) for known in row.votes
-    )

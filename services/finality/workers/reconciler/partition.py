@@ -18,7 +18,8 @@ __all__ = ["Place"]
 
 class Place:
     """See the module's head. feeds: of the input and of the log. view: what Redis said last. asked: the accepted index
-    on which the first proposal of the next block was made, and when. has_news: records came since the last look."""
+    on which the first proposal of the next block was made, and when. has_news: records came since the last look. voted:
+    the last entry that had been computed at the last exchange."""
 
     __slots__ = (
         "alarms",
@@ -35,6 +36,7 @@ class Place:
         "succession",
         "tick_at",
         "view",
+        "voted",
     )
 
     def __init__(
@@ -58,15 +60,17 @@ class Place:
         self.injected = (0, 0)
         self.asked = (-1, 0)
         self.has_news = True
+        self.voted = 0
 
     @property
     def is_awake(self) -> bool:
-        """It has something to do, or waits for what must not wait."""
+        """It has something to do, or waits for what must not wait. Reading a block back can wait, unless the leader
+        already has entries for the next one."""
         seat, flusher = self.seat, self.flusher
         return (
             self.has_news
-            or bool(seat.replica.window)
-            or not seat.is_idle
+            or (seat.role is Role.LEADER and seat.has_more)
+            or (seat.role is Role.FOLLOWER and self.awaits_votes)
             or seat.role is Role.CANDIDATE
             or (flusher is not None and flusher.is_comparing)
         )
@@ -74,10 +78,15 @@ class Place:
     @property
     def awaits_votes(self) -> bool:
         """The next block needs an exchange. Who votes alone has nobody to tell how far it is while a block is under
-        way."""
+        way. A follower that has voted for its last entry waits for a proposal only if the next block must end earlier;
+        if the leader lags, the follower answers its proposal in the next round."""
         replica = self.seat.replica
         if not replica.window or replica.home not in (replica.tip.active, replica.input.active):
             return False
+        if self.seat.role is Role.LEADER and not self.seat.has_more:
+            return False
+        if self.seat.role is Role.FOLLOWER and self.voted == replica.number and not self.claim.holds(self.view):
+            return replica.certifiable(replica.number) != replica.number
         voters = replica.tip.voters_of(replica.home.site)
         return self.seat.is_idle or (voters is not None and len(voters.voters) > 1)
 
