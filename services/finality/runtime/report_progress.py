@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from time import monotonic, sleep
 
 from finality.core.errors import FinalityError
@@ -18,6 +19,7 @@ __all__ = ["ProgressReports"]
 
 _EVERY_S = 10.0
 _WAIT_S = 2.0
+_MARKER_S = 1.0
 _RETRY_S = 600.0
 
 
@@ -63,11 +65,13 @@ class ProgressReports:
             return
         if self._reported == (marks, is_idle):
             return
+        is_exact = is_idle
         try:
             self._appender = self._appender or KafkaAppender(site.kafka, site.names.progress)
             for kind in PLAIN_TOPICS:
                 topic = site.names.topic(kind)
-                ends = end_offsets(site.kafka, topic, marks, timeout_s=_WAIT_S) if is_idle else {}
+                ends = self._settled_ends(topic, marks) if is_idle else {}
+                is_exact = is_exact and len(ends) == len(marks)  # Otherwise the next report tries again.
                 known = {one: row[kind] for one, row in marks.items() if row[kind] >= 0}
                 append_progress(
                     self._appender, {(topic, one): Published(index, ends.get(one, -1)) for one, index in known.items()}
@@ -75,7 +79,17 @@ class ProgressReports:
         except FinalityError as error:
             self._give_up(str(error))
             return
-        self._reported = (marks, is_idle)
+        self._reported = (marks, is_exact)
+
+    def _settled_ends(self, topic: str, partitions: Collection[int]) -> dict[int, int]:
+        """End offsets that include the last commit marker, which a broker writes after the commit has returned."""
+        deadline = monotonic() + _MARKER_S
+        while True:
+            ends = end_offsets(self._site.kafka, topic, partitions, timeout_s=_WAIT_S)
+            stable = end_offsets(self._site.kafka, topic, partitions, "read_committed", _WAIT_S)
+            if ends == stable or monotonic() > deadline:
+                return dict(ends.items() & stable.items())
+            sleep(0.02)
 
     def _give_up(self, why: str) -> None:
         self.close()
