@@ -18,6 +18,7 @@ Exit codes are those of the command `finality`.
 from __future__ import annotations
 
 import argparse
+import faulthandler
 import os
 import signal
 import sys
@@ -132,6 +133,7 @@ def build(chosen: argparse.Namespace, probe: StepHook) -> Loop:
 
 def main(words: list[str]) -> int:
     """Run one service until SIGTERM."""
+    faulthandler.enable()  # A crash in a client library then leaves a stack trace in the log.
     parser = argparse.ArgumentParser()
     parser.add_argument("service", choices=("reconciler", "ingest", "projector", "copier", "learner", "executor"))
     parser.add_argument("--config", required=True)

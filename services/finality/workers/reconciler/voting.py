@@ -55,7 +55,7 @@ class Voting:
         view = place.seat.with_sole_vote(place.view) if place.view is not None else None
         if view is None or not place.claim.holds(view) or not place.claim.is_fit(now):
             return False
-        if not place.seat.publish(view, now):
+        if _is_over(place.seat.replica, self._ports.others.newest()) or not place.seat.publish(view, now):
             return False
         self.times.add((self._ports.clock.monotonic_ns() - now) / 1e9)
         return True
