@@ -11,6 +11,7 @@ import tempfile
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from types import SimpleNamespace
@@ -107,21 +108,20 @@ def release_line() -> list[Table]:
 
 
 def release_start() -> list[Table]:
-    """The start of a reconciler with a million jobs, in wall time. Both forms of this checkout read the same state."""
+    """The start of a reconciler with a million jobs, in wall time."""
     with _stage() as (builds, new_config):
+        builds = [build for build in builds if build.name != PYTHON]
         return [_starts(builds, new_config, kind) for kind in ("open", "finished")]
 
 
 def _starts(builds: list[Build], new_config: Callable[..., Path], kind: str) -> Table:
-    configs = {}
-    for build in [build for build in builds if build.name != PYTHON]:
-        print(f"start: {build.name} saves a million {kind} jobs", flush=True)
-        configs[build.name] = str(new_config(build))
-        build.call(save_state, configs[build.name], kind)
+    print(f"start: each build saves a million {kind} jobs", flush=True)
+    configs = {build.name: str(new_config(build)) for build in builds}
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda build: build.call(save_state, configs[build.name], kind), builds))
 
     def start(build: Build) -> float:
-        config = configs.get(build.name, configs[FAST])
-        return Row(*build.call(bench_recovery.start, config, "reconciler", bench_recovery.JOBS)).value
+        return Row(*build.call(bench_recovery.start, configs[build.name], "reconciler", bench_recovery.JOBS)).value
 
     heading = f"Start of a reconciler with a million {kind} jobs"
     return _table(heading, f"start_{kind}", "s", _in_turn("start", builds, start))
