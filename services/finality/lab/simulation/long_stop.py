@@ -6,7 +6,10 @@ has deleted all its input and source records. New jobs must get their full deadl
 
 from __future__ import annotations
 
+import json
+
 from finality.core.event import Event, encode_event
+from finality.core.jobs.state import State
 from finality.lab.simulation.simulated_process import WALL
 from finality.lab.simulation.simulated_site import MEMORY, SimulatedSite
 from finality.lab.simulation.workload import RAW, Work
@@ -29,6 +32,7 @@ def stop_and_start(site: SimulatedSite, work: Work) -> set[str]:
     days = world.dice("stop").choice((1, 8, 8, 30))
     world.sleep(_MILESTONE + 2 * SECOND)
     _await_leaders(site)
+    _await_milestone(site)
     finished = {
         key for loop in _reconcilers(site) for seat in loop.seats.values() for key in seat.replica.fold.state.tombstones
     }
@@ -63,6 +67,20 @@ def check_forgotten(site: SimulatedSite, finished: set[str]) -> list[Finding]:
     states = [seat.replica.fold.state for loop in _reconcilers(site) for seat in loop.seats.values()]
     kept = sorted({key for state in states for key in state.tombstones} & finished)
     return [Finding("NOT_FORGOTTEN", key, f"with {len(kept) - 1} others") for key in kept[:1]]
+
+
+def _await_milestone(site: SimulatedSite) -> None:
+    """Log time may have stood still after a fault. A job without a milestone would rightly outlive the stop."""
+    for _ in range(_ELECTION_S):
+        states = [seat.replica.fold.state for loop in _reconcilers(site) for seat in loop.seats.values()]
+        if all(_is_dated(state) for state in states):
+            return
+        site.world.sleep(SECOND)
+
+
+def _is_dated(state: State) -> bool:
+    dated = max((index for index, _ in state.timeline.milestones), default=0)
+    return state.fold_version < 3 or all(json.loads(item)[0] <= dated for item in state.tombstones.values())
 
 
 def _await_leaders(site: SimulatedSite) -> None:
