@@ -119,6 +119,7 @@ THREADS = {
     "tests/unit/tidy/test_tidy_borders.py": "names them",
 }
 TESTS_MAY_THREAD = (
+    "tests/bench/bench_release.py",
     "tests/containers/",
     "tests/serve/",
     "tests/stack/",
