@@ -4,17 +4,24 @@ BIN := .venv/bin
 STAMP := .venv/.ready
 FAST := .venv/.fast
 READY := $(STAMP) $(FAST)
+INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check
+LOCKED := --require-hashes -r
 
 .PHONY: setup demo test lint bench chaos clean
 
 setup: $(READY)
 
+# uv installs the locked packages ten times faster than pip. It does not read pip's settings, so pip does the work
+# where those name an index or a proxy, and wherever uv fails.
 $(STAMP): deploy/locks/dev.txt pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(0 if sys.version_info >= (3, 11) else "Finality needs Python 3.11 or newer; this is " + sys.version.split()[0] + ". Name another with: make PYTHON=python3.12")'
 	@test -x $(BIN)/python || $(PYTHON) -m venv .venv || { echo "the venv module is missing: install it (Debian: python3-venv)"; exit 1; }
 	@echo "installing packages into .venv (about 60 MB the first time)"
-	@$(BIN)/pip install --quiet --disable-pip-version-check --no-compile --require-hashes -r deploy/locks/dev.txt
-	@$(BIN)/pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e .
+	@! $(BIN)/pip config list | grep -q -E 'index|proxy' \
+		&& $(INSTALL) $(LOCKED) deploy/locks/uv.txt 2>/dev/null \
+		&& $(BIN)/uv pip install --quiet --system-certs --python $(BIN)/python $(LOCKED) deploy/locks/dev.txt 2>/dev/null \
+		|| $(INSTALL) --no-compile $(LOCKED) deploy/locks/dev.txt
+	@$(INSTALL) --no-deps --no-build-isolation -e .
 	@$(BIN)/python -m compileall -qq -j 0 .venv/lib services tests/support || true  # only saves time later
 	@touch $(STAMP)
 
@@ -23,7 +30,7 @@ $(FAST): $(wildcard services/finality-fast/src/*.rs services/finality-fast/Cargo
 	@$(BIN)/python -c 'import importlib.util as u, sys; sys.exit(not u.find_spec("finality_fast"))' && $(BIN)/pip uninstall --quiet --yes finality-fast || true
 	@if command -v cargo >/dev/null; then \
 		echo "building the accelerator (about a minute the first time)"; \
-		CARGO_TARGET_DIR=$(CURDIR)/build/cargo $(BIN)/pip install --quiet --disable-pip-version-check ./services/finality-fast \
+		CARGO_TARGET_DIR=$(CURDIR)/build/cargo $(INSTALL) ./services/finality-fast \
 		|| echo "the accelerator could not be built, so Python does its work; it needs Rust 1.89 or newer"; \
 	fi
 	@touch $(FAST)
