@@ -114,6 +114,27 @@ def test_a_site_that_goes_on_after_it_was_replaced_ends_and_nothing_of_it_counts
     assert (first["role"], second["role"], second["epoch"]) == ("archive", "active", 2)
 
 
+def test_a_replaced_site_is_an_archive_even_if_it_certified_the_failover(sites: Callable[..., SiteCase]) -> None:
+    """A voter that cannot reach the new site finds the command in its own control topic, and passes its log on."""
+    here = sites()
+    load, near = running(here, Workload(borg_rows(300)))
+    for service in near:
+        service.kill()
+    here.take_over("--forced", "--fenced", "killed")
+    alone = here.folder / "alone.toml"
+    alone.write_text(here.config.read_text().partition("[sites.dr]")[0])
+    voter = here.launch("reconciler", "--lease-ms", "1000", config=alone)
+
+    def has_passed_on() -> bool:
+        here.watch.read()
+        return all(view.tip.active.site == "dr" for view in here.watch.views.values())
+
+    until(has_passed_on, lambda: f"the handover; {voter}", load.step)
+    first, second = finality("--config", here.config, "site", "status", "--json", folder=here.folder).document["sites"]
+    assert (first["active"], first["role"], second["role"]) == (False, "archive", "active")
+    assert ["failback --prepare" in debt["why"] for debt in first["debts"]] == [True]
+
+
 def test_a_takeover_that_is_killed_again_and_again_goes_on(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     work = Workload(borg_rows(300))

@@ -6,30 +6,38 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from finality.core.errors import FinalityError
+from finality.core.errors import FinalityError, UsageError
 from finality.core.interfaces import ActiveSite
+from finality.core.log.control_topic import ControlLog
 from finality.kafka.send_command import read_control
 from finality.settings import Context
 from finality.site.changes.processes import processes_of, settings_status
 from finality.site.changes.readiness import problems_of
+from finality.site.fork.ask import was_planned
 from finality.site.open_site import OpenSite, open_site
 from finality.site.status import status_of
+from finality.site.takeover.failback import left_by
 
 __all__ = ["Said", "roles_of", "statuses_of"]
 
 
 class Said(NamedTuple):
-    """What a site says: who leads by its control topic, whether that was a forced takeover, its topics' generation."""
+    """What a site says: who leads by its control topic, whether that was a forced takeover, its topics' generation.
+
+    is_forked: its topics hold a history that the active site did not continue.
+    """
 
     leads: ActiveSite
     is_forced: bool
     generation: int
+    is_forked: bool = False
 
 
 def statuses_of(context: Context, names: Sequence[str]) -> list[dict[str, Any]]:
     """The documents of these sites, see `schemas/cli/site-status.json`."""
     said: dict[str, Said] = {}
     opened: dict[str, OpenSite] = {}
+    controls: dict[str, ControlLog] = {}
     for name in context.sites:
         try:
             site = open_site(context, name)
@@ -37,12 +45,30 @@ def statuses_of(context: Context, names: Sequence[str]) -> list[dict[str, Any]]:
         except FinalityError:
             continue  # its own document says why
         if control.leads is not None:
-            opened[name] = site
+            opened[name], controls[name] = site, control
             said[name] = Said(control.leads, control.is_forced, site.names.generation)
+    newest = max(controls.values(), key=lambda control: control.last, default=ControlLog())
+    said = {name: row._replace(is_forked=_is_forked(opened[name], newest)) for name, row in said.items()}
     documents = [status_of(context, name) for name in names]
     documents = [{**document, **roles_of(document["site"], document["active"], said)} for document in documents]
     active = opened.get(max(said.values()).leads.site) if said else None
     return [_with_problems(row, opened.get(row["site"]), active) for row in documents]
+
+
+def _is_forked(site: OpenSite, newest: ControlLog) -> bool:
+    """The site's own log cannot tell, because a voter may still certify the command of a failover there."""
+    if not newest.forced or newest.leads is None or newest.leads.site == site.name:
+        return False
+    try:
+        left = left_by(site.genesis_value, newest.commands, site.name)
+    except UsageError:  # This site has never been active.
+        return False
+    if left.epoch not in newest.forced or left.sides.old.generation != site.names.generation:
+        return False
+    try:
+        return not was_planned(site.context, left)
+    except FinalityError:  # The new site is unreachable, or has not certified the command yet.
+        return True
 
 
 def _with_problems(document: dict[str, Any], site: OpenSite | None, active: OpenSite | None) -> dict[str, Any]:
@@ -70,7 +96,7 @@ def roles_of(name: str, names_itself: bool | None, said: Mapping[str, Said]) -> 
         )
     if (leader.site, leader.generation) == (name, own.generation):
         role = "active" if names_itself else "standby"
-    elif names_itself and newest.is_forced:
+    elif own.is_forked or (names_itself and newest.is_forced):
         role = "archive"
         debts.append(
             {
