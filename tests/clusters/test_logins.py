@@ -19,17 +19,25 @@ from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.setup.acls import Grant, add_missing
 from finality.kafka.setup.rights import Right
 from support.servers.kafka_case import KafkaCase, fresh_name
+from support.waiting import until
 from support.web.token_server import token_server, unsigned_token
 
 AMAZON = "b-1.own.x1.c2.kafka.eu-west-1.amazonaws.com:9098"
 
 
 def test_by_scram_also_after_the_password_was_changed(secured: Secured, kafka: KafkaCase) -> None:
+    def is_accepted(password: str) -> bool:
+        try:
+            greet(KafkaSettings.of(secured.login("salted", password, "SCRAM-SHA-256")))
+        except UsageError:  # The broker learns of a new password only after the controller has confirmed it.
+            return False
+        return True
+
     for password in ("first", "second"):
         info = ScramCredentialInfo(ScramMechanism.SCRAM_SHA_256, 4096)
         wish = UserScramCredentialUpsertion("salted", info, password.encode())
         kafka.admin.alter_user_scram_credentials([wish])["salted"].result(60)
-        greet(KafkaSettings.of(secured.login("salted", password, "SCRAM-SHA-256")))
+        until(lambda password=password: is_accepted(password), f"a login with the {password} password")
     with pytest.raises(UsageError, match="check user, password"):
         greet(KafkaSettings.of(secured.login("salted", "first", "SCRAM-SHA-256")))
 
