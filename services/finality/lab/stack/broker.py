@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from importlib.resources import files
@@ -27,6 +28,7 @@ __all__ = ["LARGE_JVM", "SMALL_JVM", "Broker", "KafkaProgram"]
 
 SMALL_JVM = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xms256m", "-Xmx512m", "-XX:ActiveProcessorCount=2")
 LARGE_JVM = ("-XX:+UseG1GC", "-Xms1g", "-Xmx1g")  # for figures: all compilers, more heap
+HUGE_PAGES = ("-XX:+UseTransparentHugePages",) if sys.platform == "linux" else ()  # They save a tenth of the CPU time.
 CHECKPOINT = "bootstrap.checkpoint"  # the feature levels of a new cluster
 DISTURBING = ("CLASSPATH", "JAVA_TOOL_OPTIONS", "_JAVA_OPTIONS", "JDK_JAVA_OPTIONS")
 
@@ -123,7 +125,7 @@ class Broker(ServerProcess):
     def begin(self, recording: bool = False) -> None:
         """Start the process and return at once. recording: it may write down which classes it loads."""
         self._scratch.mkdir(parents=True, exist_ok=True)
-        jvm = [*self._plan.jvm, *(self._program.archive.recording() if recording else [])]
+        jvm = [*self._plan.jvm, *HUGE_PAGES, *(self._program.archive.recording() if recording else [])]
         command = self._program.command(self._scratch, jvm, "kafka.Kafka", str(self._settings))
         self.launch(command, self._program.environment(), self._home)
 
@@ -163,6 +165,7 @@ class Broker(ServerProcess):
             **_topics(copies),
             "broker.session.timeout.ms": str(self._plan.session_timeout_ms),
             "broker.heartbeat.interval.ms": str(max(100, self._plan.session_timeout_ms // 5)),
+            "metadata.max.idle.interval.ms": "0",  # An idle controller would otherwise write two records a second.
             "num.network.threads": "2",
             "num.io.threads": "4",
             "log.cleaner.dedupe.buffer.size": str(16 << 20),
