@@ -21,6 +21,7 @@ class Description:
 
     def __init__(self, seen: list[Observation], evidence: Evidence) -> None:
         self._evidence = evidence
+        seen = [one for one in seen if one.says]
         self.texts: dict[str, tuple[Order, str]] = {}
         for field in TEXTS:
             longest = LONGEST if field == "name" else None

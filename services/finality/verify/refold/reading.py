@@ -49,7 +49,7 @@ def document_of(value: bytes) -> Any:
     """The document with its objects as `Pairs`. Raises `BadJson`."""
     try:
         text = value.decode("utf-8")
-        tree = json.loads(text, object_pairs_hook=Pairs, parse_constant=_refuse, parse_int=_whole)
+        tree = _DOCUMENTS.decode(text)
     except RecursionError:
         raise BadJson("nested too deeply") from None
     except ValueError as error:
@@ -65,6 +65,10 @@ def _refuse(word: str) -> Any:
 
 def _whole(text: str) -> int | float:
     return int(text) if len(text) <= _LONGEST else float("inf")
+
+
+_DOCUMENTS = json.JSONDecoder(object_pairs_hook=Pairs, parse_constant=_refuse, parse_int=_whole)
+_PARTS = json.JSONDecoder(parse_int=_whole)
 
 
 def _no_halves(tree: Any) -> None:
@@ -174,7 +178,6 @@ def shaped(
 
 def spans(text: str) -> list[tuple[str | None, str]]:
     """The parts of a list or object that `document_of` took: (key or None, the part's own text)."""
-    decoder = json.JSONDecoder(parse_int=_whole)
     at = _skip(text, 0)
     is_object = text[at] == "{"
     parts: list[tuple[str | None, str]] = []
@@ -182,9 +185,9 @@ def spans(text: str) -> list[tuple[str | None, str]]:
     while text[at] not in "]}":
         key: str | None = None
         if is_object:
-            key, at = decoder.raw_decode(text, at)
+            key, at = _PARTS.raw_decode(text, at)
             at = _skip(text, _skip(text, at) + 1)  # over the colon
-        _, end = decoder.raw_decode(text, at)
+        _, end = _PARTS.raw_decode(text, at)
         parts.append((key, text[at:end]))
         at = _skip(text, end)
         if text[at] == ",":

@@ -14,11 +14,12 @@ from typing import Any
 __all__ = ["ZERO", "canonical", "chain_start", "digest_of", "extend_chain", "extend_input", "stream_of"]
 
 ZERO = b"\0" * 32
+_ENCODER = json.JSONEncoder(ensure_ascii=False, sort_keys=True, separators=(",", ":"), allow_nan=False)
 
 
 def canonical(value: Any) -> bytes:
     """Canonical JSON of a plain value."""
-    return json.dumps(value, ensure_ascii=False, sort_keys=True, separators=(",", ":"), allow_nan=False).encode("utf-8")
+    return _ENCODER.encode(value).encode("utf-8")
 
 
 def _number(value: int, width: int) -> bytes:
