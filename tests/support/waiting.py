@@ -8,6 +8,7 @@ from typing import TypeVar
 
 T = TypeVar("T")
 PATIENCE_S = 90.0
+LOAD_PAUSE_S = 0.05  # Each step of a load causes about ten Kafka requests, and 50 steps a second would take a core.
 
 
 def until(
@@ -29,9 +30,9 @@ def until(
         if spent_s >= patience_s:
             raise AssertionError(f"waited {patience_s:g} s for {what() if callable(what) else what}")
         if meanwhile is None:  # a costly question, such as a command, leaves the processor to what it waits for
-            time.sleep(min(time.monotonic() - began, 1.0))
+            time.sleep(0.02 + min(2 * (time.monotonic() - began), 1.5))
         else:
             meanwhile()
-        time.sleep(0.02)
+            time.sleep(LOAD_PAUSE_S)
         now = time.monotonic()
         spent_s, asked_at = spent_s + min(now - asked_at, 2.0), now
