@@ -7,7 +7,7 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -125,9 +125,9 @@ def running(project: Project) -> Iterator[Project]:
     assert project.engine.sh(LEFT) == ""
 
 
-def known_outcomes() -> Outcomes:
-    """What the recorded jobs of the package come to, known without our code."""
-    rows = truth_of_rows(unpack_rows(packaged("borg-jobs.csv.gz").read_bytes()))
+def known_outcomes(borg_rows: Sequence[bytes] = ()) -> Outcomes:
+    """What the recorded jobs of the package come to, known without our code. borg_rows: only these of the sample."""
+    rows = truth_of_rows(borg_rows or unpack_rows(packaged("borg-jobs.csv.gz").read_bytes()))
     table = truth_of_table(packaged("models.expected.tsv").read_text("utf-8"))
     borg = {f"default/google-borg/default/job/{ident}": row for ident, row in rows.items()}
     return {job: (row.phase, row.outcome) for job, row in (borg | table).items()}
