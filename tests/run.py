@@ -23,7 +23,8 @@ from support.runner.suites import SUITES, chosen_suites, digest_of, record_pass
 BIN = Path(sys.executable).parent
 ROOT = Path(__file__).resolve().parent.parent
 CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-SERVER_WORKERS = 3  # A server test uses a little over half a core, and more workers on two cores only add contention.
+SERVER_WORKERS = 4  # A server test uses about half a core, and more workers on two cores only add contention.
+YIELDING, LAST = 5, 12  # These nice values give a third and a fifteenth of the usual share of the CPU.
 
 UNITS = ("tests/unit", "tests/property")
 ONE_JOB = "tests/stack/test_testing_module.py::test_on_a_stack_of_its_own"
@@ -46,7 +47,7 @@ def fast() -> list[Group]:
         Group("format", [str(BIN / "ruff"), "format", "--check", "services", "tests"], 3),
         Group("imports", [str(BIN / "lint-imports")], 5),
         Group("mypy", [str(BIN / "mypy")], 10),
-        Group("units", pytest("not chaos and not slow"), 25, tests=UNITS, workers=min(CORES, 8)),
+        Group("units", pytest("not chaos and not slow"), 25, tests=UNITS, workers=min(CORES + 1, 8)),
         Group("one-job", pytest("not chaos"), 15, after=("mypy",), tests=[ONE_JOB]),
     ]
 
@@ -57,6 +58,7 @@ def ci() -> list[Group]:
     print(f"Chaos slice: {name} (set {VARIABLE} to choose another)", flush=True)
     option = f"--chaos-slice={name}"
     usual, slow = pytest("not chaos or in_slice", option), pytest("(slow and not chaos) or in_slice", option)
+    patient = pytest("not chaos", hung_s=4500)
     due = chosen_suites(ROOT)
     print(f"Heavy suites: {', '.join(f'{name} ({why})' for name, why in due.items()) or 'none'}", flush=True)
     resting = [path for name, suite in SUITES.items() if name not in due for path in suite.tests]
@@ -66,14 +68,14 @@ def ci() -> list[Group]:
     return [
         Group("demo", usual, 15, tests=[DEMO]),
         Group("install", [sys.executable, str(ROOT / "tests" / "support" / "runner" / "install.py")], 25),
-        Group("servers", usual, 60, after=("demo", "install"), tests=servers, workers=SERVER_WORKERS),
-        Group("containers", usual, 35, after=("demo", "servers"), tests=[COMPOSE]),
-        # The server tests keep both cores busy, but the container tests leave one free.
-        Group("simulation", usual, 60, after=("demo", "servers"), tests=["tests/simulation"], background=True),
-        Group("slow", slow, 60, after=("demo", "servers"), tests=UNITS, background=True),
+        Group("containers", usual, 35, after=("install",), tests=[COMPOSE]),
+        # The container tests often wait, so the groups that only compute run beside them.
+        Group("slow", slow, 60, tests=UNITS, nice=YIELDING),
+        Group("simulation", patient, 80, tests=["tests/simulation"], nice=LAST),
         # The other groups use the accelerator if it is installed.
-        Group("python-alone", [*ALONE, *quick], 20, after=("demo", "servers"), tests=FOLDING, background=True),
-        Group("python-seeds", [*ALONE, *seeds], 20, after=("python-alone",), background=True),
+        Group("python-alone", [*ALONE, *quick], 40, tests=FOLDING, nice=YIELDING),
+        Group("python-seeds", [*ALONE, *seeds], 60, after=("python-alone",), nice=LAST),
+        Group("servers", usual, 60, after=("demo", "containers"), tests=servers, workers=SERVER_WORKERS),
     ]
 
 

@@ -21,14 +21,13 @@ __all__ = ["NEVER_RETRIED", "Group", "Run"]
 NEVER_RETRIED = ("tests/unit", "tests/property", "tests/simulation")  # They need no server, so a failure is a bug.
 TIMED_OUT = 124
 SLOWEST = 10
-BACKGROUND_NICE = 5  # This is a third of the usual share.
 
 
 class Group(NamedTuple):
     """A command with a time limit. It starts when the groups named in `after` have ended, passed or not.
 
     With `tests`, the command is pytest: `tests` selects what it runs, and `workers` is the number of its processes.
-    A `background` group only computes, so it yields the CPU to groups whose tests have timeouts.
+    A group that only computes gets a `nice` value, so that it yields the CPU to groups whose tests have timeouts.
     """
 
     name: str
@@ -37,7 +36,7 @@ class Group(NamedTuple):
     after: tuple[str, ...] = ()
     tests: Sequence[str] = ()
     workers: int = 1
-    background: bool = False
+    nice: int = 0
 
 
 class Ended(NamedTuple):
@@ -79,10 +78,10 @@ class Running:
                 stdout=output,
                 stderr=output,
             )
-        if group.background:
+        if group.nice:
             # Linux may share the CPU equally among sessions, which gives one busy process as much as all workers.
             with contextlib.suppress(OSError):
-                Path(f"/proc/{self._process.pid}/autogroup").write_text(str(BACKGROUND_NICE))
+                Path(f"/proc/{self._process.pid}/autogroup").write_text(str(group.nice))
 
     def poll(self) -> Ended | None:
         """The result, or None while the group runs. A group that exceeds its time limit is killed."""
