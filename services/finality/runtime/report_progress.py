@@ -19,6 +19,7 @@ __all__ = ["ProgressReports"]
 
 _EVERY_S = 10.0
 _WAIT_S = 2.0
+_DRAIN_S = 6.0  # for each of two waits at shutdown; a producer may first have to connect
 _MARKER_S = 1.0
 _RETRY_S = 600.0
 
@@ -42,12 +43,12 @@ class ProgressReports:
 
     def drain(self) -> None:
         """Let the open transactions finish, and report the exact position."""
-        deadline = monotonic() + _WAIT_S
+        deadline = monotonic() + _DRAIN_S
         while not self._projector.publish_rest() and monotonic() < deadline:
             sleep(0.005)
         self._report()
         if self._appender is not None:
-            self._appender.flush(_WAIT_S)
+            self._appender.flush(_DRAIN_S)
 
     def figures(self) -> list[Figure]:
         """It has no metrics of its own."""

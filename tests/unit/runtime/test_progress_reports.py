@@ -33,3 +33,22 @@ def test_the_last_report_waits_for_the_commit_marker(monkeypatch, questions_unti
     ProgressReports(SimpleNamespace(kafka=None, names=NAMES), projector).drain()
     assert reports[NAMES.topic("deltas"), 0] == Published(3, end)
     assert reports[NAMES.topic("outcomes"), 0] == Published(3, 8)
+
+
+@pytest.mark.parametrize(("commit_s", "end"), [(4.0, 8), (60.0, -1)])
+def test_the_last_report_waits_a_bounded_time_for_a_slow_transaction(monkeypatch, commit_s, end):
+    pauses, reports = [], {}
+
+    def has_committed():
+        return sum(pauses) >= commit_s
+
+    monkeypatch.setattr(report_progress, "monotonic", lambda: sum(pauses))
+    monkeypatch.setattr(report_progress, "sleep", pauses.append)
+    monkeypatch.setattr(report_progress, "end_offsets", lambda *_, **__: {0: 8})
+    monkeypatch.setattr(report_progress, "append_progress", lambda _, rows: reports.update(rows))
+    monkeypatch.setattr(report_progress, "KafkaAppender", lambda *_: SimpleNamespace(flush=lambda _: 0))
+    marks = {0: dict.fromkeys(("outcomes", "deltas", "commands", "dead-letters"), 3)}
+    projector = SimpleNamespace(marks=marks, drained=has_committed, publish_rest=has_committed)
+    ProgressReports(SimpleNamespace(kafka=None, names=NAMES), projector).drain()
+    assert reports[NAMES.topic("deltas"), 0] == Published(3, end)
+    assert sum(pauses) < 10
