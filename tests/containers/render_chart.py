@@ -1,10 +1,9 @@
 """Renders the chart with Helm's own code and holds it against the schemas of Kubernetes and Strimzi. Runs in the
 environment of the lock `helm.txt`.
 
-    render_chart.py CHART VALUES.json
-
-The file holds values by name. Prints the documents of each as JSON; exits with 1 and the reasons where Helm or a schema
-refuses.
+Its imports take seconds, so one process serves all tests. Each line of standard input is a JSON pair of a chart's
+folder and values by name. Each line of the output is a JSON pair of the documents by name, or null, and the reason why
+Helm or a schema refused.
 """
 
 from __future__ import annotations
@@ -12,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import json
 import sys
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -76,8 +76,10 @@ async def render(chart: str, named: dict[str, dict[str, Any]]) -> dict[str, str]
     return made
 
 
-def check(document: dict[str, Any]) -> None:
-    """Raise what the document's schema says against it. Monitoring's own kinds have none here."""
+@cache
+def check(text: str) -> None:
+    """Raise what the schema says against a JSON document. Monitoring's own kinds have none here."""
+    document = json.loads(text)
     group = document["apiVersion"].split("/")[0]
     if group == "kafka.strimzi.io":
         jsonschema.validate(document["spec"], STRIMZI[document["kind"]])
@@ -86,19 +88,18 @@ def check(document: dict[str, Any]) -> None:
             kubernetes_validate.validate(document, version, strict=True)
 
 
-def main(chart: str, values: str) -> int:
-    """See the module's head."""
+def answer(chart: str, named: dict[str, dict[str, Any]]) -> tuple[dict[str, Any] | None, str]:
+    """The checked documents by name, or None and the reason."""
     try:
-        made = asyncio.run(render(chart, json.loads(Path(values).read_text())))
+        made = asyncio.run(render(chart, named))
         documents = {name: [row for row in yaml.safe_load_all(text) if row] for name, text in made.items()}
         for row in (row for rows in documents.values() for row in rows):
-            check(row)
+            check(json.dumps(row))
     except Exception as error:
-        print(f"{type(error).__name__}: {error}"[:3000], file=sys.stderr)
-        return 1
-    print(json.dumps(documents))
-    return 0
+        return None, f"{type(error).__name__}: {error}"[:3000]
+    return documents, ""
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+    for line in sys.stdin:
+        print(json.dumps(answer(*json.loads(line))), flush=True)

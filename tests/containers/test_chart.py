@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import copy
 import json
-import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -14,6 +13,7 @@ import pytest
 import yaml
 from typer.testing import CliRunner
 
+from containers.helm_renderer import CHART, documents, rejection
 from containers.pod_security import refusals
 from finality.cli.main import command_line
 from finality.core.errors import DependencyError
@@ -21,41 +21,22 @@ from finality.core.names import Names
 from finality.kafka.setup.create_topics import KafkaSite, apply
 from finality.kafka.setup.topic_plan import new_genesis
 from support.command import Ended, finality
-from support.servers.environments import clean_variables, programs_of
 from support.servers.kafka_case import PATIENCE_S, KafkaCase, fresh_name
-from support.tree import ROOT
 from support.waiting import until
 
-CHART = ROOT / "deploy" / "helm"
-RENDER = Path(__file__).with_name("render_chart.py")
 FILES = {"toml": "finality.toml", "pem": "signing.pem"}  # of a voter, by the ending of their keys
 STANDBY = {"site": "dr", "standby": True, "existingSecret": "own", "strimzi": {"enabled": True}}
 
 
-def rendered(folder: Path, chart: Path = CHART, /, **named: dict[str, Any]) -> subprocess.CompletedProcess[str]:
-    """What Helm makes of these values."""
-    path = folder / "values.json"
-    path.write_text(json.dumps(named))
-    command = [programs_of("helm") / "python", RENDER, chart, path]
-    return subprocess.run(command, env=clean_variables(), check=False, capture_output=True, text=True, timeout=300)
-
-
-def documents(folder: Path, chart: Path = CHART, /, **named: dict[str, Any]) -> dict[str, list[dict[str, Any]]]:
-    """The same, which must succeed."""
-    done = rendered(folder, chart, **named)
-    assert done.returncode == 0, done.stderr
-    return json.loads(done.stdout)
-
-
 @pytest.fixture(scope="module")
-def sites(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[dict[str, Any]]]:
+def sites() -> dict[str, list[dict[str, Any]]]:
     """All kinds of sites, rendered at once."""
     examples = {name: example(name) for name in ("small", "large")}
     on = {"enabled": True}
     extras = {"validator": on, "scaler": on, "executor": on | {"actions": {"a.yaml": "x"}, "secrets": "airflow"}}
     examples["small and more"] = examples["small"] | extras | {"strimzi": on}
     examples["indexes"] = extras | {"api": on, "index": {"persistent": True, "storageClass": "fast"}}
-    return documents(tmp_path_factory.mktemp("sites"), default={}, standby=STANDBY, **examples)
+    return documents(default={}, standby=STANDBY, **examples)
 
 
 def of_kind(rows: list[dict[str, Any]], kind: str) -> dict[str, dict[str, Any]]:
@@ -139,16 +120,16 @@ def test_a_persistent_index_is_on_a_volume_that_outlives_the_pod(kind, names, si
         assert claim["spec"].get("storageClassName") == {"indexes": "fast"}.get(kind)
 
 
-def test_a_site_that_took_over_reads_the_old_sources_too(tmp_path: Path) -> None:
-    rows = documents(tmp_path, own={"site": "dr", "ingest": {"alsoFrom": "primary"}})["own"]
+def test_a_site_that_took_over_reads_the_old_sources_too() -> None:
+    rows = documents(own={"site": "dr", "ingest": {"alsoFrom": "primary"}})["own"]
     services = of_kind(rows, "Deployment")
     args = {name: spec["template"]["spec"]["containers"][0]["args"] for name, spec in services.items()}
     assert args["ingest"] == ["run", "ingest", "--site", "dr"]
     assert args["ingest-from"] == ["run", "ingest", "--site", "dr", "--from", "primary"]
 
 
-def test_the_api_has_an_address_and_a_place_for_its_index(tmp_path: Path) -> None:
-    rows = documents(tmp_path, own={"api": {"enabled": True, "replicas": 2}})["own"]
+def test_the_api_has_an_address_and_a_place_for_its_index() -> None:
+    rows = documents(own={"api": {"enabled": True, "replicas": 2}})["own"]
     deployment = of_kind(rows, "Deployment")["api"]
     pod = deployment["template"]["spec"]
     assert refusals(pod) == []
@@ -163,8 +144,8 @@ def test_the_api_has_an_address_and_a_place_for_its_index(tmp_path: Path) -> Non
     assert {"port": 8080} in of_kind(rows, "NetworkPolicy")["try"]["ingress"][0]["ports"]
 
 
-def test_the_validator_has_an_address_for_programs(tmp_path: Path) -> None:
-    rows = documents(tmp_path, own={"validator": {"enabled": True}})["own"]
+def test_the_validator_has_an_address_for_programs() -> None:
+    rows = documents(own={"validator": {"enabled": True}})["own"]
     deployment = of_kind(rows, "Deployment")["validator"]
     pod = deployment["template"]["spec"]
     assert refusals(pod) == []
@@ -177,8 +158,8 @@ def test_the_validator_has_an_address_for_programs(tmp_path: Path) -> None:
     assert {"port": 8090} in of_kind(rows, "NetworkPolicy")["try"]["ingress"][0]["ports"]
 
 
-def test_the_scaler_has_an_address_for_keda(tmp_path: Path) -> None:
-    rows = documents(tmp_path, own={"scaler": {"enabled": True}})["own"]
+def test_the_scaler_has_an_address_for_keda() -> None:
+    rows = documents(own={"scaler": {"enabled": True}})["own"]
     deployment = of_kind(rows, "Deployment")["scaler"]
     pod = deployment["template"]["spec"]
     assert refusals(pod) == []
@@ -190,9 +171,9 @@ def test_the_scaler_has_an_address_for_keda(tmp_path: Path) -> None:
     assert {"port": 8091} in of_kind(rows, "NetworkPolicy")["try"]["ingress"][0]["ports"]
 
 
-def test_the_executor_has_its_actions_and_their_secrets(tmp_path: Path) -> None:
+def test_the_executor_has_its_actions_and_their_secrets() -> None:
     own = {"enabled": True, "actions": {"rerun.yaml": "kind: Action\n"}, "secrets": "airflow"}
-    rows = documents(tmp_path, own={"executor": own})["own"]
+    rows = documents(own={"executor": own})["own"]
     pod = of_kind(rows, "Deployment")["executor"]["template"]["spec"]
     assert refusals(pod) == []
     container = pod["containers"][0]
@@ -202,18 +183,18 @@ def test_the_executor_has_its_actions_and_their_secrets(tmp_path: Path) -> None:
     assert next(row for row in rows if row["kind"] == "ConfigMap")["data"] == own["actions"]
 
 
-def test_the_collector_gets_its_tokens_alone_or_under_serve(tmp_path: Path) -> None:
+def test_the_collector_gets_its_tokens_alone_or_under_serve() -> None:
     own = {"collector": {"enabled": True, "secrets": "tokens"}}
-    found = documents(tmp_path, alone=own, served=own | example("small"))
+    found = documents(alone=own, served=own | example("small"))
     for spec in (of_kind(found["alone"], "Deployment")["collector"], of_kind(found["served"], "StatefulSet")["serve"]):
         (container,) = spec["template"]["spec"]["containers"]
         assert container["envFrom"] == [{"secretRef": {"name": "tokens"}}]
         assert CliRunner().invoke(command_line(), [*container["args"], "--help"]).exit_code == 0
 
 
-def test_the_archiver_gets_its_volume_and_credentials_alone_or_under_serve(tmp_path: Path) -> None:
+def test_the_archiver_gets_its_volume_and_credentials_alone_or_under_serve() -> None:
     own = {"archive": {"enabled": True, "claim": "audit", "secrets": "bucket"}}
-    found = documents(tmp_path, alone=own, served=own | example("small"))
+    found = documents(alone=own, served=own | example("small"))
     for spec in (of_kind(found["alone"], "Deployment")["archive"], of_kind(found["served"], "StatefulSet")["serve"]):
         pod = spec["template"]["spec"]
         assert refusals(pod) == []
@@ -224,10 +205,10 @@ def test_the_archiver_gets_its_volume_and_credentials_alone_or_under_serve(tmp_p
         assert CliRunner().invoke(command_line(), [*container["args"], "--help"]).exit_code == 0
 
 
-def test_a_drill_by_schedule_keeps_its_reports(tmp_path: Path) -> None:
+def test_a_drill_by_schedule_keeps_its_reports() -> None:
     drill = {"schedule": "15 3 * * *", "claim": "reports"}
-    assert "drill.claim must name" in rendered(tmp_path, own={"drill": {**drill, "claim": ""}}).stderr
-    job = of_kind(documents(tmp_path, own={"drill": drill})["own"], "CronJob")["drill"]
+    assert "drill.claim must name" in rejection(own={"drill": {**drill, "claim": ""}})
+    job = of_kind(documents(own={"drill": drill})["own"], "CronJob")["drill"]
     pod = job["jobTemplate"]["spec"]["template"]["spec"]
     assert refusals(pod) == []
     assert {"name": "reports", "mountPath": "/reports"} in pod["containers"][0]["volumeMounts"]
@@ -235,7 +216,7 @@ def test_a_drill_by_schedule_keeps_its_reports(tmp_path: Path) -> None:
     assert told.exit_code == 0, told.output
 
 
-def test_each_voter_sees_its_own_files_only(tmp_path: Path, sites: dict[str, list[dict[str, Any]]]) -> None:
+def test_each_voter_sees_its_own_files_only(sites: dict[str, list[dict[str, Any]]]) -> None:
     rows = sites["large"]
     pod = of_kind(rows, "StatefulSet")["voter-1"]["template"]["spec"]
     mount = pod["containers"][0]["volumeMounts"][0]
@@ -247,8 +228,8 @@ def test_each_voter_sees_its_own_files_only(tmp_path: Path, sites: dict[str, lis
     assert len(others) == 4
     assert "finality-voters" in json.dumps(pod)
     assert "finality-voters" not in json.dumps(others)
-    shared = rendered(tmp_path, shared={"voters": {"ownFiles": True}})
-    assert "a Secret that no other service sees" in shared.stderr
+    shared = rejection(shared={"voters": {"ownFiles": True}})
+    assert "a Secret that no other service sees" in shared
 
 
 def planned(folder: Path, *words: str, namespace: str = "finality", kafka: str = "127.0.0.1:1") -> str:
@@ -268,7 +249,7 @@ def test_strimzi_gets_all_topics_and_each_service_its_rights(
     rows = sites["large"]
     if namespace != "finality":
         own = example("large") | {"strimzi": {"enabled": True, "plan": plan}}
-        rows = documents(tmp_path, own=own)["own"]
+        rows = documents(own=own)["own"]
     topics = [
         {"name": name, "partitions": spec["partitions"], "replicas": spec["replicas"], "options": spec["config"]}
         for name, spec in of_kind(rows, "KafkaTopic").items()
@@ -311,7 +292,7 @@ def test_set_up_waits_for_strimzis_topics_and_takes_them(tmp_path: Path, kafka: 
     namespace = fresh_name()
     plan = planned(tmp_path, "--partitions", "3", namespace=namespace, kafka=kafka.settings.servers)
     strimzi = {"enabled": True, "replicas": 1, "plan": plan}
-    rows = documents(tmp_path, own={"setup": {"partitions": 3}, "strimzi": strimzi})["own"]
+    rows = documents(own={"setup": {"partitions": 3}, "strimzi": strimzi})["own"]
     topics = of_kind(rows, "KafkaTopic")
     site = KafkaSite(kafka.settings, Names.of(namespace), creates=False)
     genesis = new_genesis({"primary": ["r1"]}, "primary", partitions=3, start_ns=time.time_ns())
@@ -337,10 +318,8 @@ def test_set_up_waits_for_strimzis_topics_and_takes_them(tmp_path: Path, kafka: 
         kafka.clean()
 
 
-def test_a_wrong_value_is_refused(tmp_path: Path) -> None:
-    done = rendered(tmp_path, wrong={"voters": {"replicas": "three"}})
-    assert done.returncode == 1
-    assert "replicas" in done.stderr
+def test_a_wrong_value_is_refused() -> None:
+    assert "replicas" in rejection(wrong={"voters": {"replicas": "three"}})
 
 
 POD = {

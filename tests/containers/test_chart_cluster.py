@@ -14,8 +14,9 @@ import yaml
 from cryptography import x509
 from typer.testing import CliRunner
 
+from containers.helm_renderer import CHART, documents, rejection
 from containers.pod_security import refusals
-from containers.test_chart import CHART, documents, example, of_kind, rendered
+from containers.test_chart import example, of_kind
 from finality.cli.main import command_line
 from finality.settings import Context, load_context
 from support.tree import ROOT
@@ -63,7 +64,7 @@ def releases(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Rows]:
     chart = shutil.copytree(CHART, folder / "finality")
     for path in (chart / "templates").iterdir():
         path.write_text(path.read_text().replace("helm.sh/hook", "hook"))
-    return documents(folder, chart, **VALUES)
+    return documents(chart, **VALUES)
 
 
 def all_of(rows: Rows, kind: str) -> Rows:
@@ -225,14 +226,14 @@ def test_autoscalers_ingress_and_monitoring(releases: dict[str, Rows]) -> None:
     assert of_kind(rows, "Service")["try"]["ports"][0]["targetPort"] == "http"
 
 
-def test_without_restart_on_change_other_settings_leave_the_pods_as_they_are(tmp_path: Path) -> None:
+def test_without_restart_on_change_other_settings_leave_the_pods_as_they_are() -> None:
     def pods(restarts: bool, extra: str) -> dict[str, Any]:
         own = ADDRESSES | {"restartOnChange": restarts, "extraConfig": extra}
-        return pods_of(documents(tmp_path, own=own)["own"])
+        return pods_of(documents(own=own)["own"])
 
     assert pods(False, "") == pods(False, RECEIVER) != {}
     assert pods(True, "") != pods(True, RECEIVER)
 
 
-def test_addresses_never_silently_replace_a_configuration(tmp_path: Path) -> None:
-    assert "move further settings to extraConfig" in rendered(tmp_path, own=ADDRESSES | {"config": RECEIVER}).stderr
+def test_addresses_never_silently_replace_a_configuration() -> None:
+    assert "move further settings to extraConfig" in rejection(own=ADDRESSES | {"config": RECEIVER})

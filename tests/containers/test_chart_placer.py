@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import yaml
 
+from containers.helm_renderer import documents
 from containers.pod_security import refusals
-from containers.test_chart import documents, example
+from containers.test_chart import example
 from containers.test_chart_cluster import ADDRESSES, all_of, configuration, pods_of, rights
 
 SETTINGS = {"tenants": {"shop": "gold"}, "zones": {"a": {"ratio": 0.8, "cpu": 400}}}
@@ -16,7 +17,7 @@ ON = ADDRESSES | {"placer": {"enabled": True, "settings": SETTINGS}, "extraConfi
 
 def test_the_placer_runs_alone_or_inside_serve_with_only_the_rights_that_it_needs(tmp_path):
     apart = ON | {"placer": ON["placer"] | {"scheduler": SCHEDULER}}
-    found = documents(tmp_path, apart=apart, served=example("small") | ON, reused={"placer": None})
+    found = documents(apart=apart, served=example("small") | ON, reused={"placer": None})
     for name, holders in (("apart", {"api", "placer", "scheduler"}), ("served", {"serve"}), ("reused", set())):
         pods = {own: pod["spec"] for own, pod in pods_of(found[name]).items()}
         assert {own for own, pod in pods.items() if "placer" in [row["name"] for row in pod["volumes"]]} == holders
