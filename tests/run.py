@@ -23,7 +23,7 @@ from support.runner.suites import SUITES, chosen_suites, digest_of, record_pass
 BIN = Path(sys.executable).parent
 ROOT = Path(__file__).resolve().parent.parent
 CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-SERVER_WORKERS = 4  # A server test uses about half a core, and more workers on two cores only add contention.
+SERVER_WORKERS = 3  # With four, each test lasts longer, and its idle services use more CPU time than is gained.
 YIELDING, LAST = 5, 12  # These nice values give a third and a fifteenth of the usual share of the CPU.
 
 UNITS = ("tests/unit", "tests/property")
@@ -122,6 +122,8 @@ def main() -> int:
         parser.error(f"{chosen.plan} has no group {min(unknown)!r}: choose from {', '.join(groups)}")
     if not os.environ.get("FINALITY_DATA"):
         print("FINALITY_DATA is not set, so tests that read data outside the repository are left out.", flush=True)
+    if sys.platform == "linux":  # A thread that wakes up then lets the running one finish its time slice.
+        os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # The run then kills its groups.
     with tempfile.TemporaryDirectory(prefix="finality-tests-") as folder:
         run, digests = Run(ROOT, Path(folder)), {name: digest_of(ROOT, name) for name in SUITES}

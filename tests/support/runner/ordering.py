@@ -16,7 +16,7 @@ import pytest
 
 DURATIONS = Path(__file__).with_name("durations.json")
 SHARED_SERVERS = ("stack3", "secured", "engine")
-UNKNOWN_FILE_S = 60.0
+UNKNOWN_FILE_S = 300.0  # The heavy suites have no entries, and would otherwise run alone at the end.
 
 
 def file_of(test: str) -> str:
