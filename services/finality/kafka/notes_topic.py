@@ -148,7 +148,7 @@ class FollowedNotes:
             consumer.close()
 
     def _open(self, settings: KafkaSettings, offset: int) -> Consumer:
-        own = {**CONSUMER, "auto.offset.reset": "earliest", "queued.min.messages": 1_000}
+        own = {**CONSUMER, "auto.offset.reset": "earliest", "queued.min.messages": 1_000, "fetch.wait.max.ms": 2_000}
         consumer, _ = open_consumer(settings, f"{self._topic}.follower", own)
         consumer.assign([TopicPartition(self._topic, 0, offset)])
         return consumer

@@ -12,10 +12,12 @@ from confluent_kafka import KafkaError, KafkaException
 
 from finality.core.errors import DependencyError, FinalityError, UsageError
 from finality.kafka.client.connection import KafkaSettings, open_producer
+from finality.kafka.client.idle_consumers import quick_metadata
 
 __all__ = ["greet"]
 
 _ANSWER_S = 0.5
+_ANY_TOPIC = "__consumer_offsets"
 _CAUSES = {  # error: what to look at, and whether that can pass by itself
     KafkaError._AUTHENTICATION: ("check user, password and sasl.mechanism", False),
     KafkaError._SSL: ("check ssl.ca.location, the certificates and the port", False),
@@ -30,12 +32,17 @@ def greet(settings: KafkaSettings, timeout_s: float = 8.0) -> None:
 
     Raises `UsageError` for a login or certificate that is refused, `DependencyError` when no broker is reached.
     """
-    own = {"socket.connection.setup.timeout.ms": int(timeout_s * 500), "topic.metadata.refresh.interval.ms": -1}
+    if quick_metadata(settings, _ANY_TOPIC, _ANSWER_S) is not None:
+        return
+    own = {
+        "socket.connection.setup.timeout.ms": max(1000, int(timeout_s * 500)),
+        "topic.metadata.refresh.interval.ms": -1,
+    }
     client, events = open_producer(settings, "greeting", own)
     deadline = monotonic() + timeout_s
     while True:
         try:
-            client.list_topics("__consumer_offsets", timeout=_ANSWER_S)
+            client.list_topics(_ANY_TOPIC, timeout=_ANSWER_S)
             return
         except KafkaException:
             client.poll(0)

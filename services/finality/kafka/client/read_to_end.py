@@ -2,7 +2,9 @@
 
 The end is taken first, then read up to. It is reached when the next offset to come is at or above it, which either a
 record shows or, where the last offsets hold transaction marks or aborted records, an end-of-partition event does.
-librdkafka sends that event once for each end, so the consumer that looks for it must be a fresh one.
+
+A short read uses a consumer that is already connected. If anything goes wrong there, a new consumer repeats the read,
+so that an error never comes from an old connection or from what a consumer remembers of a topic.
 
 `read_committed` readers take the last stable offset as the end: what an open transaction still holds back is not there.
 """
@@ -12,13 +14,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from time import monotonic
+from weakref import WeakKeyDictionary
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
+from confluent_kafka.admin import AdminClient
 
-from finality.core.errors import DependencyError, IntegrityFault
+from finality.core.errors import DependencyError, FinalityError, IntegrityFault
 from finality.core.records import Record
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import translate
+from finality.kafka.client.idle_consumers import borrowed
 from finality.kafka.client.reader import CONSUMER, Isolation, Start, record_of
 from finality.kafka.client.shared_admin import shared_admin
 from finality.kafka.client.watch import Edge, ask, ask_offsets, describe_patiently, list_offsets
@@ -38,6 +43,9 @@ __all__ = [
 _BATCH = 5_000
 _TIMEOUT_S = 15.0
 _WARM_UP_S = 2.0
+_SHORT = 64  # A read of up to this many offsets is held in memory as a whole.
+_SHORT_S = 2.0
+_described: WeakKeyDictionary[AdminClient, set[str]] = WeakKeyDictionary()
 
 
 def describe(settings: KafkaSettings, topic: str, timeout_s: float = _TIMEOUT_S) -> tuple[str, int]:
@@ -115,6 +123,12 @@ def messages_to_end(
     first = start_offsets(settings, topic, (partition,))[partition] if start == "beginning" else int(start)
     if first >= end:
         return
+    if (
+        end - first <= _SHORT
+        and (batches := _read_short(settings, topic, partition, first, end, isolation)) is not None
+    ):
+        yield from batches
+        return
     config = {**CONSUMER, "isolation.level": isolation, "enable.partition.eof": True}
     consumer, _ = open_consumer(settings, f"{topic}.tail", config)
     where = f"topic {topic} at {settings.servers}, partition {partition}"
@@ -188,6 +202,19 @@ def last_records(
     return []
 
 
+def _read_short(
+    settings: KafkaSettings, topic: str, partition: int, first: int, end: int, isolation: Isolation
+) -> list[list[Message]] | None:
+    """The messages of a short range, or None after any error."""
+    with suppress(FinalityError, KafkaException), borrowed(settings, topic, isolation) as consumer:
+        consumer.list_topics(
+            topic, timeout=_SHORT_S
+        )  # Otherwise it looks for a new topic's leader only after a second.
+        consumer.assign([TopicPartition(topic, partition, first)])
+        return list(_until(consumer, topic, end, _SHORT_S))
+    return None
+
+
 def _until(consumer: Consumer, where: str, end: int, silence_s: float) -> Iterator[list[Message]]:
     heard = monotonic()
     while True:
@@ -234,9 +261,10 @@ def _offsets(
     where = f"topic {topic} at {settings.servers}"
     if partitions is None:
         partitions = range(describe_patiently(admin, topic, where, timeout_s)[1])
-    else:
+    elif topic not in _described.setdefault(admin, set()):
         # One in twenty of the clients that ask for offsets before anything else wait 3 s for the answer (librdkafka 2,
         # measured); so they ask for something else first.
         with suppress(DependencyError):
             describe_patiently(admin, topic, where, min(timeout_s, _WARM_UP_S))
+            _described[admin].add(topic)
     return ask_offsets(admin, topic, partitions, edge, isolation, where, timeout_s)

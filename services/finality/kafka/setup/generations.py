@@ -14,6 +14,7 @@ from finality.core.errors import UsageError
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings, open_admin
 from finality.kafka.client.errors import translate
+from finality.kafka.client.idle_consumers import quick_metadata
 from finality.kafka.setup.cluster_topics import KafkaSite, create_missing
 from finality.kafka.setup.copies import copies_of
 from finality.kafka.setup.create_topics import read_genesis, require_plan
@@ -22,12 +23,14 @@ from finality.kafka.setup.topic_plan import generation_steps
 __all__ = ["create_generation", "names_there", "newest_names"]
 
 _TIMEOUT_S = 30.0
+_QUICK_S = 2.0
 
 
 def newest_names(settings: KafkaSettings, names: Names, partitions: int, timeout_s: float = _TIMEOUT_S) -> Names:
     """The names that a site's topics have now. partitions: how many the genesis fixes. One question to the cluster."""
     try:
-        there = open_admin(settings, "generations").list_topics(timeout=timeout_s).topics
+        found = quick_metadata(settings, None, min(timeout_s, _QUICK_S))
+        there = (found or open_admin(settings, "generations").list_topics(timeout=timeout_s)).topics
     except KafkaException as error:
         raise translate(error, f"the topics at {settings.servers}") from None
     return names.newest({name: len(topic.partitions) for name, topic in there.items()}, partitions)
