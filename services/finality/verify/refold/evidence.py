@@ -1,7 +1,8 @@
 """What a job has shown, as a function of the *set* of events that count for it.
 
-The fast fold joins one event after the other into a record. Here nothing is joined: all events of the job are kept and
-everything is worked out from all of them again, so that order and repetition cannot matter, by construction.
+The fast fold joins one event after the other into a record. Here nothing is joined: the events of the job are kept and
+everything is worked out from all of them again, so that order and repetition cannot matter, by construction. Only a job
+with many events loses those that are superseded (`superseded.py`).
 """
 
 from __future__ import annotations

@@ -15,6 +15,7 @@ from finality.verify.refold.describing import Description
 from finality.verify.refold.events import contents_of, read_event
 from finality.verify.refold.evidence import Evidence, Observation
 from finality.verify.refold.owed.contracts import Contract
+from finality.verify.refold.superseded import without_superseded
 from finality.verify.refold.writing import canonical
 
 __all__ = [
@@ -36,6 +37,7 @@ __all__ = [
 
 EXPIRED, CASCADED, PASSED_GAP, LEASE_LOST, DELETED, MANY, DISPUTED = 1, 2, 4, 8, 16, 32, 64
 CLOSED, STALE, RERUN, AWAITING, CANARY, ON_TRIAL = 128, 256, 512, 1024, 2048, 4096
+FEW = 16  # Up to this many observations of a job are all kept.
 
 
 class Job:
@@ -63,6 +65,7 @@ class Job:
         self.has_findings = False  # its state item has a place for these three
         self.requests: list[list[Any]] = []  # the rows of its item `r`
         self._seen: list[Observation] = []
+        self._thin_at = FEW
         self._known: set[tuple[str, bool, int, bool]] = set()
         self._evidence: Evidence | None = Evidence([])
         self._packed = b""
@@ -100,6 +103,9 @@ class Job:
         self._known.add(known)
         self._seen.append(Observation(event, *known[1:]))
         self._evidence = Evidence(self._seen)
+        if len(self._seen) > self._thin_at:
+            self._seen = without_superseded(self._seen, self._evidence)
+            self._thin_at = max(FEW, 2 * len(self._seen))
         return (before.order, before.rivals) != (self._evidence.order, self._evidence.rivals)
 
     def take_findings(self, record: dict[str, Any]) -> None:
