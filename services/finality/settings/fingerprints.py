@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping
+from functools import cache
 from hashlib import sha256
 from typing import Any
 
@@ -44,6 +45,8 @@ _LOCAL_TABLES = ("log_level", "log_format", "reload", "watchdog", "kubernetes", 
 _LOCAL_NAMES = re.compile(
     r"_file$|_env$|^(?:signing_key|folder|user|username|access_key_id|listen|kubeconfig|context)$|proxy$"
 )
+
+_fields_of = cache(msgspec.structs.fields)  # It evaluates the annotations of the class at every call.
 
 
 def shared_settings(settings: Flat, with_defaults: bool = True) -> dict[Key, Any]:
@@ -93,7 +96,7 @@ def _default(key: Key) -> Any:
         if not (isinstance(kind, type) and issubclass(kind, msgspec.Struct)):
             kind, is_named = getattr(kind, "__args__", (None,))[-1], True
             continue
-        fields = msgspec.structs.fields(kind)
+        fields = _fields_of(kind)
         field = next((row for row in fields if row.encode_name == part), None)
         if field is None or (is_named and part == ("voters" if key[0] == "sites" else fields[0].name)):
             return msgspec.NODEFAULT

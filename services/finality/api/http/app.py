@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from litestar import Router
+from litestar import Litestar, Request, Router
 from litestar.openapi import OpenAPIConfig
 from litestar.openapi.plugins import JsonRenderPlugin
 from litestar.openapi.spec import Components, Server
@@ -63,7 +63,7 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = (), prefix: st
     changes = (node_routes, placement_routes, rollout_routes, opa_routes)
     handlers = [handler for part in (*parts, *further, *changes) for handler in part(given)]
     policies = Router("/v1", route_handlers=policy_routes(given), guards=[doorkeeper(access)])
-    app = KeyPaths(
+    return KeyPaths(
         [Router(ROOT, route_handlers=handlers, guards=[doorkeeper(access)]), policies, *page_routes(prefix), *more],
         exception_handlers=HANDLERS,
         on_startup=[given.changes.attach],
@@ -75,13 +75,29 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = (), prefix: st
             servers=[Server(url=prefix or "/")],
             components=Components(security_schemes=SCHEMES),
             security=VISITORS,
-            render_plugins=[JsonRenderPlugin(path="/openapi.json")],
+            render_plugins=[_Document(path="/openapi.json")],
             use_handler_docstrings=True,
             operation_id_creator=lambda handler, method, path: handler.handler_name,
         ),
         request_max_body_size=BODY,
         logging_config=None,
     )
+
+
+class _Document(JsonRenderPlugin):
+    """The OpenAPI document. It is built on the first request, because that takes as long as the rest of a start."""
+
+    _rendered = b""
+
+    def render(self, request: Request[Any, Any, Any], openapi_schema: dict[str, Any]) -> bytes:
+        """The document with our corrections."""
+        if not self._rendered:
+            _correct_document(request.app)
+            self._rendered = super().render(request, request.app.openapi_schema.to_schema())
+        return self._rendered
+
+
+def _correct_document(app: Litestar) -> None:
     _order_path_parameters(app)
     document_formats(app, ROOT)
     schemas = app.openapi_schema.components.schemas
@@ -99,10 +115,9 @@ def build_app(given: Given, access: Access, more: Sequence[Any] = (), prefix: st
     ):
         if kind.__name__ in schemas:
             schemas[kind.__name__].additional_properties = False
-    return app
 
 
-def _order_path_parameters(app: KeyPaths) -> None:
+def _order_path_parameters(app: Litestar) -> None:
     """Litestar lists the path parameters that a handler does not name in the order of a set, which varies."""
     for path, item in (app.openapi_schema.paths or {}).items():
         for operation in filter(None, (item.get, item.head, item.post, item.put, item.delete)):
