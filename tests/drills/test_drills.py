@@ -4,6 +4,7 @@ real namespace as it was."""
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -94,9 +95,13 @@ def test_a_drill_leaves_the_real_namespace_alone(sites: Callable[..., SiteCase])
     votes = {key for key in redis_keys(here, f"{here.namespace}.") if b":vote:" in key}
     assert votes
 
+    def slowly() -> None:
+        load.step()
+        time.sleep(0.2)
+
     planned = str(small("planned", here.folder))
     drill = here.finality("drills", "run", planned, "--out", str(here.folder / "drills"))
-    until(lambda: drill.code is not None, lambda: f"the end of {drill}", load.step, LONG_S)
+    until(lambda: drill.code is not None, lambda: f"the end of {drill}", slowly, LONG_S)
     load.finish()
     here.flush()
 

@@ -67,7 +67,8 @@ class Served:
         return request(f"http://{self.logs('pages')['address']}{path}")
 
     def metric(self, name: str) -> list[tuple[dict[str, str], float]]:
-        families = text_string_to_metric_families(self.page("/metrics")[1])
+        lines = [line for line in self.page("/metrics")[1].splitlines() if line.startswith(name)]
+        families = text_string_to_metric_families("\n".join(lines))
         return [(row.labels, row.value) for family in families for row in family.samples if row.name == name]
 
     def components(self) -> set[str]:

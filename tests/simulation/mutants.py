@@ -207,7 +207,7 @@ def hunt(mutant: Mutant, seeds: int = MOST_SEEDS, processes: int = 0) -> Caught:
     """Run seeds on a copy of the package that has the slip, until one breaks."""
     with tempfile.TemporaryDirectory() as folder:
         copy = Path(folder) / "finality"
-        shutil.copytree(PACKAGE, copy, ignore=shutil.ignore_patterns("__pycache__"))
+        shutil.copytree(PACKAGE, copy)  # With its bytecode, so that Python compiles only the changed file.
         file = copy / mutant.file
         text = file.read_text("utf-8")
         assert text.count(mutant.right) == 1, (

@@ -88,7 +88,7 @@ def test_a_corpus_keeps_what_failed_with_the_faults_that_suffice(tmp_path: Path)
 @pytest.mark.parametrize("name", QUICK)
 def test_a_slip_in_the_product_is_noticed(name: str) -> None:
     [mutant] = [mutant for mutant in MUTANTS if mutant.name == name]
-    assert hunt(mutant, 200).seed >= 0
+    assert hunt(mutant, 200, processes=1).seed >= 0  # A second process would run seeds that are not needed.
 
 
 @pytest.mark.chaos

@@ -21,6 +21,15 @@ Process = subprocess.Popen[bytes] | Forked
 
 COMMAND = [sys.executable, "-m", "finality"]
 LAUNCHER = [sys.executable, str(Path(__file__).resolve().parents[1] / "cases" / "launch.py")]
+# The libraries import these when they are first used. A module that a later version lacks is skipped.
+_LOADED_LATE = ("typer._adapters", "encodings.idna", "rich._emoji_replace")
+_LOADED_LATE_BY_API = (
+    "litestar._kwargs",
+    "litestar.plugins.opentelemetry",
+    "litestar.plugins.pydantic",
+    "uvicorn.protocols.http.auto",
+    "anyio._backends._asyncio",
+)
 _COMMAND_SERVER = ForkServer()
 _LAUNCHER_SERVERS = itertools.cycle([ForkServer() for _ in range(3)])
 
@@ -49,9 +58,14 @@ def _modules_for(words: Sequence[str]) -> list[str]:
     """The modules to import before the fork. The server loads the HTTP libraries only when a service needs them."""
     from finality.cli.main import COMMANDS
 
-    modules = ["finality.cli.main", *(f"finality.cli.{COMMANDS[word][0]}" for word in words if word in COMMANDS)]
+    modules = [
+        "finality.cli.main",
+        *_LOADED_LATE,
+        *(f"finality.cli.{COMMANDS[word][0]}" for word in words if word in COMMANDS),
+    ]
     if "serve" in words or "run" in words:
         modules.append("finality.components.*")
     if "serve" in words or ("run" in words and {"api", "validator", "scaler", "fleet", "executor"} & set(words)):
         modules += ["finality.api.*", "finality.validator.*", "finality.executor.*", "finality.scaling.*"]
+        modules += _LOADED_LATE_BY_API
     return modules
