@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import gc
 import subprocess
 from collections.abc import Iterator
 from functools import cache
@@ -51,7 +52,15 @@ def text_of(path: Path) -> str | None:
 @cache
 def tree_of(path: Path) -> ast.Module:
     """A Python file, parsed."""
-    return ast.parse(path.read_text("utf-8"), str(path))
+    tree = ast.parse(path.read_text("utf-8"), str(path))
+    gc.freeze()  # The trees stay until the process ends, and the collector would scan a million nodes again and again.
+    return tree
+
+
+@cache
+def nodes_of(path: Path) -> tuple[ast.AST, ...]:
+    """Every node of a Python file."""
+    return tuple(ast.walk(tree_of(path)))
 
 
 def name_of(path: Path) -> str:
@@ -59,16 +68,24 @@ def name_of(path: Path) -> str:
     return path.relative_to(ROOT).as_posix()
 
 
+def statements(tree: ast.AST) -> Iterator[ast.AST]:
+    """The statements at any depth. They are a tenth of the nodes, and no expression contains one."""
+    for block in ("body", "handlers", "cases", "orelse", "finalbody"):
+        for node in getattr(tree, block, ()):
+            yield node
+            yield from statements(node)
+
+
 def functions(path: Path) -> Iterator[Function]:
     """Every function and method of a file, nested ones too."""
-    for node in ast.walk(tree_of(path)):
+    for node in statements(tree_of(path)):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             yield Function(node.name, node.lineno, (node.end_lineno or node.lineno) - node.lineno + 1)
 
 
 def imports(tree: ast.Module) -> Iterator[str]:
     """Every module that a file imports, also inside functions; `from a import b` gives `a` and `a.b`."""
-    for node in ast.walk(tree):
+    for node in statements(tree):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and node.module:

@@ -16,6 +16,7 @@ import pytest
 
 DURATIONS = Path(__file__).with_name("durations.json")
 SHARED_SERVERS = ("stack3", "secured", "engine")
+TIDY = "tests/unit/tidy/"  # These tests parse all source code, which one worker does only once.
 UNKNOWN_FILE_S = 300.0  # The heavy suites have no entries, and would otherwise run alone at the end.
 
 
@@ -26,6 +27,8 @@ def file_of(test: str) -> str:
 
 def unit_of(item: pytest.Item) -> str:
     """The name of the unit that a test belongs to."""
+    if item.nodeid.startswith(TIDY):
+        return "tidy"
     needed = getattr(item, "fixturenames", ())
     return next((name for name in SHARED_SERVERS if name in needed), file_of(item.nodeid))
 

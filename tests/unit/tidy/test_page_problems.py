@@ -9,6 +9,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterator
+from functools import cache
 
 import pytest
 from confluent_kafka import KafkaError
@@ -16,12 +17,17 @@ from confluent_kafka import KafkaError
 from finality.core import errors
 from finality.core.errors import FinalityError, IntegrityFault, Rejected
 from finality.kafka.client.errors import translate
-from support.tree import PACKAGE, ROOT, python_files, tree_of
+from support.tree import PACKAGE, ROOT, nodes_of, python_files
 
 TEXT = (ROOT / "docs" / "PROBLEMS.md").read_text("utf-8")
 CODE = re.compile(r"[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)*")
 TELL = ("begins", "asks", "tell_troubles")
-NODES = [node for path in python_files() if path.is_relative_to(PACKAGE) for node in ast.walk(tree_of(path))]
+
+
+@cache
+def nodes() -> list[ast.AST]:
+    """Parsed on first use, because every pytest process imports this file."""
+    return [node for path in python_files() if path.is_relative_to(PACKAGE) for node in nodes_of(path)]
 
 
 def rows(heading: str) -> list[list[str]]:
@@ -47,7 +53,7 @@ def first_words(*calls: str) -> set[str]:
     """Codes that are given first to functions or classes of these names."""
     return {
         code
-        for node in NODES
+        for node in nodes()
         if isinstance(node, ast.Call) and node.args
         if getattr(node.func, "id", getattr(node.func, "attr", "")) in calls
         for code in codes(node.args[0])
@@ -56,7 +62,7 @@ def first_words(*calls: str) -> set[str]:
 
 def returned(*functions: str) -> set[str]:
     """Codes that functions of these names return."""
-    found = [node for node in NODES if isinstance(node, ast.FunctionDef) and node.name in functions]
+    found = [node for node in nodes() if isinstance(node, ast.FunctionDef) and node.name in functions]
     assert {node.name for node in found} == set(functions)
     return {code for node in found for part in ast.walk(node) if isinstance(part, ast.Return) for code in codes(part)}
 
@@ -84,7 +90,7 @@ def test_every_fault_has_its_line() -> None:
 
 def test_every_rejection_has_its_line() -> None:
     remedies = next(
-        node for node in NODES if isinstance(node, ast.AnnAssign) and getattr(node.target, "id", "") == "_REMEDIES"
+        node for node in nodes() if isinstance(node, ast.AnnAssign) and getattr(node.target, "id", "") == "_REMEDIES"
     )
     known = first_words("Rejected") | returned("fold_lease", "_cause") | set(codes(remedies))
     known |= {error.code for error in of_the_broker() if isinstance(error, Rejected)}
@@ -95,19 +101,19 @@ def test_every_alert_has_its_line() -> None:
     compare("Alerts", first_words("Alert", "_alert"), written("Alerts"))
     causes = {
         code
-        for node in NODES
+        for node in nodes()
         if isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Tuple) and isinstance(node.value, ast.Tuple)
         if getattr(node.targets[0].elts[0], "id", "") == "cause"
         for code in codes(node.value.elts[0])
     }
-    causes |= {code for node in NODES if isinstance(node, ast.Call) for code in _of_quarantine(node)}
-    conditional = {code for node in NODES if isinstance(node, ast.Assign) for code in _chosen_cause(node)}
+    causes |= {code for node in nodes() if isinstance(node, ast.Call) for code in _of_quarantine(node)}
+    conditional = {code for node in nodes() if isinstance(node, ast.Assign) for code in _chosen_cause(node)}
     compare("Alerts", causes | conditional, written("Alerts", 1))
 
 
 def test_every_state_that_services_tell_has_its_line() -> None:
     """But those for developers."""
-    calls = [node for node in NODES if isinstance(node, ast.Call) and node.args]
+    calls = [node for node in nodes() if isinstance(node, ast.Call) and node.args]
     named = [node for node in calls if getattr(node.func, "id", getattr(node.func, "attr", "")) in TELL]
     told = {
         node.args[0].value

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from support.tree import PACKAGE, ROOT, files, imports, name_of, python_files, text_of, tree_of
+from support.tree import PACKAGE, ROOT, files, imports, name_of, nodes_of, python_files, text_of, tree_of
 
 # What the core may use. None of these waits, reads a clock, draws by chance, or looks outside of the process.
 CORE_STANDARD = {
@@ -45,6 +45,7 @@ THREADS = {
     "services/finality/rollouts/controller.py": "replaying runs takes time, and the validator's loop must not wait",
     "services/finality/api/rollouts/signed_bundles.py": "a lock: a bundle is signed once for all who ask",
     "services/finality/api/rollouts/opa_routes.py": "a long poll waits without holding a thread",
+    "services/finality/kafka/client/idle_consumers.py": "a service that reads nothing more must still close them",
     "services/finality/kafka/client/topic_ids.py": "the admin client answers with futures",
     "services/finality/kafka/retention/margin.py": "its questions block, and the reconciler's loop must not",
     "services/finality/kafka/client/transaction.py": "commits of the transaction sink block, with the GIL released",
@@ -154,7 +155,7 @@ def test_the_core_uses_a_white_list_only() -> None:
     wrong = [
         f"{name_of(path)}: {module}"
         for path in core_files()
-        for node in ast.walk(tree_of(path))
+        for node in nodes_of(path)
         for module in _modules(node)
         if module.split(".")[0] not in CORE_LIBRARIES | {"finality"} and module not in CORE_STANDARD
     ]
@@ -165,7 +166,7 @@ def test_the_core_opens_and_prints_nothing() -> None:
     """Built-in functions need no import; neither do names of `sys`."""
     wrong = []
     for path in core_files():
-        for node in ast.walk(tree_of(path)):
+        for node in nodes_of(path):
             if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in CORE_BANNED_CALLS:
                 wrong.append(f"{name_of(path)}:{node.lineno} calls {node.func.id}")
             if isinstance(node, ast.Import) and "sys" in [alias.name for alias in node.names]:
@@ -179,7 +180,7 @@ def test_the_core_opens_and_prints_nothing() -> None:
 def test_the_core_runs_nothing_async() -> None:
     """The core decides and never waits."""
     waits = (ast.AsyncFunctionDef, ast.Await, ast.AsyncFor, ast.AsyncWith)
-    assert [name_of(path) for path in core_files() if any(isinstance(x, waits) for x in ast.walk(tree_of(path)))] == []
+    assert [name_of(path) for path in core_files() if any(isinstance(x, waits) for x in nodes_of(path))] == []
 
 
 def test_the_refold_shares_no_module_with_the_fold() -> None:
@@ -223,7 +224,7 @@ def test_no_producer_is_closed_in_kafka() -> None:
     """`close()` and `with` send an abort at once, which may hit a later transaction (T4)."""
     wrong = []
     for path in (path for path in python_files() if path.is_relative_to(PACKAGE)):
-        for node in ast.walk(tree_of(path)):
+        for node in nodes_of(path):
             if isinstance(node, ast.With):
                 heads = [ast.unparse(item.context_expr) for item in node.items]
                 wrong += [f"{name_of(path)}:{node.lineno} with {head}" for head in heads if re.search("Producer", head)]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -24,6 +25,7 @@ def ids_of(text: str) -> set[str]:
     return {f"I{number}" for number in INVARIANT.findall(text)}
 
 
+@cache
 def quotes() -> dict[str, set[str]]:
     """Files of ours that quote an invariant, by id."""
     found: dict[str, set[str]] = defaultdict(set)

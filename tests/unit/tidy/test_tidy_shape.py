@@ -5,8 +5,9 @@ from __future__ import annotations
 import ast
 import re
 from collections import Counter
+from pathlib import Path
 
-from support.tree import PACKAGE, ROOT, files, functions, name_of, python_files, text_of, tree_of
+from support.tree import PACKAGE, ROOT, files, functions, name_of, nodes_of, python_files, statements, text_of, tree_of
 
 MOST_LINES = 400
 MOST_FUNCTION_LINES = 60
@@ -53,7 +54,7 @@ def test_no_file_or_class_has_an_empty_name() -> None:
     classes = [
         f"{name_of(path)}: {node.name}"
         for path in python_files()
-        for node in ast.walk(tree_of(path))
+        for node in statements(tree_of(path))
         if isinstance(node, ast.ClassDef) and re.search(r"(Utils?|Helpers?|Manager|Common)$", node.name)
     ]
     assert bad + classes == []
@@ -86,7 +87,7 @@ def test_what_a_module_exports_exists() -> None:
         for node in tree.body:
             if isinstance(node, ast.Assign) and [getattr(target, "id", "") for target in node.targets] == ["__all__"]:
                 names = ast.literal_eval(node.value)
-                missing = set(names) - _bound(tree)
+                missing = set(names) - _bound(path)
                 wrong += [f"{name_of(path)}: {name}" for name in missing]
     assert wrong == []
 
@@ -107,9 +108,9 @@ def _public(tree: ast.Module) -> list[ast.FunctionDef | ast.ClassDef]:
     return found
 
 
-def _bound(tree: ast.Module) -> set[str]:
+def _bound(path: Path) -> set[str]:
     names: set[str] = set()
-    for node in ast.walk(tree):
+    for node in nodes_of(path):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
             names.add(node.name)
         elif isinstance(node, ast.Import | ast.ImportFrom):

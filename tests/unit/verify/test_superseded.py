@@ -10,9 +10,8 @@ import pytest
 from finality.verify.refold.describing import Description
 from finality.verify.refold.events import read_event
 from finality.verify.refold.evidence import Evidence, Observation
-from finality.verify.refold.jobs import FEW, Job
+from finality.verify.refold.jobs import FEW, Job, without_superseded
 from finality.verify.refold.owed.contracts import built_in
-from finality.verify.refold.superseded import without_superseded
 
 JOB = "acme/canonical/prod/run/1"
 

@@ -2,7 +2,7 @@
 
 The fast fold joins one event after the other into a record. Here nothing is joined: the events of the job are kept and
 everything is worked out from all of them again, so that order and repetition cannot matter, by construction. Only a job
-with many events loses those that are superseded (`superseded.py`).
+with many events loses those that are superseded (see `jobs.py`).
 """
 
 from __future__ import annotations

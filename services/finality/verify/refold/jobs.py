@@ -9,13 +9,13 @@ A timer is 0 (not running), negative (waits for a tick, for that long) or positi
 from __future__ import annotations
 
 import zlib
+from collections.abc import Hashable, Iterator
 from typing import Any
 
-from finality.verify.refold.describing import Description
+from finality.verify.refold.describing import LONGEST, TEXTS, Description
 from finality.verify.refold.events import contents_of, read_event
 from finality.verify.refold.evidence import Evidence, Observation
 from finality.verify.refold.owed.contracts import Contract
-from finality.verify.refold.superseded import without_superseded
 from finality.verify.refold.writing import canonical
 
 __all__ = [
@@ -218,6 +218,52 @@ class Job:
             *([] if seen.slot is None and not self.has_findings else [_time(seen.slot)]),
             *([[self.evidence_number, self.basis, found]] if self.has_findings else []),
         ]
+
+
+def without_superseded(seen: list[Observation], evidence: Evidence) -> list[Observation]:
+    """The observations that still matter. `evidence` is that of `seen`.
+
+    Without this, a job that reports progress thousands of times would take quadratic time. Every derived value is a
+    minimum, a maximum or a set. An observation that holds no current extreme and adds nothing to a set therefore stays
+    irrelevant, whatever arrives later.
+    """
+    description, kept = Description(seen, evidence), []
+    known: set[Hashable] = set()
+    for one in seen:
+        facts = {*_of_evidence(one, evidence), *_of_description(one, description)}
+        if not facts <= known:
+            known |= facts
+            kept.append(one)
+    return kept
+
+
+def _of_evidence(one: Observation, evidence: Evidence) -> Iterator[Hashable]:
+    yield "times", one.created == evidence.created, one.at == evidence.latest, one.slot == evidence.slot
+    yield "flags", one.deleted, one.is_rare
+    yield "start", one.attempt, one.start
+    if one.claim is not None and one.order == evidence.order:
+        yield "claim", one.claim, (one.at if one.end is None else one.end) == evidence.end
+    yield from (("condition", name) for name, holds in one.conditions.items() if holds)
+    yield from (("part", part) for part in one.parts)
+    for name, value in one.metrics.items():
+        is_newest = name in evidence.metrics and one.order == evidence.metrics[name][0]
+        yield "metric", name, is_newest, is_newest and value == evidence.metrics[name][1]
+
+
+def _of_description(one: Observation, description: Description) -> Iterator[Hashable]:
+    if not one.says:
+        return
+    for field in TEXTS:
+        offer = (one.says.get(field) or "")[: LONGEST if field == "name" else None]
+        if (one.order, offer) == description.texts.get(field):
+            yield "text", field
+    for name, value in (one.says.get("labels") or {}).items():
+        if (one.order, value[:LONGEST]) == description.labels.get(name):
+            yield "label", name
+    if one.says.get("slot") and int(one.says["slot"]) == description.slot:
+        yield "slot"
+    if (one.order, one.says.get("message"), one.attempt, () if one.at is None else (one.at,)) == description.message:
+        yield "message"
 
 
 def _time(value: int | None) -> str:
