@@ -22,6 +22,15 @@ MAKE_S = 300.0
 KEPT = 3  # archives
 
 
+def _build_of(java: Path) -> tuple[str, int]:
+    """What identifies a Java. Copies of one build, as in several virtual environments, can share an archive."""
+    home = java.resolve().parents[1]
+    try:
+        return (home / "release").read_text("utf-8", "replace"), (home / "lib" / "modules").stat().st_size
+    except OSError:
+        return str(java), java.stat().st_mtime_ns
+
+
 class ClassArchive:
     """The archive for one Java and one set of jars, kept beside the jars."""
 
@@ -29,8 +38,8 @@ class ClassArchive:
         self._java = java
         self._jars = jars
         self._folder = jars[0].parent
-        times = [path.stat().st_mtime_ns for path in (java, *jars)]
-        key = sha256(repr((str(java), [str(jar) for jar in jars], times)).encode()).hexdigest()[:12]
+        times = [path.stat().st_mtime_ns for path in jars]
+        key = sha256(repr((_build_of(java), [str(jar) for jar in jars], times)).encode()).hexdigest()[:12]
         self._file = self._folder / f"classes-{key}.jsa"
         self._list = self._folder / f"classes-{key}.lst"
         self._growing = self._folder / f"classes-{key}.lst.{os.getpid()}"
