@@ -6,6 +6,7 @@ FAST := .venv/.fast
 READY := $(STAMP) $(FAST)
 INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check
 LOCKED := --require-hashes -r
+RARELY_IMPORTED := site-packages/(faker|mypyc?|pip|setuptools|pygments/lexers|holidays/countries)/
 
 .PHONY: setup demo test lint bench chaos clean
 
@@ -22,7 +23,7 @@ $(STAMP): deploy/locks/dev.txt pyproject.toml
 		&& $(BIN)/uv pip install --quiet --system-certs --python $(BIN)/python $(LOCKED) deploy/locks/dev.txt 2>/dev/null \
 		|| $(INSTALL) --no-compile $(LOCKED) deploy/locks/dev.txt
 	@$(INSTALL) --no-deps --no-build-isolation -e .
-	@$(BIN)/python -m compileall -qq -j 0 .venv/lib services tests/support || true  # only saves time later
+	@$(BIN)/python -m compileall -qq -j 0 -x '$(RARELY_IMPORTED)' .venv/lib services tests/support || true  # only saves time later
 	@touch $(STAMP)
 
 # The accelerator is optional. Without cargo, or if its build fails, everything runs in Python.
@@ -38,7 +39,8 @@ $(FAST): $(wildcard services/finality-fast/src/*.rs services/finality-fast/Cargo
 demo: $(STAMP)
 	@$(BIN)/finality demo $(if $(JSON),--json "$(JSON)")
 
-test: $(READY)
+# The plan builds the accelerator while the linters run.
+test: $(STAMP)
 	@$(BIN)/python tests/run.py fast
 
 lint: $(READY)

@@ -24,7 +24,7 @@ BIN = Path(sys.executable).parent
 ROOT = Path(__file__).resolve().parent.parent
 CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 SERVER_WORKERS = 3  # With four, each test lasts longer, and its idle services use more CPU time than is gained.
-YIELDING, LAST = 5, 12  # These nice values give a third and a fifteenth of the usual share of the CPU.
+YIELDING, LAST = 5, 15  # These nice values give a third and a thirtieth of the usual share of the CPU.
 
 UNITS = ("tests/unit", "tests/property")
 ONE_JOB = "tests/stack/test_testing_module.py::test_on_a_stack_of_its_own"
@@ -41,14 +41,17 @@ def pytest(markers: str, *options: str, hung_s: int = 1500) -> list[str]:
 
 
 def fast() -> list[Group]:
-    """Lint, the quick tests that need no server, and one real job."""
+    """Lint, the quick tests that need no server, and one real job. The tests wait for the accelerator."""
+    workers = min(CORES + 1, 8)
+    print("Running lint and the quick tests, which takes a few minutes. Each group prints when it ends.", flush=True)
     return [
+        Group("setup", ["make", "--silent", "setup"], 15),
         Group("ruff", [str(BIN / "ruff"), "check", "services", "tests"], 3),
         Group("format", [str(BIN / "ruff"), "format", "--check", "services", "tests"], 3),
         Group("imports", [str(BIN / "lint-imports")], 5),
         Group("mypy", [str(BIN / "mypy")], 10),
-        Group("units", pytest("not chaos and not slow"), 25, tests=UNITS, workers=min(CORES + 1, 8)),
-        Group("one-job", pytest("not chaos"), 15, after=("mypy",), tests=[ONE_JOB]),
+        Group("units", pytest("not chaos and not slow"), 25, after=("setup",), tests=UNITS, workers=workers),
+        Group("one-job", pytest("not chaos"), 15, after=("setup", "mypy"), tests=[ONE_JOB]),
     ]
 
 
@@ -64,18 +67,20 @@ def ci() -> list[Group]:
     resting = [path for name, suite in SUITES.items() if name not in due for path in suite.tests]
     ignored = [f"--ignore={path}" for path in (*NEVER_RETRIED, DEMO, COMPOSE, *resting)]
     servers = ["tests", *ignored, f"--deselect={ONE_JOB}"]
-    quick, seeds = pytest("not chaos and not slow"), [str(BIN / "finality"), "simulate", "--seeds", "20"]
+    alone = pytest("not chaos and (not slow or slow(also_in_python=True))")
+    seeds = [str(BIN / "finality"), "simulate", "--seeds", "20"]
     return [
         Group("demo", usual, 15, tests=[DEMO]),
         Group("install", [sys.executable, str(ROOT / "tests" / "support" / "runner" / "install.py")], 25),
         Group("containers", usual, 35, after=("install",), tests=[COMPOSE]),
         # The container tests often wait, so the groups that only compute run beside them.
         Group("slow", slow, 60, tests=UNITS, nice=YIELDING),
-        Group("simulation", patient, 80, tests=["tests/simulation"], nice=LAST),
         # The other groups use the accelerator if it is installed.
-        Group("python-alone", [*ALONE, *quick], 40, tests=FOLDING, nice=YIELDING),
+        Group("python-alone", [*ALONE, *alone], 40, tests=FOLDING, nice=YIELDING),
         Group("python-seeds", [*ALONE, *seeds], 60, after=("python-alone",), nice=LAST),
         Group("servers", usual, 60, after=("demo", "containers"), tests=servers, workers=SERVER_WORKERS),
+        # The simulator has no timeouts, so it can live on the time that the server tests leave.
+        Group("simulation", patient, 80, after=("containers",), tests=["tests/simulation"], nice=LAST),
     ]
 
 

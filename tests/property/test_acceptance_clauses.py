@@ -75,6 +75,7 @@ def read_everything() -> None:
             play(Random(seed), home, 60)
 
 
+@pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("clause", list(clauses()), ids=str)
 def test_a_clause_that_is_forgotten_is_missed(clause: Clause) -> None:
     with (

@@ -30,6 +30,7 @@ def by_library(source: str, name: str) -> str:
     return str(value.value()).lower() if value.type() == cel.Type.BOOL else "ERROR"
 
 
+@pytest.mark.slow(also_in_python=True)
 @settings(STEADY, max_examples=200)
 @given(st.lists(st.sampled_from(PARTS), max_size=5).map("".join), st.lists(TEXTS, min_size=1, max_size=4))
 @example("b", ["a\0b"])

@@ -8,6 +8,7 @@ from collections import Counter
 from random import Random
 from typing import Any
 
+import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 from msgspec.structs import replace
@@ -279,6 +280,7 @@ def test_log_acceptance_agrees(home: Home, seed: int) -> None:
     play(Random(seed), home, 30)
 
 
+@pytest.mark.slow(also_in_python=True)
 def test_every_reason_of_log_acceptance_is_reached() -> None:
     """By the generator above, with fixed seeds; and logs go on, blocks are found to differ, sites take turns."""
     reasons: Counter[str] = Counter()

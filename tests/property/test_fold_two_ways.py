@@ -71,6 +71,7 @@ def switched(history: History, version: int, place: int) -> History:
     return History(before.genesis, [*before.records, switch, *kept[place + 1 :]])
 
 
+@pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("seed", range(4))
 def test_they_agree_wherever_a_site_switches_to_version_3(seed: int) -> None:
     rng = random.Random(seed)
@@ -80,6 +81,7 @@ def test_they_agree_wherever_a_site_switches_to_version_3(seed: int) -> None:
         compare(switched(History(history.genesis, records), 1 + seed % 2, place), states_every=4)
 
 
+@pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("seed", range(8))
 def test_fast_and_slow_agree_on_long_histories(seed: int) -> None:
     """Hundreds of records on few jobs: budgets run out, breakers open, tombstones leave, jobs come back."""

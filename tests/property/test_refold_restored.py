@@ -40,6 +40,7 @@ def test_restoring_at_any_record_changes_nothing(history: History, seed: int) ->
     compare(history, random.Random(seed), 1 + seed % 4)
 
 
+@pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("seed", range(100, 110))
 def test_long_histories_continue_from_their_state(seed: int) -> None:
     rng = random.Random(seed)

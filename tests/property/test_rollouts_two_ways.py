@@ -60,6 +60,7 @@ def with_rollouts(seed: int) -> tuple[History, list[dict]]:
     return history, entries
 
 
+@pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("first", range(0, 8, 4))
 def test_they_agree_and_the_histories_reach_every_rule(first):
     adopted = returned = 0

@@ -24,6 +24,7 @@ SELECTORS = st.fixed_dictionaries(
 ) | st.fixed_dictionaries({}, optional={"source": SOURCES, "kind": KINDS, "labels": LABELS})
 
 
+@pytest.mark.slow(also_in_python=True)
 @settings(STEADY, max_examples=60)
 @given(st.lists(SELECTORS, min_size=11, max_size=20), st.lists(st.tuples(SOURCES, KINDS, NAMES, LABELS), min_size=8))
 def test_the_index_agrees_with_the_scan_while_contracts_change(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from msgspec.structs import replace
 
@@ -13,6 +14,7 @@ from support.histories.drawn import HOME, History, histories
 from support.histories.effort import effort
 
 
+@pytest.mark.slow(also_in_python=True)
 @effort(100)
 @given(histories())
 def test_the_state_has_the_last_word_on_every_job_that_it_remembers(history: History) -> None:

@@ -11,6 +11,7 @@ from random import Random
 from typing import Any
 from unittest.mock import patch
 
+import pytest
 from hypothesis import given
 
 from finality.core.errors import Rejected
@@ -64,6 +65,7 @@ def results(seed: int, switch_at: int, lag: int) -> list[dict[str, Any]]:
     return found
 
 
+@pytest.mark.slow(also_in_python=True)
 @effort(30)
 @given(seeds, seeds)
 def test_the_switch_changes_no_outcome(seed: int, moment: int) -> None:

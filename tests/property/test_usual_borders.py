@@ -37,6 +37,7 @@ BORDERS = {
 }
 
 
+@pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("known", [False, True])
 @pytest.mark.parametrize("field", BORDERS)
 def test_both_folds_agree_at_the_borders_of_a_field(field, known):

@@ -52,6 +52,7 @@ def operations(client: TestClient[Any]) -> Iterator[tuple[str, str, dict[str, An
                 yield method, path.replace("{source}", source).replace("{key}", "acme/canonical/a/b/c"), operation
 
 
+@pytest.mark.slow
 def test_every_operation_rejects_a_deep_body_or_does_not_read_it(client: TestClient[Any]) -> None:
     members = [f'{{"{name}": {ARRAYS}}}' for name in ("token", "text", "events", "job", "other")]
     rejected = set()

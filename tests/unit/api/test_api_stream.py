@@ -8,6 +8,8 @@ import sqlite3
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from finality.api.http.live import Changes, stream_of
 from finality.api.http.missed_jobs import MissedJobs
 from finality.api.visitor import EVERYBODY, Visitor
@@ -122,6 +124,7 @@ def test_an_id_of_another_history_begins_anew() -> None:
     asyncio.run(read())
 
 
+@pytest.mark.slow
 def test_a_stream_that_comes_before_the_log_is_read_goes_on_at_its_place(tmp_path: Path) -> None:
     case = ApiCase(tmp_path, model_events(), 1)
     case.read()

@@ -69,6 +69,7 @@ def test_the_borg_sample(tmp_path):
     check(finality("causes", *files, "--json", folder=tmp_path, seconds=300).document, list(borg_runs()))
 
 
+@pytest.mark.slow
 @pytest.mark.outside_data
 def test_the_slurm_sample(tmp_path, outside_data):
     path = outside_data / "slurm-xdmod" / "sacct-pozidriv.log.gz"

@@ -153,6 +153,7 @@ def test_a_reader_who_leaves_early_is_no_error(tmp_path: Path) -> None:
         assert (process.wait(120), said) == (0, b"")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("coding", ["ascii", "latin-1", "utf-8"])
 def test_a_terminal_that_lacks_letters_gets_them_as_json_escapes_them(tmp_path: Path, coding: str) -> None:
     event = {"job": "a/canonical/b/c/d", "phase": "FAILED", "word": "caf\u00e9 \U0001f600"}

@@ -97,6 +97,7 @@ def test_the_version_is_the_package_s(tmp_path: Path) -> None:
     assert finality("--version", folder=tmp_path) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
 def test_shells_can_have_completion(shell: str, tmp_path: Path) -> None:
     done = finality(folder=tmp_path, _FINALITY_COMPLETE=f"source_{shell}")
@@ -109,6 +110,7 @@ def test_completion_can_be_installed() -> None:
     assert "--show-completion" in page
 
 
+@pytest.mark.slow
 def test_completion_offers_what_fits(tmp_path: Path) -> None:
     for typed, offered in (
         ("finality sources ch", "check"),
@@ -130,6 +132,7 @@ def test_every_command_that_prints_a_document_has_its_schema() -> None:
     assert missing == []
 
 
+@pytest.mark.slow
 def test_colours_are_for_terminals_and_can_be_turned_off(tmp_path: Path) -> None:
     log = DATA / "slurm" / "sacct.log"
     command = [sys.executable, "-m", "finality"]

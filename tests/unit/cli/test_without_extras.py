@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
 EXTRAS = (
     "google.protobuf",
     "grpc",
@@ -28,6 +30,7 @@ command_line()(["run", "scaler", "--help"])
 """
 
 
+@pytest.mark.slow
 def test_every_command_is_there() -> None:
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True, check=False, timeout=300)
     assert done.returncode == 0, done.stderr

@@ -120,6 +120,7 @@ def test_bad_options_are_rejected_in_one_line_before_anything_starts(tmp_path, w
     assert [path.name for path in tmp_path.iterdir()] == ["f.toml"]
 
 
+@pytest.mark.slow
 def test_serve_waits_for_an_unreachable_kafka_survives_a_hangup_under_nohup_and_stops_on_sigterm(tmp_path):
     (tmp_path / "f.toml").write_text('[sites.primary]\nkafka = {"bootstrap.servers" = "127.0.0.1:1"}\n')
     command = ["nohup", sys.executable, "-m", "finality", "--config", "f.toml", "serve", "--only", "ingest", *OPTIONS]

@@ -84,6 +84,7 @@ def test_without_runs_nothing_is_attained(index):
     assert (status.attained, status.remaining, [burn.firing for burn in status.burns]) == (None, None, [False] * 3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("runs", "met", "windows"),
     [
@@ -98,6 +99,7 @@ def test_a_window_fires_while_it_burns_much_of_the_budget(index, runs, met, wind
     assert firing(index(steady(10) + runs), met) == windows
 
 
+@pytest.mark.slow
 def test_one_miss_in_a_quiet_hour_is_not_an_alert(index):
     assert firing(index([*steady(10, until_ago=1), (0.01, "VIOLATED")])) == []
 

@@ -211,6 +211,7 @@ def test_a_bad_proxy_variable_is_reported_without_its_password(monkeypatch: pyte
     assert "hunter2" not in str(caught.value)
 
 
+@pytest.mark.slow
 def test_httpx_is_not_imported_before_the_first_request() -> None:
     modules = "finality.cli.main, finality.alerting.service, finality.executor.service, finality.validator.probes"
     program = f"import sys, {modules}; finality.cli.main.command_line(); sys.exit('httpx' in sys.modules)"

@@ -112,6 +112,7 @@ def test_contracts_that_no_run_could_satisfy(predicates, spec, is_possible):
     assert (impossibility_of(contract(*predicates, **spec)) is None) == is_possible
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     ["x - y - 1 > 0 || x / 2 * y == 1 && y != 1", "!(x < y) ? -x + 2 * y >= 1 : x in [0, 2]", "(x > 0) == (y <= 1)"],

@@ -22,6 +22,7 @@ def key(outside_data: Path, tmp_path: Path) -> Path:
     return stored / "drill.pub"
 
 
+@pytest.mark.slow
 def test_the_signature_and_every_figure_of_a_released_report_are_confirmed(key: Path, tmp_path: Path) -> None:
     done = finality("drills", "verify", "drill", "--key", key, "--json", folder=tmp_path)
     assert done.code == 0, done
@@ -30,6 +31,7 @@ def test_the_signature_and_every_figure_of_a_released_report_are_confirmed(key: 
     assert done.document["key"] == key.read_text().strip()
 
 
+@pytest.mark.slow
 def test_a_released_report_that_was_edited_is_rejected(key: Path, tmp_path: Path) -> None:
     report = tmp_path / "drill" / "report.json"
     report.write_text(json.dumps(json.loads(report.read_text()) | {"verdict": "missed"}))

@@ -171,6 +171,7 @@ def test_an_interval_starts_again_after_a_pause(monkeypatch):
     assert list(live.play([], START + 8 * HOUR)) == ["x@2026-03-28T06:00Z"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "spec",
     [

@@ -23,6 +23,7 @@ def check(tmp_path):
     return run
 
 
+@pytest.mark.slow
 def test_the_rules_of_the_manual_reject_one_voter_without_tls(check):
     done = check(PLAIN, "--rules", "rules.toml", "--json")
     assert (done.code, faults_of("config-check", done.document)) == (1, [])
@@ -40,6 +41,7 @@ def test_a_warning_does_not_fail_and_the_configured_rules_always_apply(check):
     assert [line.split()[0] for line in done.out.splitlines()] == ["ok", "ok", "warning"]
 
 
+@pytest.mark.slow
 def test_a_service_does_not_start_on_settings_that_violate_a_rule(check, tmp_path):
     check('reload.rules_file = "rules.toml"\n' + PLAIN)
     done = finality("--config", "f.toml", "run", "ingest", folder=tmp_path)

@@ -59,6 +59,7 @@ def test_every_sample_maps_to_events_that_the_fold_takes(name: str) -> None:
     assert any(SOURCES[name].map(value, ()).events for value in SAMPLES[name])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 @FUZZ
 @given(value=st.binary(max_size=300), header=st.binary(max_size=40))

@@ -114,6 +114,7 @@ def test_bytes_that_are_no_record_are_refused(name: str, value: bytes) -> None:
     assert code(name, value) in {"BAD_JSON", "NOT_AN_OBJECT", "NO_EVENTS"} | empty_page
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 def test_large_records_within_the_limit_take_bounded_time(name: str) -> None:
     wide = sound(name)[:-1] + b',"x":{' + b",".join(b'"k%d":0' % n for n in range(200_000)) + b"}}"
@@ -122,6 +123,7 @@ def test_large_records_within_the_limit_take_bounded_time(name: str) -> None:
     assert code(name, sound(name)[:-1] + b',"x":' + many + b"}") == ""
 
 
+@pytest.mark.slow
 def test_a_history_of_many_events_a_list_of_many_objects_and_a_page_of_many_runs_take_bounded_time() -> None:
     first = SOUND["temporal"]["events"][0]
     events = [first, *({"eventId": n, "eventType": "TimerFired"} for n in range(2, 50_000))]
@@ -212,6 +214,7 @@ def test_real_records_with_bytes_changed_never_raise_anything_else(data: st.Data
     hold(SOURCES[name], bytes(value))
 
 
+@pytest.mark.slow
 @settings(FUZZ, max_examples=300)
 @given(data=st.data())
 def test_rows_with_any_cell_changed_never_raise_anything_else(data: st.DataObject) -> None:

@@ -28,6 +28,7 @@ def run(server: ForkServer, folder: Path, program: str, *preload: str, **variabl
         return server.start("program", ["a b"], preload=preload, folder=folder, environment=variables, **files)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("words", [("--version",), ("sources", "check", "absent.ndjson"), ("no-such-command",)])
 def test_a_forked_command_has_the_output_and_exit_code_of_a_new_one(words: tuple[str, ...], tmp_path: Path) -> None:
     assert finality(*words, folder=tmp_path) == finality(*words, folder=tmp_path, fresh=True)

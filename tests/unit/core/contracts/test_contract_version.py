@@ -78,6 +78,7 @@ def test_other_ways_of_writing_are_the_same_version_and_other_meanings_are_not()
     assert other.version != base
 
 
+@pytest.mark.slow
 @STEADY
 @given(SPECS)
 def test_compiling_a_contracts_own_document_gives_the_same_bytes(spec: dict[str, Any]) -> None:
@@ -136,6 +137,7 @@ JSONS = st.recursive(
 )
 
 
+@pytest.mark.slow
 @STEADY
 @given(SPECS, JSONS)
 def test_any_value_in_any_place_gives_a_contract_or_faults_and_nothing_else(spec: dict[str, Any], junk: Any) -> None:

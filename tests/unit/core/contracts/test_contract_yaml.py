@@ -161,6 +161,7 @@ HOSTILE = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", HOSTILE)
 def test_both_parsers_refuse_a_hostile_file_quickly_clearly_and_alike(case: str) -> None:
     text, reason = HOSTILE[case]

@@ -94,6 +94,7 @@ def test_a_fault_names_what_was_written(text: str, said: str) -> None:
     assert said in faults[0].render()
 
 
+@pytest.mark.slow
 def test_a_long_mixed_list_gives_each_reader_its_kind_and_each_fault_its_line() -> None:
     broken = printed(NEW) | {"spec": {"deadline": "soon"}}
     text = listed(*[printed(OLD)] * 600, printed(SOURCE), broken)

@@ -39,6 +39,7 @@ def test_the_contracts_that_ship_are_valid_by_the_schema(name: str) -> None:
     assert _validator().is_valid(yaml.safe_load(sample(name)))
 
 
+@pytest.mark.slow
 @STEADY
 @given(SPECS)
 def test_what_the_code_accepts_the_schema_accepts(spec: dict[str, Any]) -> None:

@@ -10,6 +10,7 @@ from support.histories.year import Year, growth_of
 JOBS = 12_000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["ticks", "events"])
 def test_memory_is_flat_after_the_first_month(mode: LogTimeMode) -> None:
     year = Year(JOBS, mode, steps_a_day=2)

@@ -128,12 +128,14 @@ def test_a_fold_restored_again_and_again_gives_the_same_chain(events: list[Writt
     assert list(lines("borg-contract", told)) == expected("borg-contract")
 
 
+@pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("every", [7_000_000, 307])
 def test_the_crooked_history_gives_the_chain_that_was_written_down(every: int) -> None:
     first, records = varied()
     assert list(lines("varied", fold_restored(first, records, every))) == expected("varied")
 
 
+@pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("name", VERSION_2)
 def test_fold_version_2_gives_the_chains_that_were_written_down(name: str) -> None:
     assert list(lines(name, of_version_2(name))) == expected(name)
@@ -144,6 +146,7 @@ def test_fold_version_3_gives_the_chains_that_were_written_down(name: str) -> No
     assert list(lines(name, of_version_3(name))) == expected(name)
 
 
+@pytest.mark.slow(also_in_python=True)
 def test_records_handed_out_twice_give_the_entries_of_one() -> None:
     first = genesis(digest_every=10**9)
     records = event_records(sample_events(revisions=False, limit=20_000))

@@ -33,6 +33,7 @@ def fold_all(fold, records, control):
     return entries
 
 
+@pytest.mark.slow(also_in_python=True)
 @pytest.mark.parametrize("seed", range(60))
 def test_no_certified_result_is_lost_or_given_twice(seed):
     rng = random.Random(seed)

@@ -49,6 +49,7 @@ def pipe(tmp_path):
         writer.wait(20)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", ["", "canonical"])
 @pytest.mark.parametrize("times", [1, 20_000])
 def test_a_pipe_gives_every_record(pipe, source, times):

@@ -103,6 +103,7 @@ def test_64_levels_are_taken() -> None:
     assert json_object(b'{"a":' * 64 + b"1" + b"}" * 64)
 
 
+@pytest.mark.slow
 @FUZZ
 @given(JSON)
 def test_any_document_is_read_as_it_is_however_it_is_written(document: Any) -> None:

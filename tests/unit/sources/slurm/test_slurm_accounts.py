@@ -276,6 +276,7 @@ def test_a_named_instance_keeps_clusters_of_one_name_apart() -> None:
     assert event(named).job == "default/slurm/lab:birch/job/50102"
 
 
+@pytest.mark.slow
 @pytest.mark.outside_data
 def test_every_job_of_the_xdmod_dump_has_the_ending_of_its_state(outside_data: Path) -> None:
     path = outside_data / "slurm-xdmod" / "sacct-pozidriv.log.gz"
@@ -297,6 +298,7 @@ def test_every_job_of_the_xdmod_dump_has_the_ending_of_its_state(outside_data: P
     }
 
 
+@pytest.mark.slow
 @pytest.mark.outside_data
 def test_anomalies_of_the_xdmod_dump_are_read_as_counted(outside_data: Path) -> None:
     path = outside_data / "slurm-xdmod" / "sacct-pozidriv.log.gz"
