@@ -71,11 +71,13 @@ def test_a_record_that_the_other_site_does_not_take_stops_the_copy(sites: Callab
     here = sites(log_time="events")
     copier = settled(here)
     configure(here.dr, "input", "max.message.bytes", "2000")
-    here.write_input(0, random.Random(1).randbytes(5000), ((KIND, COMMAND),))  # brokers measure what is compressed
+    large = random.Random(1).randbytes(5000)  # brokers measure what is compressed
+    here.write_input(0, large, ((KIND, COMMAND),))
     here.write_input(0, b"small", ((KIND, COMMAND),))
-    before = end_offsets(here.dr.kafka, here.dr.names.topic("input"))
     stops(copier, "COPY_REFUSED")
-    assert end_offsets(here.dr.kafka, here.dr.names.topic("input")) == before
+    source, copy = ([row.value for row in here.site_records(site, "input", 0)] for site in (here.site, here.dr))
+    assert len(copy) <= source.index(large), "only records before the refused one may still have been copied"
+    assert copy == source[: len(copy)]
 
 
 def test_records_that_retention_took_before_they_were_copied_are_named(sites: Callable[..., SiteCase]) -> None:
