@@ -52,5 +52,6 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
         return (yield)
     finally:
         row = {"test": item.nodeid, "wall": time.monotonic() - wall, "cpu": max(cpu_seconds() - cpu, 0.0)}
+        Path(folder).mkdir(parents=True, exist_ok=True)
         with open(Path(folder) / f"{os.getpid()}.ndjson", "a", encoding="utf-8") as file:
             file.write(json.dumps(row) + "\n")
