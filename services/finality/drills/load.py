@@ -24,6 +24,7 @@ __all__ = ["SOURCE", "TENANT", "Load"]
 SOURCE, TENANT = "google-borg", "drill"
 _ROUND = 10**12  # between the job numbers of two rounds through the sample
 _AT_ONCE = 5_000
+_BATCH, _BATCH_S = 10, 0.05  # Events are sent in batches of ten, or at a low rate every 50 ms.
 _TIMEOUT_S = 10.0
 _OUTCOMES = {"SUCCEEDED": "SATISFIED", "CANCELLED": "CANCELLED", "FAILED": "VIOLATED", "INCONCLUSIVE": "VIOLATED"}
 
@@ -79,9 +80,9 @@ class Load:
         return self._appender is None
 
     def step(self) -> None:
-        """Send what is due."""
+        """Send the events that are due, if they fill a batch. Each batch costs the brokers some twenty requests."""
         due = int((time.monotonic() - self._began) * self._rate) - len(self._given)
-        for _ in range(min(due, _AT_ONCE)):
+        for _ in range(min(due, _AT_ONCE) if due >= min(_BATCH, self._rate * _BATCH_S) else 0):
             self._given.append(row := next(self._rows))
             self._waiting.append(row)
         self._send()
