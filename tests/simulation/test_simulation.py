@@ -12,6 +12,7 @@ import pytest
 from finality.lab.simulation.failures.plan import KINDS, Fault
 from finality.lab.simulation.run import run_seed
 from finality.lab.simulation.seeds import Case, Report, Summary, add_to_corpus, read_corpus, run_cases
+from finality.lab.simulation.world import World
 from finality.verify import Finding
 from simulation.mutants import AGEING, CORPUS, MUTANTS, Mutant, hunt
 from support.command import faults_of, finality
@@ -68,6 +69,20 @@ def test_the_same_seed_does_the_same_in_any_process() -> None:
         traces.add(done.stdout)
     assert len(traces) == 1
     assert len(set(traces.pop().split())) == 2
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="Only Linux lets a process choose its cores.")
+def test_a_seed_runs_on_one_core_and_leaves_the_caller_its_cores(monkeypatch) -> None:
+    allowed, seen, note = os.sched_getaffinity(0), set(), World.note
+
+    def noting(*arguments):
+        seen.add(frozenset(os.sched_getaffinity(0)))
+        note(*arguments)
+
+    monkeypatch.setattr(World, "note", noting)
+    run_seed(3, jobs=5)
+    assert [len(cores) for cores in seen] == [1]
+    assert os.sched_getaffinity(0) == allowed
 
 
 def test_a_fault_that_is_left_out_does_not_move_the_others() -> None:

@@ -22,7 +22,7 @@ from finality.lab.simulation.simulated_site import SimulatedSite
 from finality.lab.simulation.takeover import TAKEOVERS, control_of, has_all_commands
 from finality.lab.simulation.watching import CopyWatch, TickWatch
 from finality.lab.simulation.workload import CONTRACTS, LATE_CONTRACT, Work
-from finality.lab.simulation.world import SECOND, World
+from finality.lab.simulation.world import SECOND, World, on_one_core
 from finality.verify import Finding
 
 __all__ = ["Outcome", "run_seed", "shrink"]
@@ -47,6 +47,7 @@ class Outcome(NamedTuple):
     lines: list[str]
 
 
+@on_one_core()
 def run_seed(
     seed: int,
     kinds: Sequence[str] = KINDS,

@@ -13,16 +13,39 @@ from __future__ import annotations
 import hashlib
 import heapq
 import itertools
+import os
 import threading
 from collections import Counter, deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
 from random import Random
 
-__all__ = ["MS", "SECOND", "Killed", "Task", "World"]
+__all__ = ["MS", "SECOND", "Killed", "Task", "World", "on_one_core"]
 
 MS = 1_000_000
 SECOND = 1_000_000_000
 _KEPT_LINES = 400
+_CORE_FIELD = 36  # In /proc/PID/stat, the current core is this many fields after the state.
+
+
+@contextmanager
+def on_one_core() -> Iterator[None]:
+    """Keep this thread, and the threads that it starts, on its current core. This has an effect only on Linux.
+
+    The threads of a world run one at a time. If they move between cores, a simulation needs 70 % more CPU time.
+    """
+    allowed = None
+    with suppress(OSError, AttributeError):
+        core = int(Path("/proc/thread-self/stat").read_bytes().rpartition(b")")[2].split()[_CORE_FIELD])
+        allowed = os.sched_getaffinity(0)
+        os.sched_setaffinity(0, {core})
+    try:
+        yield
+    finally:
+        if allowed is not None:
+            with suppress(OSError):
+                os.sched_setaffinity(0, allowed)
 
 
 class Killed(BaseException):
