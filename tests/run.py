@@ -79,8 +79,8 @@ def ci() -> list[Group]:
         Group("python-alone", [*ALONE, *alone], 40, tests=FOLDING, nice=YIELDING),
         Group("python-seeds", [*ALONE, *seeds], 60, after=("python-alone",), nice=LAST),
         Group("servers", usual, 60, after=("demo", "containers"), tests=servers, workers=SERVER_WORKERS),
-        # The simulator has no timeouts, so it can live on the time that the server tests leave.
-        Group("simulation", patient, 80, after=("containers",), tests=["tests/simulation"], nice=LAST),
+        # The simulator has no timeouts, so it can live on the time that the other groups leave.
+        Group("simulation", patient, 80, after=("python-seeds",), tests=["tests/simulation"], nice=LAST),
     ]
 
 

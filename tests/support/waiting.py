@@ -8,7 +8,7 @@ from typing import TypeVar
 
 T = TypeVar("T")
 PATIENCE_S = 90.0
-LOAD_PAUSE_S = 0.05  # Each step of a load causes about ten Kafka requests, and 50 steps a second would take a core.
+LOAD_PAUSE_S = 0.1  # Each step of a load causes some twenty Kafka requests, and 30 steps a second would take a core.
 
 
 def until(

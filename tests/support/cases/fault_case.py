@@ -256,6 +256,7 @@ class Case:
         def meanwhile() -> None:
             if load is not None:
                 load.step()
+                load.step()  # The cost of a load depends on its batches, and hardly on their size.
 
         until(lambda: (load is None or load.is_done) and not missing(), told, meanwhile, patience_s)
 
