@@ -20,6 +20,7 @@ from finality.sources.registry import source_by_name
 __all__ = ["send_files"]
 
 _STEP = 1_000  # records between two looks at what was acknowledged
+_BATCH_S = 0.2  # With a rate, records are sent in batches that are this far apart.
 
 
 def send_files(site: OpenSite, source: str, files: Sequence[Path], rate: float = 0) -> Iterator[int]:
@@ -37,11 +38,14 @@ def send_files(site: OpenSite, source: str, files: Sequence[Path], rate: float =
     sent = 0
     too_large: list[str] = []
     began = time.monotonic()
+    step = int(max(1, min(_STEP, rate * _BATCH_S))) if rate > 0 else _STEP
     for file in files:
         for reading in reader.read(file):
             value = reading.value if is_switched else older_record(source, reading.value)
             if value is None:
                 continue
+            if rate > 0 and sent % step == 0:
+                time.sleep(max(0, sent / rate - (time.monotonic() - began)))
             target = partition_of(_key_of(reader, reading), partitions)
             try:
                 _append(appender, target, reading._replace(value=value))
@@ -49,11 +53,9 @@ def send_files(site: OpenSite, source: str, files: Sequence[Path], rate: float =
                 too_large.append(f"{reading.where}: {refusal.detail}")
                 continue
             sent += 1
-            if sent % _STEP == 0:
+            if sent % step == 0:
                 _check(appender)
                 yield sent
-                if rate and (ahead := sent / rate - (time.monotonic() - began)) > 0:
-                    time.sleep(ahead)
     if appender.flush(60):
         raise DependencyError(f"topic {topic}: not every record was acknowledged within 60 s; send the file again")
     _check(appender)
