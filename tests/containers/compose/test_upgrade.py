@@ -20,6 +20,15 @@ OLD = "2a43e19"  # a program written against this commit keeps working, and so d
 OLD_IMAGE = "finality:old"
 OLD_CONFIG = "tests/support/engine/released.yaml"
 WITHOUT_PAGE = "tests/support/engine/without_page.yaml"
+WITH_OLD_CODE = """
+ARG TODAY
+FROM ${TODAY}
+USER 0
+RUN rm -r /opt/finality/finality
+COPY finality /opt/finality/finality
+RUN python3 -m compileall -q /opt/finality/finality
+USER 10001:10001
+"""
 
 
 @pytest.fixture
@@ -28,7 +37,10 @@ def old_image(engine: Engine, tmp_path: Path) -> None:
     packed = subprocess.run(["git", "archive", OLD], cwd=ROOT, check=True, capture_output=True).stdout
     with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
         archive.extractall(tmp_path / "old", filter="data")
-    engine.sh(f"deploy/image/build {OLD_IMAGE}", SOURCE=str(tmp_path / "old"))
+    context = tmp_path / "old" / "services"
+    (context / "Dockerfile").write_text(WITH_OLD_CODE)
+    engine.sh(f'docker build --quiet --build-arg TODAY="$FINALITY_IMAGE" --tag {OLD_IMAGE} "$OLD"', OLD=str(context))
+    assert engine.run(f"docker run --rm {OLD_IMAGE} serve --help").returncode == 2, "that release had no such command"
 
 
 @pytest.mark.usefixtures("old_image")
