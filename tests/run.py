@@ -24,12 +24,21 @@ BIN = Path(sys.executable).parent
 ROOT = Path(__file__).resolve().parent.parent
 CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 SERVER_WORKERS = 3  # With four, each test lasts longer, and its idle services use more CPU time than is gained.
-YIELDING, LAST = 5, 15  # These nice values give a third and a thirtieth of the usual share of the CPU.
+YIELDING, LAST = 8, 15  # These nice values give a sixth and a thirtieth of the usual share of the CPU.
 
 UNITS = ("tests/unit", "tests/property")
 ONE_JOB = "tests/stack/test_testing_module.py::test_on_a_stack_of_its_own"
 DEMO = "tests/stack/test_demo.py"
 COMPOSE = "tests/containers/compose"
+APART = (  # These tests use none of the shared servers, so they need not wait for a worker of the group `servers`.
+    "tests/stack/test_stored.py",
+    "tests/stack/redis/test_ledger_model.py",
+    "tests/manual/test_client_install.py",
+    "tests/containers/test_chart_cluster.py",
+    "tests/containers/test_chart_placer.py",
+    "tests/containers/test_image_packages.py",
+    "tests/accelerator",
+)
 ALONE = ("env", "FINALITY_FAST=off")
 FOLDING = ("tests/property", "tests/unit/core/quorum", "tests/unit/core/log")
 
@@ -65,7 +74,7 @@ def ci() -> list[Group]:
     due = chosen_suites(ROOT)
     print(f"Heavy suites: {', '.join(f'{name} ({why})' for name, why in due.items()) or 'none'}", flush=True)
     resting = [path for name, suite in SUITES.items() if name not in due for path in suite.tests]
-    ignored = [f"--ignore={path}" for path in (*NEVER_RETRIED, DEMO, COMPOSE, *resting)]
+    ignored = [f"--ignore={path}" for path in (*NEVER_RETRIED, DEMO, COMPOSE, *APART, *resting)]
     servers = ["tests", *ignored, f"--deselect={ONE_JOB}"]
     alone = pytest("not chaos and (not slow or slow(also_in_python=True))")
     seeds = [str(BIN / "finality"), "simulate", "--seeds", "20"]
@@ -73,10 +82,11 @@ def ci() -> list[Group]:
         Group("demo", usual, 15, tests=[DEMO]),
         Group("install", [sys.executable, str(ROOT / "tests" / "support" / "runner" / "install.py")], 25),
         Group("containers", usual, 35, after=("install",), tests=[COMPOSE]),
-        # The container tests often wait, so the groups that only compute run beside them.
-        Group("slow", slow, 60, tests=UNITS, nice=YIELDING),
+        # The demo and the image build take both cores. After that, the container tests often wait.
+        Group("apart", usual, 30, after=("install", "demo"), tests=APART),
+        Group("slow", slow, 60, after=("demo",), tests=UNITS, nice=YIELDING),
         # The other groups use the accelerator if it is installed.
-        Group("python-alone", [*ALONE, *alone], 40, tests=FOLDING, nice=YIELDING),
+        Group("python-alone", [*ALONE, *alone], 40, after=("demo",), tests=FOLDING, nice=YIELDING),
         Group("python-seeds", [*ALONE, *seeds], 60, after=("python-alone",), nice=LAST),
         Group("servers", usual, 60, after=("demo", "containers"), tests=servers, workers=SERVER_WORKERS),
         # The simulator has no timeouts, so it can live on the time that the other groups leave.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from support.runner import suites
+from support.runner.chaos_slices import ROTATION
 from support.runner.suites import SUITES, chosen_suites, digest_of, record_pass
 from support.tree import ROOT
 
@@ -17,9 +18,11 @@ def test_a_suite_runs_when_its_code_changed_and_otherwise_in_rotation(tmp_path, 
     for name in SUITES:
         record_pass(name, digest_of(tmp_path, name), record)
     turns = []
-    for count in range(len(SUITES)):
+    for count in range(2 * len(SUITES)):
         monkeypatch.setattr(suites, "commit_count", lambda root, count=count: count)
-        turns += chosen_suites(tmp_path, record)
+        chosen = chosen_suites(tmp_path, record)
+        assert len(chosen) == (ROTATION[count % 2] != "upgrade"), "a run has either the rolling upgrade or a suite"
+        turns += chosen
     assert turns == list(SUITES)
     code.write_text("second")
     assert chosen_suites(tmp_path, record) == {turns[-1]: "in rotation", "registry": "changed"}
