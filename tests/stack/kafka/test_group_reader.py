@@ -108,8 +108,18 @@ def test_a_resume_offset_that_is_gone_is_a_named_fault(kafka: KafkaCase) -> None
     second.reader.close()
 
 
-def test_a_batch_that_nobody_can_unpack_is_handed_out_by_its_places(kafka: KafkaCase) -> None:
-    """Two records that fill 120 MB, from a few kilobytes: without a rule they would hold up their partition."""
+@pytest.mark.parametrize("reports", [1, 5])
+def test_a_batch_that_nobody_can_unpack_is_handed_out_by_its_places(kafka: KafkaCase, reports, monkeypatch) -> None:
+    """Two records that fill 120 MB, from a few kilobytes: without a rule they would hold up their partition.
+
+    The client fetches such a batch again and again, so one poll can hold any number of reports of it.
+    """
+    consume = KafkaGroupReader._consume
+
+    def with_repeats(*arguments):
+        return [message for message in consume(*arguments) for _ in range(reports if message.error() else 1)]
+
+    monkeypatch.setattr(KafkaGroupReader, "_consume", with_repeats)
     topic = kafka.topic(1)
     kafka.fill(topic, [b"before"])
     packer = Producer(

@@ -109,12 +109,16 @@ class KafkaGroupReader:
         if self._fault is not None:
             raise self._give_up()
         records: list[RawRecord] = []
+        repositioned: set[SourcePartition] = set()
         for message in messages:
             topic, partition, offset = message.topic(), message.partition(), message.offset()
             problem = message.error()
             place = self._held.get((topic or "", -1 if partition is None else partition))
+            if repositioned and place in repositioned:
+                continue  # It was fetched before the seek. A repeated error would otherwise skip a good record.
             if problem is not None:
                 if problem.code() == KafkaError._BAD_COMPRESSION and place is not None:
+                    repositioned.add(place)
                     records.append(self._step_over(place, offset or 0))
                 else:
                     self._act_on(problem, message, place)
