@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from threading import Event
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
@@ -90,6 +93,31 @@ def test_an_assignment_without_its_offsets_is_tried_again(kafka: KafkaCase, monk
     assert [base for _, base in second.opened] == [1]
     assert len(second.errors) == 2
     second.reader.close()
+
+
+def test_the_lag_is_reported_while_another_thread_polls(kafka: KafkaCase) -> None:
+    """The client runs one call at a time and keeps no queue, so a call from the metrics thread could wait for ever."""
+    topic = kafka.topic(1)
+    kafka.fill(topic, [b"a", b"b", b"c"])
+    one = _Reader(kafka, topic)
+    until(lambda: one.reader.poll(1, 0.1), "the first record")
+    assert list(one.reader.unread().values()) == [2]
+    consumer, is_inside, may_return = one.reader._consumer, Event(), Event()
+
+    def consume(*_):
+        is_inside.set()
+        may_return.wait(PATIENCE_S)
+        return []
+
+    one.reader._consumer = busy = Mock(wraps=consumer, consume=consume)
+    with ThreadPoolExecutor(1) as pool:
+        polled = pool.submit(one.reader.poll, 1, 0.1)
+        assert is_inside.wait(PATIENCE_S)
+        busy.reset_mock()
+        lag, calls = one.reader.unread(), list(busy.mock_calls)
+        may_return.set()
+    assert (list(lag.values()), calls, polled.result()) == ([2], [], [])
+    one.reader.close()
 
 
 def test_a_resume_offset_that_is_gone_is_a_named_fault(kafka: KafkaCase) -> None:

@@ -46,6 +46,7 @@ THREADS = {
     "services/finality/api/rollouts/signed_bundles.py": "a lock: a bundle is signed once for all who ask",
     "services/finality/api/rollouts/opa_routes.py": "a long poll waits without holding a thread",
     "services/finality/kafka/client/idle_consumers.py": "a service that reads nothing more must still close them",
+    "services/finality/kafka/client/group.py": "a lock only: the metrics thread must not call the client during a poll",
     "services/finality/kafka/client/topic_ids.py": "the admin client answers with futures",
     "services/finality/kafka/retention/margin.py": "its questions block, and the reconciler's loop must not",
     "services/finality/kafka/client/transaction.py": "commits of the transaction sink block, with the GIL released",

@@ -19,6 +19,8 @@ refuses because it moved on is harmless.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from threading import Lock
 from typing import NamedTuple
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
@@ -91,6 +93,8 @@ class KafkaGroupReader:
         self._fault: FinalityError | None = None
         self._error: KafkaException | None = None  # raised when some records were there already
         self._next: dict[tuple[str, int], int] = {}  # offset behind the last record handed out
+        self._ends: dict[SourcePartition, int] = {}
+        self._polling = Lock()
         config = {**CONSUMER, **LASTING, **_GROUP, "group.id": group, "session.timeout.ms": session_ms}
         self._consumer, self.events = open_consumer(settings, group, config)
         self._wanted = list(topics) or ["^" + prefix.replace(".", "[.]") + ".+"]
@@ -105,7 +109,9 @@ class KafkaGroupReader:
         if not self._is_member:  # not before: a member that does not read holds up its group
             self._is_member = True
             self._subscribe()
-        messages = self._consume(limit, timeout_s)
+        with self._polling:
+            self._note_ends()
+            messages = self._consume(limit, timeout_s)
         if self._fault is not None:
             raise self._give_up()
         records: list[RawRecord] = []
@@ -161,13 +167,18 @@ class KafkaGroupReader:
         return closed
 
     def unread(self) -> dict[SourcePartition, int]:
-        """Records that were not handed out, of partitions whose end the client knows without asking."""
-        found = {}
-        for (topic, partition), place in dict(self._held).items():
-            _, end = self._consumer.get_watermark_offsets(TopicPartition(topic, partition), cached=True)
-            if end >= 0:
-                found[place] = max(end - self._next.get((topic, partition), 0), 0)
-        return found
+        """Records that were not handed out, of partitions whose end the client knows without asking.
+
+        Any thread may call this. The client runs one call at a time, and a poll loop hardly ever leaves a gap, so
+        during a poll the ends are those from its start.
+        """
+        if self._polling.acquire(blocking=False):
+            try:
+                self._note_ends()
+            finally:
+                self._polling.release()
+        ends, held = self._ends, dict(self._held)
+        return {place: max(ends[place] - self._next.get(key, 0), 0) for key, place in held.items() if place in ends}
 
     def topic_ids(self) -> Mapping[str, str]:
         """See `SourceWatch`."""
@@ -201,6 +212,15 @@ class KafkaGroupReader:
             self._consumer.close()
         except (KafkaException, RuntimeError) as error:
             self.events.last = str(error)
+
+    def _note_ends(self) -> None:
+        ends = {}
+        for (topic, partition), place in dict(self._held).items():
+            with suppress(KafkaException):
+                _, end = self._consumer.get_watermark_offsets(TopicPartition(topic, partition), cached=True)
+                if end >= 0:
+                    ends[place] = end
+        self._ends = ends
 
     def _subscribe(self) -> None:
         self._consumer.subscribe(self._wanted, on_assign=self._assigned, on_revoke=self._revoked, on_lost=self._revoked)
