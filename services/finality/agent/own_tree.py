@@ -118,16 +118,16 @@ class OwnTree:
             return
         members = cgroup.members()
         for first in range(0, len(members), 256):
-            handles = {}
-            for pid in members[first : first + 256]:
-                with suppress(OSError):
-                    handles[pid] = os.pidfd_open(pid)
+            handles = {pid: _handle_of(pid) for pid in members[first : first + 256]}
             still = set(cgroup.members())  # An ID that another process took before it was opened is not listed again.
             for pid, handle in handles.items():
                 with suppress(OSError):
-                    if pid in still:
+                    if pid in still and handle is None:
+                        os.kill(pid, number)
+                    elif pid in still and handle is not None:
                         signal.pidfd_send_signal(handle, number)
-                os.close(handle)
+                if handle is not None:
+                    os.close(handle)
 
     def undo(self) -> None:
         """Thaw every job, and remove every limit."""
@@ -151,3 +151,14 @@ class OwnTree:
             for name in ("cpuset.cpus", "cpuset.mems") if role == "cpuset" else ():
                 if not (read(f"{folder}/{name}") or b"").strip():  # A v1 cpuset starts empty, and takes no process.
                     write(f"{folder}/{name}", (read(f"{folder}/../{name}") or b"").decode().strip())
+
+
+def _handle_of(pid: int) -> int | None:
+    """A descriptor that stays with this process when its ID is reused, or None if there is none.
+
+    Linux before 5.3 lacks the call, and so does a Python that was built for old kernels, such as conda-forge's.
+    """
+    if hasattr(os, "pidfd_open") and hasattr(signal, "pidfd_send_signal"):
+        with suppress(OSError):
+            return os.pidfd_open(pid)
+    return None

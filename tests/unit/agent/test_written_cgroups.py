@@ -2,6 +2,12 @@
 
 from __future__ import annotations
 
+import errno
+import os
+import signal
+import subprocess
+from unittest.mock import Mock
+
 import pytest
 
 from finality.agent.cgroups import root_cgroup
@@ -160,3 +166,15 @@ def test_drift_and_stability_follow_their_definitions():
         history.note(now, boot, "")
     assert (history.stability(1_200), history.disturbance) == ((200, 200, 2), "the agent was not running")
     assert history.stability(8 * 86_400)[2] == 0
+
+
+@pytest.mark.parametrize("lacking", [None, "python", "kernel"])
+def test_a_job_is_signalled_with_or_without_process_descriptors(root, tmp_path, monkeypatch, lacking):
+    if lacking == "python":
+        monkeypatch.delattr(os, "pidfd_open", raising=False)
+    elif lacking == "kernel":
+        monkeypatch.setattr(os, "pidfd_open", Mock(side_effect=OSError(errno.ENOSYS, "no such call")), raising=False)
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as job:
+        written(tmp_path / "own" / NAME, {"cgroup.procs": job.pid})
+        OwnTree(root, "own", pins=False).signal(NAME, signal.SIGTERM)
+    assert job.returncode == -signal.SIGTERM
