@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-import socket
 from pathlib import Path
 
+from finality.lab.stack.tcp_ports import choose_ports
 from support.cases.running import Running
 from support.servers.kafka_programs import jars_of, java_command
 from support.tree import ROOT
@@ -20,13 +20,11 @@ def mirror_properties(source: str, target: str, namespace: str) -> str:
     shown = re.search(r"```properties\n(.+?)```", (ROOT / "docs" / "MIRROR.md").read_text("utf-8"), re.S)
     assert shown is not None
     text = shown[1]
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = str(free.getsockname()[1])
     own = {
         "PRIMARY:9092": source,
         "DR:9092": target,
         "finality": re.escape(namespace).replace("\\", "\\\\"),
-        "8083": port,
+        "8083": str(choose_ports(1)[0]),
         "replication.factor = 3": "replication.factor = 1",
         "interval.seconds = 10": "interval.seconds = 1",
     }

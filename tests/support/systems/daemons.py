@@ -4,22 +4,14 @@ from __future__ import annotations
 
 import os
 import signal
-import socket
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from pathlib import Path
 
 from support.waiting import PATIENCE_S, until
 
-__all__ = ["Daemons", "free_ports"]
-
-
-def free_ports(count: int) -> list[int]:
-    """Different loopback ports that are free now."""
-    with ExitStack() as stack:
-        sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        return [listener.getsockname()[1] for listener in sockets]
+__all__ = ["Daemons"]
 
 
 class Daemons:

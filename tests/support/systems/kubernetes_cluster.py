@@ -18,8 +18,9 @@ from typing import Any
 import httpx
 
 from clusters.secured import Authority
+from finality.lab.stack.tcp_ports import choose_ports
 from support.servers.environments import clean_variables, conda_programs
-from support.systems.daemons import Daemons, free_ports
+from support.systems.daemons import Daemons
 from support.waiting import until
 
 __all__ = ["Cluster", "job_manifest", "running_cluster"]
@@ -42,7 +43,7 @@ class Cluster:
 
     def __init__(self, folder: Path, flags: tuple[str, ...], host: str = "127.0.0.1", port: int = 0) -> None:
         self.folder, self.authority = folder, Authority(folder, "cluster-ca")
-        self._etcd, self._peer, free = free_ports(3)
+        self._etcd, self._peer, free = choose_ports(3)
         port = port or free
         self.url, self.ca_file = f"https://{host}:{port}", self.authority.file
         self.kubeconfig = self.write_kubeconfig("admin", {"token": _ADMIN})

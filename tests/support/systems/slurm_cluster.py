@@ -18,8 +18,9 @@ from pathlib import Path
 
 import pytest
 
+from finality.lab.stack.tcp_ports import choose_ports
 from support.engine.installing import PATH, install_packages
-from support.systems.daemons import Daemons, free_ports
+from support.systems.daemons import Daemons
 from support.waiting import until
 
 __all__ = ["SlurmCluster", "install_slurm", "running_slurm", "slurm"]
@@ -113,7 +114,7 @@ class SlurmCluster:
 
     def start(self) -> None:
         """Write the configuration and start all daemons."""
-        controller, node, accounting, database = free_ports(4)
+        controller, node, accounting, database = choose_ports(4)
         password, host = secrets.token_hex(12), socket.gethostname().partition(".")[0]
         ports = {"controller": controller, "node": node, "accounting": accounting, "database": database}
         values = {"name": self.name, "host": host, "folder": self.folder, "password": password, **ports}

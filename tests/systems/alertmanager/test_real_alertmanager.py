@@ -7,16 +7,17 @@ import shutil
 from contextlib import closing, suppress
 from urllib.request import urlopen
 
+from finality.lab.stack.tcp_ports import choose_ports
 from support.command import finality
 from support.engine.installing import install_packages
 from support.servers.environments import clean_variables
-from support.systems.daemons import Daemons, free_ports
+from support.systems.daemons import Daemons
 from support.waiting import until
 from support.web.raw_servers import RawServer
 
 
 def test_the_test_alert_reaches_the_receiver_behind_alertmanager(tmp_path):
-    (port,) = free_ports(1)
+    (port,) = choose_ports(1)
     url = f"http://127.0.0.1:{port}"
 
     def is_ready():

@@ -8,9 +8,10 @@ import time
 from pathlib import Path
 
 from finality.lab.stack.stack import Stack
+from finality.lab.stack.tcp_ports import choose_ports
 from support.servers.environments import clean_variables, programs_of
 from support.systems.collecting_site import collecting_site
-from support.systems.daemons import Daemons, free_ports
+from support.systems.daemons import Daemons
 from support.tree import PACKAGE
 from support.waiting import until
 
@@ -28,7 +29,7 @@ ENDINGS = {
 
 
 def test_tasks_get_their_outcomes_although_the_api_starts_late(stack1: Stack, tmp_path: Path) -> None:
-    python, (port,) = programs_of("celery") / "python", free_ports(1)
+    python, (port,) = programs_of("celery") / "python", choose_ports(1)
     with collecting_site(stack1, tmp_path, "") as site:
         site.finality.command("sources", "apply", str(PACKAGE / "data" / "presets" / "celery.yaml"))
         added = site.finality.command("api", "token", "add", "--name=relay", "--role=producer", "--tenant=default")

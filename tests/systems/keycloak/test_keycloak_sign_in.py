@@ -15,12 +15,13 @@ import httpx
 
 from clusters.secured import Authority
 from finality.lab.stack.install.java import find_java
+from finality.lab.stack.tcp_ports import choose_ports
 from serve.conftest import serve
 from serve.own_topics import command
 from serve.served import write_config
 from support.engine.installing import PATH, install_packages
 from support.servers.environments import clean_variables, programs_of
-from support.systems.daemons import Daemons, free_ports
+from support.systems.daemons import Daemons
 from support.systems.maven_archive import unpacked
 from support.tree import ROOT
 from support.web.chromium import chromium
@@ -74,7 +75,7 @@ def start_keycloak(daemons, folder, authority, port, callback):
         return False
 
     tls = [f"--https-port={port}", f"--https-certificate-file={cert}", f"--https-certificate-key-file={key}"]
-    listen = ["--http-host=127.0.0.1", f"--http-port={free_ports(1)[0]}"]
+    listen = ["--http-host=127.0.0.1", f"--http-port={choose_ports(1)[0]}"]
     daemons.start("keycloak", [home / "bin" / "kc.sh", "start-dev", "--import-realm", *listen, *tls], is_ready, 600)
     return issuer
 
@@ -95,7 +96,7 @@ def start_nginx(daemons, folder, authority, port, upstream):
 
 
 def test_a_person_signs_in_below_a_prefix_and_outlasts_the_id_token(serve, stack1, tmp_path):
-    authority, (proxy_port, issuer_port) = Authority(tmp_path), free_ports(2)
+    authority, (proxy_port, issuer_port) = Authority(tmp_path), choose_ports(2)
     base = f"https://127.0.0.1:{proxy_port}/finality"
     java = {"JAVA": str(find_java(os.environ)), "JAVA_OPTS_APPEND": "-XX:TieredStopAtLevel=1 -Xmx768m"}
     with closing(Daemons(tmp_path, clean_variables() | java)) as daemons:

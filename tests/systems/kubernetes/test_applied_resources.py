@@ -6,8 +6,8 @@ import json
 import time
 from base64 import b64encode
 
+from finality.lab.stack.tcp_ports import choose_ports
 from serve.own_topics import command
-from support.systems.daemons import free_ports
 from support.waiting import until
 from systems.kubernetes.watched_site import SITE, config_for, create_job, shows
 
@@ -48,7 +48,7 @@ def contracts(config):
 
 def test_resources_become_contracts_and_sources_of_their_namespaces_tenant(cluster, serve, stack1, tmp_path):
     ours, theirs = cluster.namespace("ours"), cluster.namespace("theirs")
-    (port,), (cert, key) = free_ports(1), cluster.authority.issue("webhook")
+    (port,), (cert, key) = choose_ports(1), cluster.authority.issue("webhook")
     more = f'tenants = {{ours = "acme"}}\nwebhook_listen = "127.0.0.1:{port}"\n'
     more += f'webhook_cert = "{cert}"\nwebhook_key = "{key}"\n'
     config = config_for(tmp_path, stack1, cluster.kubeconfig, [ours, theirs], more)

@@ -8,11 +8,11 @@ import httpx
 
 from finality.core.names import Names
 from finality.kafka.client.connection import KafkaSettings
+from finality.lab.stack.tcp_ports import choose_ports
 from finality.settings import load_context
 from serve.served import Served, write_config
 from support.cases.running import finality as launch
 from support.command import finality
-from support.systems.daemons import free_ports
 from support.waiting import until
 
 CONTRACT = {
@@ -28,7 +28,7 @@ class PlacedSites:
 
     def __init__(self, serve, stack, folder):
         self._serve, self._stack, self.folder = serve, stack, folder
-        (self.port,) = free_ports(1)
+        (self.port,) = choose_ports(1)
         self.http = httpx.Client(trust_env=False, timeout=60, limits=httpx.Limits(max_connections=None))
         self._placers = []
 

@@ -12,9 +12,10 @@ from urllib.request import urlopen
 import pytest
 
 from finality.lab.stack.install.java import find_java
+from finality.lab.stack.tcp_ports import choose_ports
 from serve.conftest import serve
 from support.servers.environments import clean_variables, programs_of
-from support.systems.daemons import Daemons, free_ports
+from support.systems.daemons import Daemons
 from support.systems.maven_archive import unpacked
 
 __all__ = ["serve"]
@@ -46,7 +47,7 @@ class Registry:
 
 @pytest.fixture(scope="session")
 def registry(tmp_path_factory):
-    (port,) = free_ports(1)
+    (port,) = choose_ports(1)
     (jar,) = unpacked(APICURIO, "all", DIGEST).glob("*-runner.jar")
     options = ["-XX:TieredStopAtLevel=1", "-Xmx512m", "-Dquarkus.http.host=127.0.0.1", f"-Dquarkus.http.port={port}"]
     daemons, made = Daemons(tmp_path_factory.mktemp("registry"), clean_variables()), Registry(port)

@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from finality.lab.stack.tcp_ports import choose_ports
 from support.servers.environments import clean_variables, conda_programs, programs_of
-from support.systems.daemons import Daemons, free_ports
+from support.systems.daemons import Daemons
 
 
 class Temporal:
@@ -18,7 +19,7 @@ class Temporal:
 
     def __init__(self, daemons: Daemons) -> None:
         self._program = conda_programs("temporalio-cli", "1.7.0") / "temporal"
-        grpc, http = free_ports(2)
+        grpc, http = choose_ports(2)
         self._address, self.url = f"127.0.0.1:{grpc}", f"http://127.0.0.1:{http}"
         listen = ["--ip=127.0.0.1", f"--port={grpc}", f"--http-port={http}"]
         server = [self._program, "server", "start-dev", "--headless", *listen]
