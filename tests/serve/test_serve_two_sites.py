@@ -143,7 +143,7 @@ def test_a_forced_failover_while_the_first_site_is_down_and_the_failback(case, s
     until(lambda: finality("--config", case.config, *fork.split()[1:], folder=case.folder).code == 0, fork)
     primary = serve(case.config)
     assert "finality site failback" in primary.logs("not_replicating")["message"]
-    assert primary.components() == {"serve", "api", "validator"}
+    until(lambda: primary.components() == {"serve", "api", "validator"}, lambda: str(primary.components()))
     fail_back(case, load)
     primary.runs(*ACTIVE, "ingest from dr")
     dr.runs(*STANDBY)

@@ -41,6 +41,12 @@ def configure(site: OpenSite, kind: str, name: str, value: str) -> None:
         future.result(30)
 
 
+def accepted(here: SiteCase, site: OpenSite) -> list[bytes]:
+    """The input that readers accept. A later record may reach the topic behind a refused one, but never counts."""
+    tail = site.tail("input", 0)
+    return [row.value for row in here.site_records(site, "input", 0) if not tail.take(row)]
+
+
 def stops(copier: Running, name: str) -> None:
     """It ends as an integrity fault, in one line that has the name."""
     copier.ends(4)
@@ -75,7 +81,7 @@ def test_a_record_that_the_other_site_does_not_take_stops_the_copy(sites: Callab
     here.write_input(0, large, ((KIND, COMMAND),))
     here.write_input(0, b"small", ((KIND, COMMAND),))
     stops(copier, "COPY_REFUSED")
-    source, copy = ([row.value for row in here.site_records(site, "input", 0)] for site in (here.site, here.dr))
+    source, copy = accepted(here, here.site), accepted(here, here.dr)
     assert len(copy) <= source.index(large), "only records before the refused one may still have been copied"
     assert copy == source[: len(copy)]
 
