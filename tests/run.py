@@ -65,7 +65,7 @@ def fast() -> list[Group]:
 
 
 def ci() -> list[Group]:
-    """All other tests, with one slice of the chaos tests. A new folder under `tests` joins the group `servers`."""
+    """All other tests, with a chaos slice or a heavy suite. A new folder under `tests` joins the group `servers`."""
     name = chosen_slice(ROOT)
     print(f"Chaos slice: {name} (set {VARIABLE} to choose another)", flush=True)
     option = f"--chaos-slice={name}"

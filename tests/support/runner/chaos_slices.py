@@ -17,7 +17,7 @@ SLICES: dict[str, tuple[str, ...]] = {
     "upgrade": ("tests/containers/compose/test_upgrade.py",),
     "secured": ("tests/containers/compose/test_secured.py",),
 }
-ROTATION = ("upgrade", "secured")
+ROTATION = ("upgrade", "secured", "none")  # The run without a slice has a heavy suite instead.
 
 
 def chosen_slice(root: Path) -> str:

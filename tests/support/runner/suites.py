@@ -1,7 +1,7 @@
 """The suites that need a heavy outside system, and which of them a CI run includes.
 
-A suite runs if its tests or its code differ from when it last passed. For every second commit, one more suite runs in
-rotation, because a change elsewhere can break it too. The other commits get the rolling upgrade, which takes that time.
+A suite runs if its tests or its code differ from when it last passed. For every third commit, one more suite runs in
+rotation, because a change elsewhere can break it too. The other commits get a chaos slice, which takes that time.
 `suites.json` records when each suite last passed.
 """
 
@@ -19,7 +19,6 @@ from support.runner.chaos_slices import ROTATION, commit_count
 __all__ = ["SUITES", "chosen_suites", "digest_of", "record_pass"]
 
 VARIABLE = "FINALITY_SUITES"
-LONG_SLICE = "upgrade"
 RECORD = Path(__file__).with_name("suites.json")
 
 
@@ -78,7 +77,7 @@ def chosen_suites(root: Path, record: Path = RECORD) -> dict[str, str]:
     passed = json.loads(record.read_text("utf-8"))
     due = {name: "changed" for name in SUITES if passed.get(name, {}).get("digest") != digest_of(root, name)}
     turn, place = divmod(commit_count(root), len(ROTATION))
-    return due if ROTATION[place] == LONG_SLICE else {list(SUITES)[turn % len(SUITES)]: "in rotation"} | due
+    return {list(SUITES)[turn % len(SUITES)]: "in rotation"} | due if ROTATION[place] == "none" else due
 
 
 def record_pass(name: str, digest: str, record: Path = RECORD) -> None:

@@ -18,10 +18,10 @@ def test_a_suite_runs_when_its_code_changed_and_otherwise_in_rotation(tmp_path, 
     for name in SUITES:
         record_pass(name, digest_of(tmp_path, name), record)
     turns = []
-    for count in range(2 * len(SUITES)):
+    for count in range(3 * len(SUITES)):
         monkeypatch.setattr(suites, "commit_count", lambda root, count=count: count)
         chosen = chosen_suites(tmp_path, record)
-        assert len(chosen) == (ROTATION[count % 2] != "upgrade"), "a run has either the rolling upgrade or a suite"
+        assert len(chosen) == (ROTATION[count % 3] == "none"), "a run has either a chaos slice or a suite"
         turns += chosen
     assert turns == list(SUITES)
     code.write_text("second")
