@@ -129,14 +129,14 @@ def test_the_next_drill_removes_what_a_killed_one_left(sites: Callable[..., Site
     out = str(here.folder / "drills")
     planned = str(small("planned", here.folder))
     killed = here.finality("drills", "run", planned, "--out", out)
-    killed.says("200 events per second")
+    killed.says("sending 200 events per second")
     left = f"{here.namespace}-drill-"
     until(lambda: any(b":vote:" in key for key in redis_keys(here, left)), "a vote")
     killed.kill()
     assert topic_names(here.kafka, left)
     until(lambda: not list((here.folder / "drills" / "runs").glob("*/")), "the end of its services")
     again = here.finality("drills", "run", planned, "--out", out)
-    again.says(left)
+    again.says(f"removed the namespace {left}")
     assert "left over from a drill that was killed" in again.said
     until(lambda: again.code is not None, lambda: f"the end of {again}", patience_s=LONG_S)
     assert (topic_names(here.kafka, left), redis_keys(here, left)) == ([], set())
