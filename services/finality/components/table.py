@@ -21,7 +21,8 @@ class Component(NamedTuple):
     sections of `kafka-rights.toml` that it needs. check: `module:function` that takes the configuration and raises
     `UsageError` if the component cannot run with it. port: where it listens by default, or 0. is_served: whether
     `finality serve` runs it with this configuration. has_replica: it runs under a replica id. has_generation: it is
-    bound to one topic generation and must be rebuilt after a failback creates the next one.
+    bound to one topic generation and must be rebuilt after a failback creates the next one. needs_index: it cannot
+    work without the job index, so `finality serve` stays ready without it if that index is shared.
     """
 
     factory: str
@@ -31,6 +32,7 @@ class Component(NamedTuple):
     is_served: Callable[[Context], bool] = lambda context: True
     has_replica: bool = False
     has_generation: bool = True
+    needs_index: bool = False
 
     @property
     def address(self) -> str:
@@ -103,22 +105,42 @@ COMPONENTS: Mapping[str, Component] = {
     "projector": Component("engine:projector", ("projector",)),
     "copier": Component("engine:copier", ("copier", "copier-from"), is_served=_has_second_site),
     "standby": Component("engine:voter", ("standby",), is_served=_has_second_site, has_replica=True),
-    "indexer": Component("indexer:build", ("indexer",), "indexer:check", is_served=_has_shared_index),
+    "indexer": Component("indexer:build", ("indexer",), "indexer:check", is_served=_has_shared_index, needs_index=True),
     "api": Component("api:build", ("api",), port=8080, has_generation=False),
-    "validator": Component("validator:build", ("validator",), "validator:check", 8090, has_generation=False),
+    "validator": Component(
+        "validator:build", ("validator",), "validator:check", 8090, has_generation=False, needs_index=True
+    ),
     "executor": Component("executor:build", ("executor",), "executor:check", is_served=_has_actions),
     "archive": Component("archive:build", ("archive",), "archive:check", is_served=_has_archive, has_generation=False),
     "kubernetes": Component(
-        "kubernetes:build", ("kubernetes",), "kubernetes:check", is_served=_has_kubernetes, has_generation=False
+        "kubernetes:build",
+        ("kubernetes",),
+        "kubernetes:check",
+        is_served=_has_kubernetes,
+        has_generation=False,
+        needs_index=True,
     ),
     "collector": Component(
         "collector:build", ("collector",), "collector:check", is_served=_has_collectors, has_generation=False
     ),
-    "placer": Component("placer:build", ("placer",), "placer:check", is_served=_has_placement, has_generation=False),
+    "placer": Component(
+        "placer:build", ("placer",), "placer:check", is_served=_has_placement, has_generation=False, needs_index=True
+    ),
     "scaler": Component(
-        "scaling:build_scaler", ("scaler",), "scaling:check_scaler", 8091, _has_keda_fleet, has_generation=False
+        "scaling:build_scaler",
+        ("scaler",),
+        "scaling:check_scaler",
+        8091,
+        _has_keda_fleet,
+        has_generation=False,
+        needs_index=True,
     ),
     "fleet": Component(
-        "scaling:build_fleet", ("scaler",), "scaling:check_fleet", is_served=_has_local_fleet, has_generation=False
+        "scaling:build_fleet",
+        ("scaler",),
+        "scaling:check_fleet",
+        is_served=_has_local_fleet,
+        has_generation=False,
+        needs_index=True,
     ),
 }

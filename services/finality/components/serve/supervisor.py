@@ -22,7 +22,6 @@ _STEP_S = 0.2
 _RECHECK_S = 1.0  # between two checks of a role that is not settled
 _ARCHIVE_S = 30.0  # An archive can last for days, so between these full checks it only looks for new topics.
 _RESTART_S = 1.0  # A component can learn of a role change before the supervisor does, and must not restart in a loop.
-_NEED_INDEX = ("indexer", "validator", "kubernetes", "placer", "scaler", "fleet")
 
 
 class Supervisor:
@@ -130,7 +129,7 @@ class Supervisor:
         reads_former_site = task.component == "ingest" and bool(task.origin)
         labels |= {"origin": task.origin} if reads_former_site else {}
         # Events must still be accepted while a shared index is unavailable.
-        gates = not reads_former_site and not (self._shared.context.index.url and task.component in _NEED_INDEX)
+        gates = not reads_former_site and not (self._shared.context.index.url and row.needs_index)
         policy = Policy(inf, may_be_fenced=True, gates_readiness=gates, restarts=not row.is_engine)
         return Runner(labels, lambda: row.build(launch), policy)
 
