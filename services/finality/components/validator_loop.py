@@ -19,6 +19,8 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.names import Names
 from finality.core.notes import Followed
 from finality.features.across_runs.sender import EvidenceSender
+from finality.features.actions.index_check import IndexCheck
+from finality.features.actions.need import Answerer
 from finality.features.alerts.rules.drift import Drift
 from finality.features.alerts.service import Alerting
 from finality.features.self_monitoring.monitor import Monitor
@@ -92,7 +94,9 @@ class Validator:
         self._pool = pool or ThreadPoolExecutor(8, "probe")
         self._upkeep = SiteUpkeep(shared, notes.notes, clock, self._pool)
         self._tasks: ActiveTasks | None = None
-        self._delivery = TaskTable("validator", [Task("delivery", self._deliver)], clock)
+        self._requests = Answerer(IndexCheck(self._index, notes.notes, clock).answer, notes.notes, clock)
+        before_index = [Task("delivery", self._deliver), Task("request-checks", self._check_requests)]
+        self._before_index = TaskTable("validator", before_index, clock)  # These also run while the index fails.
         self._unjudged = 0  # slots from earlier periods as the active site
 
     @property
@@ -116,7 +120,7 @@ class Validator:
             self._upkeep.step()
         if not self._active.is_here():
             self._stand_by()
-        self._delivery.step()
+        self._before_index.step()
         if self.monitor is not None:
             self.monitor.observe(self._alerting, self.tells)
         count = self._index.step()
@@ -136,7 +140,7 @@ class Validator:
             Figure("finality_unjudged_slots_total", self._unjudged + (tasks.schedules.unjudged if tasks else 0)),
             *self._index.figures(),
             *self._alerting.figures(),
-            *self._delivery.figures(),
+            *self._before_index.figures(),
             *(self.monitor.figures() if self.monitor else ()),
             *(tasks.figures() if tasks else [Figure(name, 0) for name in _IDLE_GAUGES]),
         ]
@@ -144,7 +148,7 @@ class Validator:
     def close(self) -> None:
         """Save the state of the alerts and release files and connections, even if one of these steps fails."""
         self._index.unsubscribe(self._inbox)
-        self._delivery.close()
+        self._before_index.close()
         with ExitStack() as closing:
             closing.callback(self._lease.close)  # last, so that the next holder finds the saved state
             closing.callback(self._pool.shutdown, wait=False, cancel_futures=True)
@@ -168,6 +172,10 @@ class Validator:
     def _deliver(self) -> None:
         if not self.tells or self.holds_lease:
             self._alerting.step(self.tells)
+
+    def _check_requests(self) -> None:
+        if self.holds_lease and self._active.is_here():
+            self._requests.step(bool(self._index.jobs.catching_up))
 
     def _take_inbox(self) -> None:
         while self._inbox.entries:

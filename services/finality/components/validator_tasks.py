@@ -14,9 +14,7 @@ from finality.core.interfaces import Clock
 from finality.core.notes import Followed
 from finality.features.across_runs.input_link import InputLink
 from finality.features.across_runs.sender import EvidenceSender
-from finality.features.actions.need import Answerer
 from finality.features.actions.orders import ORDERS
-from finality.features.actions.outdated import answer_from
 from finality.features.alerts.changes import ChangeSender
 from finality.features.alerts.rules.approvals import Approvals
 from finality.features.alerts.rules.budgets import Budgets
@@ -105,7 +103,6 @@ class ActiveTasks:
         rollouts = RolloutSite(jobs, partial(ledger.read, site), partial(send, site, ledger), known_until)
         self._rollouts = RolloutController(rollouts, notes.notes, clock, pool)
         self._changes = ChangeSender(options, notes.notes, clock, lambda: trail.changes(notes.notes, clock.wall_ns()))
-        self._requests = Answerer(partial(answer_from, jobs, notes.notes), notes.notes, clock)
         self._approvals = Approvals(options, jobs, alerting, notes.notes, clock, self._problems.problem)
         self._table = TaskTable("validator", self._tasks(drift, every_s), clock)
 
@@ -119,7 +116,6 @@ class ActiveTasks:
             Task("retirements", partial(end_retirements, jobs, registry), _RETURN_S),
             Task("outcomes", self._problems.step),
             Task("schedules", self.schedules.step),
-            Task("request-checks", self._requests.step),
             Task("budgets", self._budgets.step),
             Task("approvals", self._approvals.step, _SOON_S),
             Task("changes", self._changes.step),

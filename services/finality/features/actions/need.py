@@ -18,9 +18,10 @@ from finality.core.notes import Notes
 from finality.features.actions.order import Order
 from finality.runtime.failures import FAILURES
 
-__all__ = ["UNMARKED", "Answerer", "NeedCheck", "Question", "ask_validator"]
+__all__ = ["BEHIND", "UNMARKED", "Answerer", "NeedCheck", "Question", "ask_validator"]
 
 UNMARKED = "the reruns of its series come back without the mark of their request, so each would get a new budget"
+BEHIND = "the job index is behind the certified log"  # Not a verdict: the rerun waits, and is checked again.
 _PATIENCE_MS = 10_000
 _BLOCKED_S = 86_400
 _RENEW_MS = 120_000
@@ -37,7 +38,10 @@ class Question(msgspec.Struct, frozen=True):
 
 
 class _Presence(msgspec.Struct, frozen=True):
+    """is_behind: the validator cannot answer for reruns until its index has advanced."""
+
     at: int
+    is_behind: bool = False
 
 
 _Answer = Callable[[Question], str | None]
@@ -57,7 +61,10 @@ class NeedCheck:
         self._blocked: dict[str, int] = {}
 
     def reason(self, question: Question) -> str | None:
-        """See `Question.answer`. Without an answer in time, the certified request stands. An operator's always does."""
+        """See `Question.answer`. Without an answer in time, the certified request stands. An operator's always does.
+
+        No time limit applies while the index is known to be behind.
+        """
         order, now = question.order, self._clock.wall_ns() // 10**6
         if order.requested_by:
             return ""
@@ -65,6 +72,8 @@ class NeedCheck:
         if now < self._blocked.get(subject, 0):
             return UNMARKED
         reason = self._answer(question)
+        if reason == BEHIND:
+            return None
         if reason == UNMARKED:
             self._blocked = {key: until for key, until in self._blocked.items() if until > now}
             self._blocked[subject] = now + _BLOCKED_S * 1_000
@@ -81,13 +90,14 @@ class NeedCheck:
 
 def ask_validator(notes: Notes, question: Question, now: int) -> str | None:
     """Put a question into the notes, or read its answer. It is "" at once if no validator is running."""
-    if _PRESENCE.get(notes, "validator", now) is None:
+    if (validator := _PRESENCE.get(notes, "validator", now)) is None:
         return ""
     known = _QUESTIONS.get(notes, question.order.id, now)
-    if known is not None and known.asked == question.asked:
+    if known is None or known.asked != question.asked:
+        _QUESTIONS.put(notes, question.order.id, question, now)
+    elif known.answer is not None:
         return known.answer
-    _QUESTIONS.put(notes, question.order.id, question, now)
-    return None
+    return BEHIND if validator.is_behind and question.is_rerun else None
 
 
 class Answerer:
@@ -95,18 +105,29 @@ class Answerer:
 
     def __init__(self, answer: _Answer, notes: Notes, clock: Clock) -> None:
         self._answer, self._notes, self._clock = answer, notes, clock
-        self._renewed, self._answered = 0, -1
+        self._answered = -1
 
-    def step(self) -> None:
-        """Answer the open questions."""
-        now, changes = self._clock.wall_ns(), _QUESTIONS.changes(self._notes)
-        if abs(now // 10**6 - self._renewed) > _RENEW_MS:
-            self._renewed = now // 10**6
-            _PRESENCE.put(self._notes, "validator", _Presence(self._renewed), now)
-        if changes == self._answered:
-            return
+    def step(self, is_catching_up: bool = False) -> None:
+        """Answer the open questions.
+
+        An index that is catching up is announced before anyone asks, because its failures can delay the next step.
+        """
+        now = self._clock.wall_ns()
+        presence = _Presence(now // 10**6, self._answer_all(now) or is_catching_up)
+        known = _PRESENCE.get(self._notes, "validator", now)
+        if known is None or abs(presence.at - known.at) > _RENEW_MS or presence.is_behind != known.is_behind:
+            _PRESENCE.put(self._notes, "validator", presence, now)
+
+    def _answer_all(self, now: int) -> bool:
+        """Returns whether a question has to wait for the index."""
+        if (changes := _QUESTIONS.changes(self._notes)) == self._answered:
+            return False
+        is_behind = False
         waiting = {ident: row for ident, row in _QUESTIONS.all(self._notes, now).items() if row.answer is None}
         for ident, question in waiting.items():
-            if (answer := self._answer(question)) is not None:
+            if (answer := self._answer(question)) == BEHIND:
+                is_behind = True
+            elif answer is not None:
                 _QUESTIONS.put(self._notes, ident, replace(question, answer=answer), now)
         self._answered = -1 if waiting else changes
+        return is_behind

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import cache
 from pathlib import Path
 
 from finality.clock import SystemClock
@@ -71,12 +72,14 @@ def executor_of(
         """What retention took has expired long ago."""
         return max(offset, start_offsets(site.kafka, topic, (partition,))[partition])
 
-    def answer(question: Question) -> str | None:
-        if not shared.has_index:
-            return ask_validator(notes.notes, question, clock.wall_ns())
-        from finality.features.actions.outdated import answer_from
+    @cache
+    def ask_index() -> Callable[[Question], str | None]:
+        from finality.features.actions.index_check import IndexCheck
 
-        return answer_from(shared.index().jobs, notes.notes, question)
+        return IndexCheck(shared.index(), notes.notes, clock).answer
+
+    def answer(question: Question) -> str | None:
+        return ask_index()(question) if shared.has_index else ask_validator(notes.notes, question, clock.wall_ns())
 
     def work(action: Action, order: Order, is_again: bool) -> Result:
         owners = namespace_owners(context, tenants(notes.notes, clock.wall_ns()).union(tenant for tenant, _ in actions))

@@ -1,0 +1,88 @@
+"""Answers the executor's questions from a job index, which must be up to date before it allows a rerun.
+
+An index counts as usable while it lags a little, and a shared one even while its indexers are down. It may then lack
+the very entry that says that a job has recovered.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from finality.core.errors import FinalityError
+from finality.core.interfaces import Clock
+from finality.core.notes import Notes
+from finality.core.results.read_model import decode_checkpoint
+from finality.features.actions.need import BEHIND, Question
+from finality.features.actions.outdated import answer_from
+from finality.index.database import Database
+from finality.index.job_index import JobIndex
+from finality.kafka.client.read_to_end import end_offsets
+from finality.site.log_reader import view_of
+from finality.site.open_site import OpenSite
+
+__all__ = ["IndexCheck"]
+
+_TIMEOUT_S = 2.0  # The caller's loop waits for Kafka this long at most.
+_RETRY_NS = 2 * 10**9
+_KEPT_NS = 60 * 10**9  # The executor replaces a question much sooner.
+
+
+class _Goal(NamedTuple):
+    """The end offsets of the certified log, and when they were fetched (monotonic ns)."""
+
+    ends: dict[int, int]
+    fetched_at: int
+
+
+class IndexCheck:
+    """Compares the positions that the index has stored with the log, so it works the same on both engines."""
+
+    def __init__(self, index: JobIndex, notes: Notes, clock: Clock) -> None:
+        self._index, self._notes, self._clock = index, notes, clock
+        self._goals: dict[tuple[str, int], _Goal] = {}
+        self._retry_at = 0
+
+    def answer(self, question: Question) -> str | None:
+        """See `Question.answer`. A rerun gets `BEHIND` until the index holds all that the log held at its check."""
+        jobs = self._index.jobs
+        if not question.is_rerun:
+            return answer_from(jobs, self._notes, question)
+        try:
+            if jobs.catching_up or not self._index.leads() or not self._has_reached_goal(question):
+                return BEHIND
+            if jobs.job(question.order.job) is None:
+                return ""
+        except FinalityError:
+            return BEHIND
+        answer = answer_from(jobs, self._notes, question)
+        return BEHIND if answer is None else answer
+
+    def _has_reached_goal(self, question: Question) -> bool:
+        """The goal of a question is fixed, because an index never stays at the end of a busy log."""
+        site, key = self._index.opened(), (question.order.id, question.asked)
+        if key not in self._goals:
+            now = self._clock.monotonic_ns()
+            if now < self._retry_at:
+                return False
+            self._goals = {other: goal for other, goal in self._goals.items() if now - goal.fetched_at < _KEPT_NS}
+            self._goals[key] = _Goal(self._fetch_ends(site), now)
+        marks = self._index.jobs.ask(_marks)
+        return all(_offset(site, partition, marks) >= end for partition, end in self._goals[key].ends.items())
+
+    def _fetch_ends(self, site: OpenSite) -> dict[int, int]:
+        """After a failure, the other questions do not each wait for Kafka too."""
+        try:
+            partitions = range(site.genesis.partitions)
+            return end_offsets(site.kafka, site.names.topic("log"), partitions, timeout_s=_TIMEOUT_S)
+        except FinalityError:
+            self._retry_at = self._clock.monotonic_ns() + _RETRY_NS
+            raise
+
+
+def _marks(base: Database) -> dict[int, bytes]:
+    return dict(base.execute("select partition, mark from marks").fetchall())
+
+
+def _offset(site: OpenSite, partition: int, marks: dict[int, bytes]) -> int:
+    mark = decode_checkpoint(marks.get(partition, b""), view_of(site, partition).tip.stream)
+    return mark.offset if mark else 0
