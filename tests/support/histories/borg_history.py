@@ -76,12 +76,13 @@ def written(event: Event) -> Written:
     return Written(event.job.encode(), encode_event(event))
 
 
-def genesis(log_time: str = "events", **more: object) -> bytes:
+def genesis(log_time: str = "events", fold_version: int = 1, **more: object) -> bytes:
     """A genesis of one partition and one voter, with a memory that forgets nothing."""
     parameters = msgspec.convert({"log_time": log_time, "memory": str(3650 * 86_400 * 10**9), **more}, Parameters)
     sites = (Voters(1, "primary", ("r1",)), Voters(1, "dr", ("r1",)))
     return encode_genesis(
         Genesis(
+            fold_version=fold_version,
             generation=1,
             log_time="0",
             nonce="00" * 16,
