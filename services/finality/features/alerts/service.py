@@ -136,10 +136,6 @@ class Alerting:
         """A run met this contract at `at`, in ns UTC. That recovers the earlier misses that have no series."""
         self.outbox.succeeded((tenant, "", contract), "", at // 10**6 - 1, self.now())
 
-    def recovered(self, tenant: str, series: str) -> None:
-        """All of a series has recovered now."""
-        self.outbox.succeeded((tenant, series, ""), "", self.now(), self.now())
-
     def step(self, tells: bool = True) -> None:
         """Call this a few times a second. With `tells` false, another validator sends and this one only follows."""
         self._followed.follow()

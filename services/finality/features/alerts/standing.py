@@ -197,12 +197,6 @@ class Standing(msgspec.Struct, omit_defaults=True):
         self.worst = tuple(sorted((*self.worst, job), key=_newest if self.series else _badness)[:WORST])
         return True
 
-    def recover(self, now: int) -> bool:
-        """End it, and return whether it was open."""
-        if was_open := self.is_open:
-            self.end(now, "recovered")
-        return was_open
-
     def mend(self, job: str, now: int) -> bool:
         """A job is as it should be. False where it was not in the alert."""
         name = short_name(job)

@@ -36,7 +36,6 @@ VOLCANO, KUEUE, CDI, SPARK = (
     "spark.apache.org/v1",
 )
 KATIB, JOBSET = "kubeflow.org/v1beta1", "jobset.x-k8s.io/v1alpha2"
-OPEN_SPARK = {"0": {"currentStateSummary": "Submitted"}, "1": {"currentStateSummary": "RunningHealthy"}}
 
 
 def released(*history: str) -> dict[str, Any]:
