@@ -28,7 +28,7 @@ from finality.site.changes.processes import restart_line
 from finality.site.lag import lag_of
 from finality.site.leading import give_command, leading_site
 from finality.site.open_site import OpenSite, open_site
-from finality.site.status import idle_line, rows_of, tips_of
+from finality.site.status import idle_line, known_fold, rows_of, tips_of
 
 __all__ = ["app", "judge", "lag", "lag_of"]
 
@@ -247,7 +247,7 @@ def fold(
         raise UsageError(f"fold version {tip.fold} is in effect and cannot be downgraded; see docs/operate/RELEASES.md")
     for rule in () if blind else tip.sites:  # standbys fold the same log
         ready = _living(open_site(handle.context, rule.site), rule.voters)
-        late = [name for name in rule.voters if min(map(_knows, ready.get(name, [""]))) < version]
+        late = [name for name in rule.voters if min(map(known_fold, ready.get(name, [""]))) < version]
         if late:
             raise Failed(
                 f"these voters at site {rule.site} are not running a release that supports version {version}: "
@@ -278,12 +278,6 @@ def _living(site: OpenSite, names: tuple[str, ...]) -> dict[str, list[str]]:
     if not views:
         raise DependencyError(f"{troubles[0]}; use --blind to skip this check")
     return {name: [view.rows[name].boot for view in views.values() if name in view.rows] for name in lives}
-
-
-def _knows(boot: str) -> int:
-    """The greatest fold version that a process knows, by the end of its boot id."""
-    version = boot.rpartition(".f")[2]
-    return int(version) if version.isdigit() else 0
 
 
 def _command(site: OpenSite, command: CommandRecord, wait: float) -> None:

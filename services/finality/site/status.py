@@ -21,10 +21,16 @@ from finality.settings import Context
 from finality.site.log_tips import tails_of, tips_of
 from finality.site.open_site import OpenSite, open_site, vote_store_of
 
-__all__ = ["idle_line", "rows_of", "status_of", "tails_of", "tips_of"]
+__all__ = ["idle_line", "known_fold", "rows_of", "status_of", "tails_of", "tips_of"]
 
 _MOVES_S = 5.0  # voters write their clocks every second, on a busy machine a little later
 Views = dict[int, PartitionView]
+
+
+def known_fold(boot: str) -> int:
+    """The greatest fold version that a process knows, by the end of its boot id."""
+    version = boot.rpartition(".f")[2]
+    return int(version) if version.isdigit() else 0
 
 
 def rows_of(

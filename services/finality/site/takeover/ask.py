@@ -12,7 +12,7 @@ from finality.kafka.client.read_to_end import read_to_end
 from finality.settings import Context
 from finality.site.lag import lag_of
 from finality.site.open_site import OpenSite, open_site
-from finality.site.status import rows_of, tips_of
+from finality.site.status import known_fold, rows_of, tips_of
 from finality.site.takeover.judge import Seen
 
 __all__ = ["Sites", "ask"]
@@ -90,14 +90,8 @@ def _seen(site: OpenSite) -> Seen:
         )
     boots = {name: [view.rows[name].boot for view in views.values() if name in view.rows] for name in lives}
     return seen._replace(
-        quorum=rule.quorum, voters={name: min(map(_knows, rows), default=0) for name, rows in boots.items()}
+        quorum=rule.quorum, voters={name: min(map(known_fold, rows), default=0) for name, rows in boots.items()}
     )
-
-
-def _knows(boot: str) -> int:
-    """The greatest fold version that a process knows, by the end of its boot id."""
-    version = boot.rpartition(".f")[2]
-    return int(version) if version.isdigit() else 0
 
 
 def _lag(first: OpenSite, site: OpenSite) -> tuple[int, float] | None:
