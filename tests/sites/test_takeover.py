@@ -35,33 +35,6 @@ def running(here: SiteCase, work: Workload) -> tuple[Load, list[Running]]:
     return load, near
 
 
-def test_a_planned_takeover_under_load_loses_nothing(sites: Callable[..., SiteCase]) -> None:
-    here = sites()
-    work = Workload(borg_rows(300))
-    load, near = running(here, work)
-    told = here.take_over("--planned")
-    assert (told["kind"], told["to"], told["epoch"]) == ("planned", "dr", 2)
-    near[1].ends(5, meanwhile=load.step)
-    here.finality("run", "ingest", "--from", "primary", "--site", "dr")
-    load.finish()
-    here.flush()
-    here.judge_site(here.dr, work)
-
-
-def test_a_forced_takeover_leaves_nothing_behind_in_the_end(sites: Callable[..., SiteCase]) -> None:
-    here = sites()
-    work = Workload(borg_rows(300))
-    load, near = running(here, work)
-    for service in near:
-        service.kill()
-    told = here.take_over("--forced", "--fenced", "killed")
-    assert (told["kind"], told["to"], told["epoch"], told["debts"]) == ("forced", "dr", 2, [])
-    here.finality("run", "ingest", "--from", "primary", "--site", "dr")
-    load.finish()
-    here.flush()
-    here.judge_site(here.dr, work)
-
-
 def test_a_site_is_lost_with_its_brokers_and_comes_back(sites: Callable[..., SiteCase], stack1: Stack) -> None:
     here = sites()
     work = Workload(borg_rows(300))
@@ -153,11 +126,12 @@ def test_a_takeover_that_is_killed_again_and_again_goes_on(sites: Callable[..., 
     assert {read_control(site.kafka, site.names).last for site in (here.site, here.dr)} == {(2, 0)}
 
 
-def test_there_and_back_in_the_same_topics(sites: Callable[..., SiteCase]) -> None:
+def test_a_planned_takeover_and_back_in_the_same_topics(sites: Callable[..., SiteCase]) -> None:
     here = sites()
     work = Workload(borg_rows(300))
     load, near = running(here, work)
-    here.take_over("--planned")
+    told = here.take_over("--planned")
+    assert (told["kind"], told["to"], told["epoch"]) == ("planned", "dr", 2)
     near[1].ends(5, meanwhile=load.step)
     here.write_input(0, b'{"at":"1"}', ((KIND, TICK),))  # behind its end: it counts for nobody, also when read later
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
@@ -185,7 +159,8 @@ def test_after_a_fork_the_first_site_goes_on_in_new_topics(sites: Callable[..., 
     load, near = running(here, work)
     for service in near:
         service.kill()
-    here.take_over("--forced", "--fenced", "killed")
+    told = here.take_over("--forced", "--fenced", "killed")
+    assert (told["kind"], told["to"], told["epoch"], told["debts"]) == ("forced", "dr", 2, [])
     here.finality("run", "ingest", "--from", "primary", "--site", "dr")
     back = here.finality("site", "failback", "--wait", "240")
     back.says("  start: finality run copier", meanwhile=load.step)
