@@ -15,7 +15,7 @@ from finality.api.visitor import Visitor
 from finality.cli.context import context_of
 from finality.cli.namespaces import tenants_of
 from finality.cli.output import note, plain
-from finality.cli.site_index import site_index
+from finality.cli.site_index import running_index, site_index
 from finality.cli.site_option import chosen_site
 from finality.core.errors import UsageError
 from finality.core.names import Names
@@ -54,6 +54,10 @@ class DirectScope(Scope):
     def jobs(self) -> IndexReader:
         """See `Scope`."""
         return self._resources.enter_context(site_index(self.site))
+
+    def current_jobs(self, limit_s: float) -> IndexReader | None:
+        """See `Scope`."""
+        return self._resources.enter_context(running_index(self.site, limit_s))
 
     @property
     def notes(self) -> Notes:

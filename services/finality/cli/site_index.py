@@ -13,36 +13,54 @@ from finality.core.errors import DependencyError
 from finality.features.redaction.records import redacted_at
 from finality.index.job_index import JobIndex
 from finality.index.postgres.shared_index import SharedIndex
-from finality.index.read_index import IndexReader
+from finality.index.read_index import IndexReader, RemoteIndex
 from finality.index.redacting_reader import RedactingReader
 from finality.index.running_index import await_index
 from finality.site.changes.processes import processes_of
 from finality.site.open_site import OpenSite
 
-__all__ = ["site_index"]
+__all__ = ["running_index", "site_index"]
 
 _STALLED_S = 30.0
 
 
 @contextmanager
+def running_index(site: OpenSite, limit_s: float) -> Iterator[IndexReader | None]:
+    """The shared index or that of a service on this machine, if it is current within this time. Nothing is redacted."""
+    for place in _places(site)[0]:
+        with closing(IndexReader(place)) as jobs:
+            if await_index(site, jobs, limit_s=limit_s):
+                yield jobs
+                return
+    yield None
+
+
+def _places(site: OpenSite) -> tuple[list[Path | RemoteIndex], list[str]]:
+    """Where services keep the site's index, and the names of those that have a file of their own."""
+    if shared := SharedIndex.of(site.context, site.name):
+        return [shared], []
+    services = [row for row in processes_of(site, time.time_ns() // 10**6) if row.index and not site.is_mirrored]
+    return [Path(row.index) for row in services], [row.process for row in services]
+
+
+@contextmanager
 def site_index(site: OpenSite) -> Iterator[IndexReader]:
     """The shared index, that of a service on this machine, or else a temporary one that is built from the log."""
-    hidden, shared = redacted_at(site), SharedIndex.of(site.context, site.name)
-    services = [row for row in processes_of(site, time.time_ns() // 10**6) if row.index and not site.is_mirrored]
-    for place in [shared] if shared else [Path(row.index) for row in services]:
+    hidden, (places, services) = redacted_at(site), _places(site)
+    for place in places:
         with closing(IndexReader(place)) as jobs:
             with Bar("waiting for the job index") as bar:
                 is_current = await_index(site, jobs, lambda missing: bar.show(0, f"{missing:,} records left"))
             if is_current:
                 yield RedactingReader(jobs, lambda: hidden)
                 return
-    if shared:
+    if places and not services:
         raise DependencyError(
             "the job index in PostgreSQL cannot be reached or is not being written; check index.url, PGPASSWORD and "
             "the indexers, or use --api"
         )
     if services:
-        name = plain(services[0].process)
+        name = plain(services[0])
         note(f"the job index of {name} cannot be used from here; --api is faster, and may have older runs")
     with closing(JobIndex(site.context, site.name, None)) as index:
         with Bar("reading the certified log") as bar:

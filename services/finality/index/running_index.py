@@ -6,9 +6,11 @@ import sqlite3
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from math import inf
 from typing import Any
 
 from finality.core.errors import Retry
+from finality.core.log.accept_blocks import LogTip
 from finality.core.results.read_model import decode_checkpoint
 from finality.index.database import Database
 from finality.index.follow_log import log_identity
@@ -19,28 +21,41 @@ from finality.kafka.client.read_to_end import end_offsets
 from finality.site.log_reader import view_of
 from finality.site.open_site import OpenSite
 
-__all__ = ["await_index"]
+__all__ = ["await_index", "indexed_tips"]
 
 _STALLED_S = 15.0
 
 
-def await_index(site: OpenSite, jobs: IndexReader, progress: Callable[[int], None]) -> bool:
+def await_index(
+    site: OpenSite, jobs: IndexReader, progress: Callable[[int], None] = lambda missing: None, limit_s: float = inf
+) -> bool:
     """Wait until an index has everything that the log has now. `progress` gets the number of missing records.
 
-    Returns False if this process cannot read it, if it is the index of another log, or if it stops advancing.
+    Returns False if this process cannot read it, if it is the index of another log, if it stops advancing, or after
+    `limit_s` seconds.
     """
     with suppress(OSError, sqlite3.Error, Retry):
         facts = jobs.ask(_table, "name, text from facts")
         if (facts.get("form"), facts.get("history")) == (FORM, log_identity(site)):
-            return _catches_up(site, jobs, progress)
+            return _catches_up(site, jobs, progress, time.monotonic() + limit_s)
     return False
+
+
+def indexed_tips(site: OpenSite, base: Database) -> list[LogTip]:
+    """The last entry that the index has read in each partition."""
+    marks, tips = _table(base, "partition, mark from marks"), []
+    for partition in range(site.genesis.partitions):
+        first = view_of(site, partition).tip
+        mark = decode_checkpoint(marks.get(partition, b""), first.stream)
+        tips.append(mark.tip if mark else first)
+    return tips
 
 
 def _table(base: Database, columns: str) -> dict[Any, Any]:
     return dict(base.execute(f"select {columns}").fetchall())
 
 
-def _catches_up(site: OpenSite, jobs: IndexReader, progress: Callable[[int], None]) -> bool:
+def _catches_up(site: OpenSite, jobs: IndexReader, progress: Callable[[int], None], until: float) -> bool:
     ends = end_offsets(site.kafka, site.names.topic("log"), range(site.genesis.partitions))
     previous, advanced = None, time.monotonic()
     while time.monotonic() - advanced < _STALLED_S:
@@ -48,6 +63,8 @@ def _catches_up(site: OpenSite, jobs: IndexReader, progress: Callable[[int], Non
         backfills = jobs.ask(backfills_in)
         if not missing and not backfills:
             return True
+        if time.monotonic() >= until:
+            break
         if previous != (missing, backfills):
             previous, advanced = (missing, backfills), time.monotonic()
         progress(missing)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Iterable
 from typing import Annotated, Any
 
 import msgspec
@@ -25,10 +24,12 @@ from finality.features.actions.reruns import rerun_command, rerun_job
 from finality.features.series.documents import excuse_document
 from finality.features.series.records import Excuse
 from finality.features.series.registry import Registry
+from finality.index.jobs_by_key import count_by_origin, first_by_key
 from finality.index.redaction import hide_fields, hide_history, proof_text
+from finality.index.running_index import indexed_tips
 from finality.kafka.notes_topic import read_notes
 from finality.site.await_command import Answers, await_command
-from finality.site.jobs import description_of, history_of, latest_entries, saved_job
+from finality.site.jobs import Coverage, description_of, history_of, latest_entries, saved_job
 from finality.site.leading import give_command
 
 __all__ = [
@@ -58,6 +59,8 @@ _WHY = {
 }
 _CHANGES = 5_000
 _RERUN_S = 30.0
+_INDEX_WAIT_S = 1.0
+_LISTING_S = 300.0
 _Number = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
 
 
@@ -109,18 +112,35 @@ def list_jobs_by_key(
 ) -> JobListing:
     """Lists the matching jobs in the order of their keys. A limit of 0 lists all."""
     wanted = selection.compiled()
+    listing = _from_index(scope, wanted, limit, ended_only) or _from_job_table(scope, wanted, limit, ended_only)
+    hidden = scope.redacted() if any(job["message"] or job["url"] for job in listing.jobs) else ()
+    listing.jobs = [hide_fields(job) if job["key"] in hidden else job for job in listing.jobs]
+    return listing
+
+
+def _from_index(scope: Scope, wanted: JobFilter, limit: int, ended_only: bool) -> JobListing | None:
+    """None if no running service has a current index. The job table then costs less than building one."""
+    site, index = scope.site, scope.current_jobs(_INDEX_WAIT_S)
+    if index is None:
+        return None
+    with index.snapshot(_LISTING_S) as base:
+        found = first_by_key(base, wanted, scope.caller.tenants, limit, ended_only)
+        origins = Counter() if found.total else count_by_origin(base, scope.caller.tenants)
+        tips = indexed_tips(site, base)
+    coverage = [Coverage(partition, tip.index, tip.index)._asdict() for partition, tip in enumerate(tips)]
+    position, read_model = [LastEntry(tip.epoch, tip.index) for tip in tips], {"partitions": coverage, "trouble": ""}
+    return JobListing(list(map(job_document, found.jobs)), found.total, position, read_model, _no_match(origins))
+
+
+def _from_job_table(scope: Scope, wanted: JobFilter, limit: int, ended_only: bool) -> JobListing:
     latest = latest_entries(scope.site, scope.sees_job)
     latest = latest._replace(trouble=_shown_trouble(scope, latest.trouble))
     found = [job for job in find_jobs(latest.jobs, wanted) if job.word.outcome or not ended_only]
-    notes = latest.notes
-    if latest.jobs and not found:
-        notes.insert(0, f"no match among {counted(len(latest.jobs), 'job')}; the jobs belong to {_kinds(latest.jobs)}")
+    origins = Counter("/".join(key.split("/", 2)[:2]) for key in ([] if found else latest.jobs))
     position = [LastEntry(start.tip.epoch, start.tip.index) for start in latest.resume.values()]
     read_model = {"partitions": [row._asdict() for row in latest.coverage], "trouble": latest.trouble}
     jobs = list(map(job_document, found[: limit or None]))
-    hidden = scope.redacted() if any(job["message"] or job["url"] for job in jobs) else ()
-    jobs = [hide_fields(job) if job["key"] in hidden else job for job in jobs]
-    return JobListing(jobs, len(found), position, read_model, notes)
+    return JobListing(jobs, len(found), position, read_model, [*_no_match(origins), *latest.notes])
 
 
 @operation("/operations/jobs/follow", "reader")
@@ -232,10 +252,11 @@ def job_document(job: FoundJob) -> dict[str, Any]:
     }
 
 
-def _kinds(jobs: Iterable[str]) -> str:
-    """Tenant and source of jobs, the commonest first."""
-    kinds = Counter("/".join(key.split("/", 2)[:2]) for key in jobs).most_common()
-    return ", ".join(f"{kind}/… ({count})" for kind, count in kinds[:5]) + (", and others" if len(kinds) > 5 else "")
+def _no_match(origins: Counter[str]) -> list[str]:
+    """A hint at what the site has, from the number of jobs by `tenant/source`."""
+    common = sorted(origins.items(), key=lambda row: (-row[1], row[0]))
+    kinds = ", ".join(f"{kind}/… ({count})" for kind, count in common[:5]) + (", and others" * (len(common) > 5))
+    return [f"no match among {counted(origins.total(), 'job')}; the jobs belong to {kinds}"] if origins else []
 
 
 def _is_answered(answers: Answers) -> bool:

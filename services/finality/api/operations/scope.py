@@ -55,6 +55,10 @@ class Scope(ABC):
     def jobs(self) -> IndexReader:
         """The job index."""
 
+    def current_jobs(self, limit_s: float) -> IndexReader | None:
+        """An index that a service already keeps, if it has the whole log of `site` within this time."""
+        return None
+
     @property
     @abstractmethod
     def notes(self) -> Notes:

@@ -13,6 +13,7 @@ from finality.core.contracts.contract_set import ContractSet
 from finality.core.errors import Retry
 from finality.core.notes import Notes
 from finality.index.read_index import IndexReader
+from finality.index.running_index import await_index
 from finality.settings import Context
 from finality.site.open_site import OpenSite
 
@@ -42,6 +43,11 @@ class ServerScope(Scope):
         if reason := self._given.jobs.catching_up:
             raise Retry(f"{reason}; retry in a moment")
         return self._given.jobs
+
+    def current_jobs(self, limit_s: float) -> IndexReader | None:
+        """See `Scope`."""
+        jobs = self._given.jobs
+        return jobs if not jobs.catching_up and await_index(self.site, jobs, limit_s=limit_s) else None
 
     @property
     def notes(self) -> Notes:

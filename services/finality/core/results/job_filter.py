@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from difflib import get_close_matches
 from typing import NamedTuple
+from urllib.parse import unquote
 
 from finality.core.contracts.glob import Glob
 from finality.core.errors import Rejected, UsageError
@@ -50,16 +51,35 @@ class JobFilter:
         self._names = Glob(name if any(char in name for char in "*?[") else f"*{name}*") if name else None
         self._tenants = _forms("tenant", tenant)
         self._sources = _forms("source", source)
-        self._outcome = _outcome(outcome)
-        self._since = since
-        if self._outcome == "" and since:
+        self.outcome = _outcome(outcome)
+        self.since = since
+        if self.outcome == "" and since:
             raise UsageError("open jobs have no end time; filter either by outcome OPEN or by end time")
+
+    @property
+    def has_pattern(self) -> bool:
+        """Whether it has a pattern for the key or the name."""
+        return self._glob is not None or self._names is not None
+
+    @property
+    def longest_literal(self) -> str:
+        """A text that every match has in its key, its name or its series."""
+        return max((run for glob in (self._glob, self._names) if glob for run in glob.literals()), key=len, default="")
+
+    def takes_origin(self, tenant: str, source: str) -> bool:
+        """Whether a job of this tenant and source can match. Both are decoded."""
+        tenants, sources = map(unquote, self._tenants), map(unquote, self._sources)
+        return (not self._tenants or tenant in tenants) and (not self._sources or source in sources)
+
+    def takes_key(self, key: str) -> bool:
+        """Whether the key matches the pattern."""
+        return self._glob is None or self._glob.matches(key)
 
     def takes(self, key: str, word: LatestEntry) -> bool:
         """The job meets all conditions."""
-        if self._outcome is not None and word.outcome != self._outcome:
+        if self.outcome is not None and word.outcome != self.outcome:
             return False
-        if self._since and not (word.outcome and word.ended and int(word.ended) >= self._since):
+        if self.since and not (word.outcome and word.ended and int(word.ended) >= self.since):
             return False
         if self._names is not None and not any(map(self._names.matches, filter(None, (word.name, word.series)))):
             return False
@@ -67,7 +87,7 @@ class JobFilter:
             tenant, source, _ = key.split("/", 2)
             if (self._tenants and tenant not in self._tenants) or (self._sources and source not in self._sources):
                 return False
-        return self._glob is None or self._glob.matches(key)
+        return self.takes_key(key)
 
 
 def find_jobs(jobs: Mapping[str, tuple[int, LatestEntry]], wanted: JobFilter) -> list[FoundJob]:

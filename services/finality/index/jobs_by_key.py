@@ -1,0 +1,94 @@
+"""The first jobs in the order of their keys, and the number of all matches, for `finality jobs list`."""
+
+from __future__ import annotations
+
+import heapq
+from collections import Counter
+from collections.abc import Collection, Iterator
+from operator import attrgetter
+from typing import NamedTuple
+
+from finality.core.job_key import job_key
+from finality.core.results.job_filter import FoundJob, JobFilter
+from finality.core.results.read_model import MAX_ROW_MESSAGE, LatestEntry
+from finality.index.database import Candidates, Database, placeholders
+from finality.index.kinds import Where, is_of_kind
+from finality.index.rows import Row, rows_by_id
+from finality.index.said import decode_said, searchable
+
+__all__ = ["KeyedJobs", "count_by_origin", "first_by_key"]
+
+_FEW = 20_000  # Up to this many matches are sorted. More are met soon enough in a scan of the keys.
+_AT_ONCE = 500
+_SHORTEST = 3  # The search index does not help with a shorter text.
+
+
+class KeyedJobs(NamedTuple):
+    """`total` counts all matches."""
+
+    jobs: list[FoundJob]
+    total: int
+
+
+def first_by_key(
+    base: Database, wanted: JobFilter, tenants: Collection[str] | None, limit: int, ended_only: bool
+) -> KeyedJobs:
+    """A limit of 0 returns all matches. `tenants` are those that the caller may see, or None for all."""
+    origins = base.execute("select distinct tenant, source from kinds").fetchall()
+    kinds = _kinds(wanted, [row for row in origins if tenants is None or row[0] in tenants], ended_only)
+    if wanted.since or wanted.has_pattern:
+        matches = [job for job in _candidates(base, wanted, kinds) if wanted.takes(job.key, job.word)]
+        return KeyedJobs(heapq.nsmallest(limit or len(matches), matches, attrgetter("key")), len(matches))
+    total = int(base.execute(f"select coalesce(sum(jobs), 0) from kinds where {kinds.sql}", kinds.values).fetchone()[0])
+    if total == base.execute("select coalesce(sum(jobs), 0) from kinds").fetchone()[0]:
+        sql, kinds = "select id from jobs order by key limit ?", Where("", ())
+    elif total > _FEW:
+        sql = f"select id from jobs where {is_of_kind(kinds).sql} order by key limit ?"
+    else:
+        sql = f"select id from jobs where kind in (select id from kinds where {kinds.sql}) order by key limit ?"
+    ids = [number for (number,) in base.execute(sql, (*kinds.values, limit or total))]
+    return KeyedJobs(list(_jobs(base, ids)), total)
+
+
+def count_by_origin(base: Database, tenants: Collection[str] | None) -> Counter[str]:
+    """The number of jobs for each start of a key, `tenant/source`."""
+    rows = base.execute("select tenant, source, sum(jobs) from kinds where jobs > 0 group by 1, 2")
+    seen = [row for row in rows if tenants is None or row[0] in tenants]
+    return Counter({job_key(tenant, source, "-", "-", "-").rsplit("/", 3)[0]: jobs for tenant, source, jobs in seen})
+
+
+def _kinds(wanted: JobFilter, origins: list[tuple[str, str]], ended_only: bool) -> Where:
+    """Unlike `kind_where`, this includes reruns."""
+    taken = [row for row in origins if wanted.takes_origin(*row)]
+    tenants, sources = sorted({row[0] for row in taken}), sorted({row[1] for row in taken})
+    sql = f"tenant in ({placeholders(tenants)}) and source in ({placeholders(sources)})"
+    sql += " and outcome != ''" * ended_only + " and outcome = ?" * (wanted.outcome is not None)
+    return Where(sql, (*tenants, *sources, *([] if wanted.outcome is None else [wanted.outcome])))
+
+
+def _candidates(base: Database, wanted: JobFilter, kinds: Where) -> Iterator[FoundJob]:
+    """At least the matching jobs. Their number depends on the filter, not on the size of the index."""
+    text = searchable(wanted.longest_literal)
+    if len(text) >= _SHORTEST:
+        some = base.with_text([text])
+    elif wanted.since:
+        some = Candidates("jobs indexed by jobs_by_end", "ended >= ?", [min(wanted.since, 2**63 - 1)])
+    else:
+        some = Candidates("jobs", "true")
+    sql = f"select jobs.id, jobs.key from {some.tables} where {some.condition} and {is_of_kind(kinds).sql}"
+    rows = base.execute(sql, (*some.values, *kinds.values)).fetchall()
+    return _jobs(base, [number for number, key in rows if wanted.takes_key(key)])
+
+
+def _jobs(base: Database, ids: list[int]) -> Iterator[FoundJob]:
+    for at in range(0, len(ids), _AT_ONCE):
+        yield from map(_job_of, rows_by_id(base, ids[at : at + _AT_ONCE]))
+
+
+def _job_of(row: Row) -> FoundJob:
+    """This reads the entry alone, without inherited fields, as the job table does."""
+    said = decode_said(row.entry)
+    ended, url = (said.end or said.time, said.url) if said.outcome else ("", "")
+    standing = (row.number, said.phase, said.outcome, said.contract[0], said.delta, said.marks, ended)
+    entry = LatestEntry(*standing, said.name, said.series, said.message[:MAX_ROW_MESSAGE], url)
+    return FoundJob(said.job, row.partition, entry)
