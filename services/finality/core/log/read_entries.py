@@ -19,8 +19,9 @@ import msgspec
 
 from finality.core.errors import IntegrityFault
 from finality.core.hashing import chain_next
-from finality.core.log.accept_blocks import Block, LogTip, accept_decoded, decode_log_record, first_tip
+from finality.core.log.accept_blocks import Block, LogTip, decode_log_record, first_tip
 from finality.core.log.accept_input import Home
+from finality.core.log.checked_blocks import CHECKED
 from finality.core.log.genesis import decode_genesis
 from finality.core.records import COPY, KIND, SEED, Record
 
@@ -89,7 +90,10 @@ class LogView:
         copied = any(name == COPY for name, _ in record.headers)
         block = decode_log_record(record.value)
         links: list[bytes] = []
-        answer = "UNREADABLE" if block is None else accept_decoded(block, self.tip, self.home, copied, links)
+        if block is None or record.value is None:
+            self.ignored["UNREADABLE"] += 1
+            return []
+        answer = CHECKED.accept(record.value, block, self.tip, self.home, copied, links)
         if isinstance(answer, str):
             self.ignored[answer] += 1
             return []
