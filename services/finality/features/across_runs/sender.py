@@ -6,7 +6,7 @@ after a start or a failover it compares all recent jobs again. Sending a record 
 
 from __future__ import annotations
 
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache
 from heapq import heappop, heappush
@@ -87,12 +87,12 @@ class EvidenceSender:
         self._contracts: dict[tuple[str, str, str], Contract] = {}
         self._changes, self._read, self._read_at, self._needs_scan = 1, 0, 0, False
         self._changed: deque[Said] = deque()
-        self._due: dict[str, None] = {}
+        self._due: OrderedDict[str, None] = OrderedDict()
         self._scan: Iterator[str] = iter(())
         self._failed = SetAside("the evidence of job", clock)
         self._held: dict[str, int] = {}
         self._times: list[tuple[int, str]] = []
-        self._sent: dict[str, Findings] = {}
+        self._sent: OrderedDict[str, Findings] = OrderedDict()
         self._known = self._newest = self._resume_at = self._rest_at = self._count = self._errors = 0
 
     def notice(self, changes: Sequence[Said]) -> None:
@@ -221,7 +221,7 @@ class EvidenceSender:
             self._count += 1
             self._sent[key] = Findings(record.basis, record.items, record.number)
             if len(self._sent) > _MOST:  # The fold does not answer for jobs that it has forgotten.
-                del self._sent[next(iter(self._sent))]
+                self._sent.popitem(last=False)
         again = again and max(again, self._known + _SECOND)  # A collector can be behind log time.
         if not again:
             self._held.pop(key, None)
