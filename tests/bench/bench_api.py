@@ -31,7 +31,7 @@ from finality.index.write_index import Change, IndexWriter, Mark, change_of
 from finality.runtime.telemetry.serve_pages import Address
 from support.api.api_case import given_of
 
-__all__ = ["api"]
+__all__ = ["api", "written_run"]
 
 _JOBS = 1_000_000
 _SERIES = 5_000
@@ -54,7 +54,8 @@ def _key(number: int) -> str:
     return f"default/google-borg/default/job/{number}"
 
 
-def _change(number: int) -> Change:
+def written_run(number: int) -> Change:
+    """The latest entry of one of the million runs."""
     outcome = _OUTCOMES[(number + number // _SERIES) % len(_OUTCOMES)]
     series = number % _SERIES
     said = {"expected": {"phase": "SUCCEEDED"}, "actual": {"phase": "FAILED"}, "delta": {"phase": "UNMET"}}
@@ -83,7 +84,7 @@ def _change(number: int) -> Change:
 def _fill(path: Path) -> None:
     writer = IndexWriter(open_tables(path, "bench"))
     numbers = iter(range(1, _JOBS + 1))
-    while some := [_change(number) for number in itertools.islice(numbers, 5_000)]:
+    while some := [written_run(number) for number in itertools.islice(numbers, 5_000)]:
         writer.write(some, {0: Mark(b"", 0, some[-1].number)})
         if some[-1].number % (_JOBS // 5) == 0:
             print(f"api: {some[-1].number:,} of {_JOBS:,} jobs are in the index", flush=True)

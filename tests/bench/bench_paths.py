@@ -12,8 +12,8 @@ import tempfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from bench.bench_builds import FAST, PYTHON, RELEASE, Build, builds_in
-from bench.bench_ratios import ratio_of
+from bench.bench_builds import FAST, Build, builds_in
+from bench.bench_release import costs_table
 from bench.bench_rows import Row, Table
 from bench.path_costs import ingest_cost, verify_cost
 from bench.path_records import borg_log, lineage_records, retried_log, site_log
@@ -21,7 +21,6 @@ from bench.path_records import borg_log, lineage_records, retried_log, site_log
 __all__ = ["paths"]
 
 _ROUNDS = 5
-_SUFFIXES = {FAST: "", PYTHON: "_in_python"}
 _ATTEMPTS = 200
 Measure = Callable[[str], tuple[float, object]]
 
@@ -44,18 +43,11 @@ def paths(rounds: int = _ROUNDS) -> list[Table]:
         site, borg = (costs((release, fast), verify_cost, log) for log in (site_log(500, 3_000), borg_log(10_000)))
         few, many = (costs((fast,), verify_cost, retried_log(count))[FAST] for count in (_ATTEMPTS, 10 * _ATTEMPTS))
     return [
-        _table(f"Ingest of OpenLineage records of {size:,.0f} bytes", "openlineage_ingest", "µs/record", ingest),
-        _table("Verify of 3,000 runs under 500 contracts", "verify", "µs/event", site),
-        _table("Verify of Borg jobs under one contract", "verify_borg", "µs/event", borg),
+        costs_table(f"Ingest of OpenLineage records of {size:,.0f} bytes", "openlineage_ingest", "µs/record", ingest),
+        costs_table("Verify of 3,000 runs under 500 contracts", "verify", "µs/event", site),
+        costs_table("Verify of Borg jobs under one contract", "verify_borg", "µs/event", borg),
         _growth(few, many),
     ]
-
-
-def _table(heading: str, name: str, unit: str, costs: dict[str, list[float]]) -> Table:
-    rows = [Row(build, statistics.median(values), unit) for build, values in costs.items()]
-    ours = [build for build in costs if build != RELEASE]
-    ratios = [ratio_of(f"{name}{_SUFFIXES[build]}_to_release", costs[build], costs[RELEASE]) for build in ours]
-    return Table(heading, rows, tuple(ratios))
 
 
 def _growth(few: list[float], many: list[float]) -> Table:

@@ -31,7 +31,16 @@ from finality.site.open_site import OpenSite, open_site
 from finality.site.replay import send_files
 from support.histories.borg_history import SAMPLE, sample_events
 
-__all__ = ["release_copy", "release_line", "release_load", "release_start"]
+__all__ = [
+    "costs_table",
+    "in_turn",
+    "release_copy",
+    "release_line",
+    "release_load",
+    "release_start",
+    "site_of",
+    "stage",
+]
 
 _ROUNDS = 5
 _SUFFIXES = {FAST: "", PYTHON: "_in_python"}
@@ -46,7 +55,7 @@ def set_up(home: str, context: str, namespace: str, partitions: int) -> str:
 
 def run_line(config: str) -> dict[str, float]:
     """CPU microseconds for each Borg event. This runs under a build."""
-    site = _site_of(config)
+    site = site_of(config)
     *_, sent = send_files(site, "google-borg", [SAMPLE])
     rounds = Rounds(sent)
     fold_line(site, rounds)
@@ -56,15 +65,15 @@ def run_line(config: str) -> dict[str, float]:
 
 def save_state(config: str, kind: str) -> float:
     """Save a million jobs. This runs under a build."""
-    return bench_recovery.save_state(_site_of(config), bench_recovery.JOBS, kind)
+    return bench_recovery.save_state(site_of(config), bench_recovery.JOBS, kind)
 
 
-def _site_of(config: str | Path) -> OpenSite:
+def site_of(config: str | Path) -> OpenSite:
     return open_site(load_context(str(config)), "primary")
 
 
 @contextmanager
-def _stage(with_dr: bool = False) -> Iterator[tuple[list[Build], Callable[..., Path]]]:
+def stage(with_dr: bool = False) -> Iterator[tuple[list[Build], Callable[..., Path]]]:
     """The builds, and a function that lets one of them set up a new site."""
     with (
         tempfile.TemporaryDirectory(prefix="finality-bench-") as folder,
@@ -78,7 +87,7 @@ def _stage(with_dr: bool = False) -> Iterator[tuple[list[Build], Callable[..., P
         yield builds_in(Path(folder)), new_config
 
 
-def _in_turn(what: str, builds: Sequence[Build], measure: Callable[[Build], object]) -> dict[str, list]:
+def in_turn(what: str, builds: Sequence[Build], measure: Callable[[Build], object]) -> dict[str, list]:
     found: dict[str, list] = {build.name: [] for build in builds}
     for number in range(_ROUNDS):
         print(f"{what}: round {number + 1} of {_ROUNDS}", flush=True)
@@ -87,7 +96,7 @@ def _in_turn(what: str, builds: Sequence[Build], measure: Callable[[Build], obje
     return found
 
 
-def _table(heading: str, name: str, unit: str, costs: Costs) -> Table:
+def costs_table(heading: str, name: str, unit: str, costs: Costs) -> Table:
     rows = [Row(build, statistics.median(values), unit) for build, values in costs.items()]
     ours = [build for build in costs if build != RELEASE]
     ratios = [ratio_of(f"{name}{_SUFFIXES[build]}_to_release", costs[build], costs[RELEASE]) for build in ours]
@@ -96,10 +105,10 @@ def _table(heading: str, name: str, unit: str, costs: Costs) -> Table:
 
 def release_line() -> list[Table]:
     """The pipeline on a backlog of the Borg events."""
-    with _stage() as (builds, new_config):
-        found = _in_turn("pipeline", builds, lambda build: build.call(run_line, str(new_config(build))))
+    with stage() as (builds, new_config):
+        found = in_turn("pipeline", builds, lambda build: build.call(run_line, str(new_config(build))))
     return [
-        _table(
+        costs_table(
             f"The {part} on a backlog", part, "µs/event", {name: [row[part] for row in found[name]] for name in found}
         )
         for part in ("reconciler", "line")
@@ -108,7 +117,7 @@ def release_line() -> list[Table]:
 
 def release_start() -> list[Table]:
     """The start of a reconciler with a million jobs, in wall time."""
-    with _stage() as (builds, new_config):
+    with stage() as (builds, new_config):
         builds = [build for build in builds if build.name != PYTHON]
         return [_starts(builds, new_config, kind) for kind in ("open", "finished")]
 
@@ -123,36 +132,36 @@ def _starts(builds: list[Build], new_config: Callable[..., Path], kind: str) -> 
         return Row(*build.call(bench_recovery.start, configs[build.name], "reconciler", bench_recovery.JOBS)).value
 
     heading = f"Start of a reconciler with a million {kind} jobs"
-    return _table(heading, f"start_{kind}", "s", _in_turn("start", builds, start))
+    return costs_table(heading, f"start_{kind}", "s", in_turn("start", builds, start))
 
 
 def release_load() -> list[Table]:
     """A reconciler of eight partitions under light load."""
     from bench.bench_quiet import LIGHT_RATE, light_load_us  # The release also imports this module, but not that one.
 
-    with _stage() as (builds, new_config), ExitStack() as opened:
+    with stage() as (builds, new_config), ExitStack() as opened:
         running = {}
         for build in builds:
             config = new_config(build, 8)
             process = build.service(config, "reconciler")
             opened.callback(process.kill)
-            running[build.name] = (_site_of(config), process, iter(sample_events()))
+            running[build.name] = (site_of(config), process, iter(sample_events()))
         time.sleep(15)  # until each leads its partitions
-        costs = _in_turn("light load", builds, lambda build: light_load_us(*running[build.name]))
+        costs = in_turn("light load", builds, lambda build: light_load_us(*running[build.name]))
         for site, process, _ in running.values():
             assert process.code is None, str(process)
             assert opened.enter_context(closing(Follower(site))).count(), "no job got an outcome"
-    return [_table(f"The reconciler at {LIGHT_RATE} events/s", "light_load", "µs/event", costs)]
+    return [costs_table(f"The reconciler at {LIGHT_RATE} events/s", "light_load", "µs/event", costs)]
 
 
 def release_copy() -> list[Table]:
     """The copier on records of 300 bytes. See `bench_copy.py` for the method."""
-    with _stage(with_dr=True) as (builds, new_config), ExitStack() as opened:
+    with stage(with_dr=True) as (builds, new_config), ExitStack() as opened:
         builds, copiers = [build for build in builds if build.name != PYTHON], {}
         for build in builds:
             config = new_config(build)
             copying = Copying(config, build.service(config, "copier", "--site", "dr"))
             copiers[build.name] = opened.enter_context(closing(copying))
             copying.part(300, 120_000)
-        costs = _in_turn("copier", builds, lambda build: copiers[build.name].part(300, 100_000)[0] * 10)
-    return [_table("The copier", "copier", "µs/record", costs)]
+        costs = in_turn("copier", builds, lambda build: copiers[build.name].part(300, 100_000)[0] * 10)
+    return [costs_table("The copier", "copier", "µs/record", costs)]

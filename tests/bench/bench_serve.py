@@ -7,10 +7,12 @@ output topics have every outcome and the job index has caught up. Memory is read
 from __future__ import annotations
 
 import re
+import sqlite3
 import statistics
 import sys
 import tempfile
 import time
+from contextlib import closing
 from pathlib import Path
 from typing import NamedTuple
 
@@ -26,7 +28,7 @@ from support.cases.running import Running
 from support.histories.borg_history import SAMPLE
 from support.waiting import until
 
-__all__ = ["serving"]
+__all__ = ["indexed_outcomes", "megabytes", "serving", "start"]
 
 _ROUNDS = 3
 _IDLE_S = 10.0
@@ -43,13 +45,21 @@ class _Run(NamedTuple):
     idle_mb: float
 
 
-def _start(folder: Path, name: str, *words: str) -> Served:
+def start(folder: Path, name: str, *words: str, variables: dict[str, str] | None = None) -> Served:
+    """Start a service in a new Python."""
     command = [sys.executable, "-m", "finality", *words, *OPTIONS]
-    return Served(Running(name, command, folder / f"{name}.log", folder, fresh=True))
+    return Served(Running(name, command, folder / f"{name}.log", folder, variables=variables, fresh=True))
 
 
-def _megabytes(pid: int) -> float:
+def megabytes(pid: int) -> float:
+    """The resident memory of a process."""
     return int(re.findall(r"VmRSS:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) * 1024 / 1e6
+
+
+def indexed_outcomes(index: Path) -> int:
+    """The number of jobs whose outcome can be queried. The release's metric of the lag cannot tell that."""
+    with closing(sqlite3.connect(f"file:{index}?mode=ro", uri=True)) as tables:
+        return int(tables.execute("select total(jobs) from kinds where outcome != ''").fetchone()[0])
 
 
 def _is_done(parts: list[Served]) -> bool:
@@ -62,12 +72,12 @@ def _is_done(parts: list[Served]) -> bool:
 
 def _measure(stack: Stack, namespace: str, commands: list[tuple[str, ...]]) -> _Run:
     site, config = new_site(stack, namespace, partitions=8, log_time="ticks")
-    parts = [_start(stack.home, f"{namespace}-{words[-1]}", "--config", str(config), *words) for words in commands]
+    parts = [start(stack.home, f"{namespace}-{words[-1]}", "--config", str(config), *words) for words in commands]
     pids = [part.process.pid for part in parts]
     try:
         until(lambda: all(part.page("/readyz")[0] == 200 for part in parts), "readiness")
         time.sleep(_IDLE_S)
-        idle_mb, cpu_s, began = sum(map(_megabytes, pids)), sum(map(cpu_s_of, pids)), time.monotonic()
+        idle_mb, cpu_s, began = sum(map(megabytes, pids)), sum(map(cpu_s_of, pids)), time.monotonic()
         *_, events = send_files(site, "google-borg", [SAMPLE])
         until(lambda: _is_done(parts), "all outcomes", lambda: time.sleep(0.5), 600)
         return _Run(events, time.monotonic() - began, sum(map(cpu_s_of, pids)) - cpu_s, idle_mb)
@@ -79,7 +89,7 @@ def _measure(stack: Stack, namespace: str, commands: list[tuple[str, ...]]) -> _
 def _first_outcome_s(folder: Path) -> float:
     folder.mkdir()
     began, job = time.monotonic(), "acme/canonical/prod/nightly/1"
-    local = _start(folder, "local", "serve", "--local")
+    local = start(folder, "local", "serve", "--local")
     try:
         local.send(job, "FAILED")
         local.shows(job, "VIOLATED")

@@ -70,6 +70,10 @@ BENCHES = {
     "release-start": "bench_release:release_start",
     "release-load": "bench_release:release_load",
     "release-paths": "bench_paths:paths",
+    "release-serve": "bench_whole:release_serve",
+    "sizes": "bench_sizes:sizes",
+    "large": "bench_sizes:large",
+    "postgres": "bench_postgres:postgres",
     "release-copy": "bench_release:release_copy",
 }
 USUAL = (

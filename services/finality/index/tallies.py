@@ -64,6 +64,6 @@ def recount(base: Database) -> None:
         f"insert into days select kind, counted / {DAY}, coalesce(series, 0), count(*) from jobs group by 1, 2, 3"
     )
     base.execute(
-        f"insert into hours select max(ended, 0) / {HOUR}, tenant, outcome, count(*) from jobs join kinds "
-        f"on kinds.id = kind where ended is not null and contract != '{RERUNS}' group by 1, 2, 3"
+        f"insert into hours select case when ended > 0 then ended / {HOUR} else 0 end, tenant, outcome, count(*) "
+        f"from jobs join kinds on kinds.id = kind where ended is not null and contract != '{RERUNS}' group by 1, 2, 3"
     )

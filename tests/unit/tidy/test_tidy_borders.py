@@ -141,6 +141,7 @@ THREADS = {
     "tests/unit/features/alerts/rules/test_probes.py": "the server that is probed",
     "tests/systems/temporal/temporal_worker.py": "Temporal's SDK is asynchronous",
     "tests/bench/bench_api.py": "many ask at once",
+    "tests/bench/bench_whole.py": "eight clients post events at once",
     "tests/bench/bench_causes.py": "each analysis has its own process, to measure its peak memory",
     "tests/unit/tidy/test_tidy_borders.py": "names them",
 }

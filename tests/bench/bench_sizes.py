@@ -1,0 +1,178 @@
+"""What everyday requests cost at a site ten times as large, with one `finality serve` for each size.
+
+Every series has a daily schedule and a deadline, as `contracts suggest` writes them, and twenty imported runs. A
+request is charged for the server's CPU time above that of an idle server, and a command also for its own.
+"""
+
+from __future__ import annotations
+
+import json
+import random
+import resource
+import sqlite3
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing
+from itertools import count
+from pathlib import Path
+
+from bench.bench_ratios import ratio_of
+from bench.bench_rows import Row, Table, cpu_s_of
+from bench.bench_serve import indexed_outcomes, megabytes, start
+from bench.bench_site import new_site
+from finality.lab.stack import Stack
+from finality.lab.stack.broker import LARGE_JVM
+from finality.site.replay import send_files
+from serve.served import request
+from support.waiting import until
+
+__all__ = ["OVERVIEW", "large", "sizes"]
+
+_ROUNDS = 3
+_DAY_S = 86_400
+OVERVIEW = (
+    *("series", "summary?broken=false", "job-alerts", "silences", "session", "approvals", "at-risk", "series/shared"),
+    "jobs?ungrouped=true&order=time&limit=5&unmet=true",
+)
+
+
+class _Site:
+    def __init__(self, stack: Stack, series: int, days: int, slot_s: int) -> None:
+        self.series, self._slot_s, self._folder = series, slot_s, stack.home / f"size{series}"
+        self._folder.mkdir()
+        self.site, self._config = new_site(stack, self._folder.name, partitions=8, log_time="ticks")
+        self.index, self._changes, self.runs = self._folder / "index.sqlite", count(1), 0
+        self.served = start(self._folder, "serve", "--config", str(self._config), "serve", "--index", str(self.index))
+        self._days, self._idle = days, 0.0
+
+    def fill(self) -> None:
+        until(lambda: self.served.page("/readyz")[0] == 200, "readiness")
+        self.apply(self.series)
+        self._send(event for day in range(self._days, 0, -1) for event in self._events(day))
+
+    def run_today(self) -> None:
+        """One run of each series in its slot, which the validator has to match."""
+        self._send(self._events(0))
+
+    def apply(self, contracts: int = 10) -> None:
+        slot, change = time.gmtime(self._slot_s), next(self._changes)
+        expect = {"cron": f"{slot.tm_min} {slot.tm_hour} * * *", "zone": "UTC", "grace": "1h"}
+        documents = [
+            {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob"}
+            | {"metadata": {"name": f"load-{number}", "tenant": f"t{number % 10}"}}
+            | {"spec": {"selector": {"series": f"load-{number}"}, "expect": expect, "deadline": f"{120 + change}m"}}
+            for number in range(contracts)
+        ]
+        (self._folder / "contracts.yaml").write_text("\n---\n".join(map(json.dumps, documents)))
+        self.command("contracts", "apply", "contracts.yaml", "--wait", "600")
+
+    def command(self, *words: str) -> None:
+        command = [sys.executable, "-m", "finality", "--config", str(self._config), *words]
+        done = subprocess.run(command, cwd=self._folder, capture_output=True, text=True, timeout=900, check=False)
+        assert done.returncode == 0, done.stderr[-500:]
+
+    def get(self, *paths: str) -> None:
+        for path in paths:
+            status, text = request(f"{self.served.url}/api/v1/{path}")
+            assert status < 300, f"{path}: {text}"
+
+    def measure_idle(self) -> None:
+        self._idle = 0.0
+        self._idle = self.cpu_s(lambda: time.sleep(5)) / 5
+
+    def cpu_s(self, work: Callable[[], object], times: int = 1) -> float:
+        def total() -> float:
+            return cpu_s_of(self.served.process.pid) + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+
+        before, began = total(), time.monotonic()
+        for _ in range(times):
+            work()
+        return (total() - before - self._idle * (time.monotonic() - began)) / times
+
+    def bytes_of(self, home: Path) -> tuple[int, int]:
+        """The sizes of the index and of the certified log on the broker's disk."""
+        with closing(sqlite3.connect(self.index)) as tables:
+            size = tables.execute("pragma page_count").fetchone()[0] * tables.execute("pragma page_size").fetchone()[0]
+        return size, sum(file.stat().st_size for file in home.rglob(f"{self.site.names.topic('log')}-*/*.log"))
+
+    def _events(self, days_ago: int) -> Iterator[dict[str, object]]:
+        rng, began = random.Random(days_ago), self._slot_s - days_ago * _DAY_S
+        for number in range(self.series):
+            name, self.runs = f"load-{number}", self.runs + 1
+            labels = {"env": "prod", "team": f"team-{number % 20}", "host": f"node-{rng.randrange(50)}", "tier": "b"}
+            job = f"t{number % 10}/canonical/prod/run/{name}-{rng.getrandbits(48):x}"
+            run = {"job": job, "series": name, "name": name}
+            run |= {"labels": labels, "start": began, "history": bool(days_ago)}
+            yield run | {"phase": "RUNNING", "at": began}
+            ended = began + (rng.randrange(1, 3_000) if days_ago else 1)
+            yield run | {"phase": "FAILED" if rng.random() < 0.03 else "SUCCEEDED", "at": ended}
+
+    def _send(self, events: Iterator[dict[str, object]]) -> None:
+        with (self._folder / "events.ndjson").open("w") as file:
+            file.writelines(json.dumps(event) + "\n" for event in events)
+        list(send_files(self.site, "canonical", [self._folder / "events.ndjson"]))
+        until(lambda: indexed_outcomes(self.index) >= self.runs, "the outcomes", lambda: time.sleep(0.5), 1_500)
+
+
+_REQUESTS: dict[str, tuple[Callable[[_Site], None], int]] = {
+    "overview": (lambda site: site.get(*OVERVIEW), 10),
+    "ping": (lambda site: site.get("ping/backup/start", "ping/backup/0"), 25),
+    "series list": (lambda site: site.command("series", "list"), 1),
+    "jobs list": (lambda site: site.command("jobs", "list"), 1),
+    "applying ten contracts": (_Site.apply, 1),
+}
+
+
+def _filled(opened: ExitStack, shapes: list[tuple[int, int]]) -> tuple[Path, list[_Site]]:
+    home = Path(opened.enter_context(tempfile.TemporaryDirectory(prefix="finality-bench-")))
+    stack = opened.enter_context(Stack.start(home, "bench", with_dr=False, jvm=LARGE_JVM, tied=True))
+    slot_s, sites = (int(time.time()) // 60 + 2) * 60, []
+    for series, days in shapes:
+        print(f"filling a site with {series:,} contracts and {series * days:,} runs", flush=True)
+        sites.append(_Site(stack, series, days, slot_s))
+        opened.callback(sites[-1].served.process.stop)
+        sites[-1].fill()
+    time.sleep(max(5, slot_s + 2 - time.time()))
+    return home, sites
+
+
+def _footprint(home: Path, site: _Site) -> list[Row]:
+    site.measure_idle()
+    live_s = site.cpu_s(site.run_today)
+    index, log = site.bytes_of(home)
+    return [
+        Row("a live scheduled run", live_s / site.series * 1e3, "ms of CPU time"),
+        Row("the index", index / site.runs, "bytes for each run", None, f"{index / log:.2f} times the log"),
+        Row("the certified log", log / site.runs, "bytes for each run"),
+        Row("memory of serve", megabytes(site.served.process.pid), "MB"),
+    ]
+
+
+def sizes() -> list[Table]:
+    """200 contracts and 4,000 runs beside ten times as many. A ratio is the large site's cost over the small one's."""
+    with ExitStack() as opened:
+        home, sites = _filled(opened, [(200, 20), (2_000, 20)])
+        tables = [Table(f"A site with {site.series:,} contracts", _footprint(home, site)) for site in sites]
+        for site in sites:
+            site.measure_idle()
+        rows, ratios = [], []
+        for name, (work, times) in _REQUESTS.items():
+            print(f"sizes: {name}", flush=True)
+            rounds = [[site.cpu_s(lambda: work(site), times) for site in sites] for _ in range(_ROUNDS)]  # noqa: B023
+            costs = list(zip(*rounds, strict=True))
+            for site, own in zip(sites, costs, strict=True):
+                rows.append(Row(f"{name}, {site.series:,} contracts", statistics.median(own) * 1e3, "ms"))
+            ratios.append(ratio_of(f"{name.replace(' ', '_')}_growth", *costs))
+    return [*tables, Table("CPU time of everyday requests", rows, tuple(ratios))]
+
+
+def large() -> list[Table]:
+    """One site with 5,000 contracts and 300,000 runs, after its overview was opened."""
+    with ExitStack() as opened:
+        home, (site,) = _filled(opened, [(5_000, 60)])
+        site.get(*OVERVIEW)
+        return [Table("A site with 5,000 contracts and 300,000 runs", _footprint(home, site))]

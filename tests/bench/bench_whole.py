@@ -1,0 +1,75 @@
+"""The complete `finality serve` beside release 5c6b0b2b. Each measurement ends when its outcomes can be queried."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from http.client import HTTPConnection
+from pathlib import Path
+
+from bench.bench_builds import PYTHON, Build
+from bench.bench_line import OUTCOMES
+from bench.bench_release import costs_table, in_turn, site_of, stage
+from bench.bench_rows import Table, cpu_s_of
+from bench.bench_serve import indexed_outcomes, start
+from finality.site.replay import send_files
+from serve.served import Served
+from support.histories.borg_history import SAMPLE
+from support.waiting import until
+
+__all__ = ["release_serve"]
+
+_CLIENTS, _EACH = 8, 250
+
+
+def _post_events(served: Served) -> int:
+    """One event in each request, over kept connections."""
+    address = served.url.removeprefix("http://")
+
+    def post(client: int) -> None:
+        with closing(HTTPConnection(address, timeout=60)) as connection:
+            for number in range(_EACH):
+                event = json.dumps({"job": f"acme/canonical/prod/run/{client}-{number}", "phase": "SUCCEEDED"})
+                connection.request("POST", "/api/v1/events/canonical", event, {"Content-Type": "application/json"})
+                answer = connection.getresponse()
+                assert (answer.status, answer.read()) == (202, b'{"records":1}')
+
+    with ThreadPoolExecutor(_CLIENTS) as pool:
+        list(pool.map(post, range(_CLIENTS)))
+    return _CLIENTS * _EACH
+
+
+def _costs(build: Build, config: Path) -> tuple[float, float]:
+    """CPU microseconds for each event that is posted alone, and for each event of a backlog."""
+    index, words = config.with_suffix(".sqlite"), ("--config", str(config), "serve", "--index")
+    served = start(config.parent, config.stem, *words, str(index), variables=build.variables)
+
+    def cost(send: Callable[[], int], outcomes: int) -> float:
+        before, events = cpu_s_of(served.process.pid), send()
+        until(lambda: indexed_outcomes(index) >= outcomes, "the outcomes", lambda: time.sleep(0.1), 600)
+        return (cpu_s_of(served.process.pid) - before) / events * 1e6
+
+    def backlog() -> int:
+        return list(send_files(site_of(config), "google-borg", [SAMPLE]))[-1]
+
+    try:
+        until(lambda: served.page("/readyz")[0] == 200, "readiness")
+        alone = cost(lambda: _post_events(served), _CLIENTS * _EACH)
+        return alone, cost(backlog, _CLIENTS * _EACH + sum(OUTCOMES.values()))
+    finally:
+        served.process.stop()
+
+
+def release_serve() -> list[Table]:
+    """Both builds use their accelerator."""
+    with stage() as (builds, new_config):
+        builds = [build for build in builds if build.name != PYTHON]
+        found = in_turn("serve", builds, lambda build: _costs(build, new_config(build, 8)))
+    parts = {"single_events": "One event in each HTTP request", "serve": "A backlog of Borg events"}
+    return [
+        costs_table(heading, name, "µs/event", {build: [row[at] for row in rows] for build, rows in found.items()})
+        for at, (name, heading) in enumerate(parts.items())
+    ]
