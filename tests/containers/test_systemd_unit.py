@@ -61,6 +61,10 @@ def test_the_unit_of_a_whole_site_differs_only_in_its_command_and_its_state(tmp_
     assert (done.code, "Usage: finality serve" in done.out) == (0, True), done
 
 
+def test_each_instance_keeps_its_own_index_in_the_only_folder_that_it_may_write() -> None:
+    assert f" --index %S/{setting('StateDirectory')}/%i.sqlite $OPTIONS" in setting("ExecStart")
+
+
 def test_it_restarts_what_heals_by_a_restart() -> None:
     kept_down = {int(code) for code in setting("RestartPreventExitStatus").split()}
     assert kept_down == {UsageError.exit_code, IntegrityFault.exit_code}
