@@ -168,7 +168,7 @@ def redis_users(
     others = {name: voters.pop(name) for name in _TABLE_USERS if name in free}
     if len(others) == 1:
         raise UsageError(f"{passwords}: add a line for both {' and '.join(_TABLE_USERS)}, or for neither")
-    table = read_model_lines(names, site, **others) if others else []
+    table = read_model_lines(names, site, others["projector"], others["reader"], reads_votes=True) if others else []
     typer.echo("\n".join([*acl_lines(names, site, voters, serve, reads_time=True), *table]))
 
 

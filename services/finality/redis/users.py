@@ -60,22 +60,27 @@ def acl_lines(
     return lines
 
 
-def read_model_lines(names: Names, site: str, projector: str, reader: str) -> list[str]:
+def read_model_lines(names: Names, site: str, projector: str, reader: str, reads_votes: bool = False) -> list[str]:
     """Lines of an ACL file for the table of jobs: who writes it, and who only reads. Arguments: their passwords.
 
-    Neither sees a lease, a proposal or a vote. Raises `UsageError` as `acl_lines` does.
+    With `reads_votes`, the reader also sees leases, proposals and votes, which the status and a takeover need.
+    Raises `UsageError` as `acl_lines` does.
     """
     if not NAME.fullmatch(site):
         raise UsageError(f"site {site!r}: use up to 63 letters, digits, '_', '.', '-'")
-    key = names.redis(site, 0, "jobs").replace(":0}", ":*}")
+    partition = names.redis(site, 0, "").replace(":0}", ":*}")
+    reading, readable = _READING, f"%R~{partition}jobs"
+    if reads_votes:
+        reading += " +mget +pttl"
+        readable += "".join(f" %R~{partition}{what}" for what in ("lease", "prop", "vote:*"))
     lines = []
-    for user, password, commands, mode in (
-        ("projector", projector, _EXTENDING, "~"),
-        ("reader", reader, _READING, "%R~"),
+    for user, password, commands, keys in (
+        ("projector", projector, _EXTENDING, f"~{partition}jobs"),
+        ("reader", reader, reading, readable),
     ):
         if not password:
             raise UsageError(f"{user}: the password is empty, which would let anyone connect; set one")
         secret = hashlib.sha256(password.encode()).hexdigest()
         name = redis_user(names, site, user)
-        lines.append(f"user {name} reset on #{secret} resetchannels -@all {commands} {mode}{key}")
+        lines.append(f"user {name} reset on #{secret} resetchannels -@all {commands} {keys}")
     return lines

@@ -43,6 +43,10 @@ def test_a_job_gets_its_outcome_at_both_sites(sites: Project, tmp_path: Path) ->
     sites.await_outcomes({JOB: ("SUCCEEDED", "SATISFIED")})
 
 
+def test_the_login_for_commands_sees_the_voters_as_a_takeover_needs(sites: Project) -> None:
+    sites.do("site", "switchover", "--to", "dr", "--dry-run")
+
+
 def test_no_secret_is_to_be_seen(sites: Project) -> None:
     users = [line.split() for path in SECRETS.glob("*.users") for line in path.read_text().splitlines()]
     keys = [path.read_text().splitlines()[1] for path in SECRETS.glob("*.key")]

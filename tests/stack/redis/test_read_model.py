@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
 
 import pytest
 import redis
@@ -26,6 +27,7 @@ from finality.core.results.read_model import (
 from finality.redis.read_model_store import RedisReadModel
 from finality.redis.server import RedisOptions
 from finality.redis.users import read_model_lines, redis_user
+from finality.redis.vote_store import RedisVoteStore
 from finality.workers.read_model_writer import ReadModelOptions, ReadModelWriter
 from support.cases.workload import Workload, borg_rows
 from support.histories.borg_history import HOME, written
@@ -299,8 +301,9 @@ def test_a_row_takes_less_than_three_hundred_bytes(server: RedisServer, model: C
 # who may do what
 
 
-def test_writer_and_reader_have_the_rights_that_they_need_and_no_others(server: RedisServer) -> None:
-    lines = ["user default reset off", *read_model_lines(NAMES, "primary", "one", "two")]
+@pytest.mark.parametrize("reads_votes", [False, True], ids=["released", "current"])
+def test_writer_and_reader_have_the_rights_that_they_need_and_no_others(server: RedisServer, reads_votes: bool) -> None:
+    lines = ["user default reset off", *read_model_lines(NAMES, "primary", "one", "two", reads_votes)]
     secrets = {"projector": "one", "reader": "two"}
     with RedisServer(server.program, acl=lines) as own:
         stores = {
@@ -315,8 +318,13 @@ def test_writer_and_reader_have_the_rights_that_they_need_and_no_others(server: 
         jobs, vote = (NAMES.redis("primary", 0, what) for what in ("jobs", "vote:r1"))
         attempts: dict[str, list[tuple[object, ...]]] = {
             "projector": [("HSET", vote, "a", "b"), ("GET", vote), ("DEL", jobs), ("FLUSHALL",), ("KEYS", "*")],
-            "reader": [("HSET", jobs, "a", "b"), ("UNLINK", jobs), ("HGET", vote, "a"), ("EVAL", "return 1", 0)],
+            "reader": [("HSET", jobs, "a", "b"), ("UNLINK", jobs), ("EVAL", "return 1", 0)],
         }
+        attempts["reader"] += [("SET", vote, "a"), ("DEL", vote), ("MGET", NAMES.redis("dr", 0, "vote:r1"))]
+        attempts["reader"] += [] if reads_votes else [("HGET", vote, "a")]
+        login = RedisOptions(30.0, redis_user(NAMES, "primary", "reader"), "two")
+        with closing(RedisVoteStore([own.url], NAMES, "primary", "status", "status", login)) as votes:
+            assert (votes.exchange((), {0: ("r1",)}) is not None) == reads_votes, votes.troubles
         for user, commands in attempts.items():
             client = own.admin(username=redis_user(NAMES, "primary", user), password=secrets[user])
             for command in commands:

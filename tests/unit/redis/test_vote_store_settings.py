@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import re
+from unittest.mock import MagicMock
 
 import pytest
 from redis.connection import SSLConnection, UnixDomainSocketConnection
 
+from finality.cli import setup
 from finality.core.errors import UsageError
 from finality.core.names import Names
 from finality.redis.server import RedisOptions, Server
 from finality.redis.users import acl_lines
 from finality.redis.vote_store import RedisVoteStore, Scripts
+from support.engine.redis_attempts import users_of
 
 
 def wire(url: str, options: RedisOptions | None = None) -> object:
@@ -96,3 +99,17 @@ def test_an_acl_file_names_each_voter_and_keeps_its_passwords_to_itself() -> Non
         "~{n:primary:g2:*}:lease ~{n:primary:g2:*}:prop ~{n:primary:g2:*}:vote:r1"
     )
     assert len(lines) == 3
+
+
+def test_the_reader_may_send_what_the_status_and_a_takeover_read_and_may_write_nothing(monkeypatch, tmp_path, capsys):
+    (tmp_path / "users").write_text("projector one\nreader two\n")
+    for name, found in {"context_of": None, "open_site": MagicMock(), "vote_store_names": Names("n", 2)}.items():
+        monkeypatch.setattr(setup, name, MagicMock(return_value=found))
+    setup.redis_users(None, tmp_path / "users")
+    projector, reader = users_of(capsys.readouterr().out)
+    store = RedisVoteStore(["redis://127.0.0.1:1"], Names("n", 2), "primary", "status", "status")  # It never connects.
+    sent = [(str(name).lower(), key) for name, *keys in store._pack((3, ("r1", "r2"))).commands for key in keys]
+    assert len(sent) == 5
+    assert all(reader.may(*row) and not projector.may(*row) for row in sent)
+    assert reader.may("hscan", Names("n", 2).redis("primary", 3, "jobs"))
+    assert reader.writes == ()
