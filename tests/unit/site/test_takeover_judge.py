@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from math import inf
 from typing import Any
+from unittest.mock import MagicMock, Mock
 
 import pytest
 
-from finality.core.errors import FinalityError
+from finality.core.errors import FinalityError, IntegrityFault
 from finality.core.interfaces import ActiveSite
-from finality.site.takeover.judge import Seen, Wanted, judge
+from finality.site.roles import Said, roles_of
+from finality.site.takeover import give_again, run
+from finality.site.takeover.judge import Move, Seen, Wanted, judge
 
 FIRST = ActiveSite(1, "a", 1)
 A = Seen(leads=FIRST, voters={"r1": 2}, quorum=1)
@@ -93,6 +97,26 @@ def test_the_same_words_go_on_with_a_takeover_and_never_undo_it() -> None:
     assert judge(PLANNED, after(9_999.0, epoch=2)).target == ActiveSite(3, "a", 1)
     with pytest.raises(FinalityError, match="b is already active, in epoch 2"):
         judge(PLANNED._replace(to="b"), after(9_999.0, epoch=2))
+
+
+def test_the_command_that_the_status_advises_is_accepted_at_any_age() -> None:
+    said = {"a": Said(FIRST, False, 1), "b": Said(MOVED, True, 1)}
+    assert roles_of("a", True, said)["debts"][0]["why"].endswith("finality site failover --accept-fork --to b")
+    wanted, active = Wanted(False, True, "b", accept_fork=True), after(9_999.0, epoch=2, is_forced=True)["b"]
+    for old in (A, A._replace(leads=MOVED, age_s=inf, epoch=2, has_missed_takeover=True)):
+        assert judge(wanted, seen(a=old, b=active)) == ("a", MOVED, False, True)
+    third = after(9_999.0, epoch=2) | {"c": A}
+    assert judge(PLANNED._replace(to="b"), third) == ("a", MOVED, True, True)
+    with pytest.raises(FinalityError, match="b is already active"):
+        judge(wanted, seen(a=AWAY, b=active))
+
+
+def test_a_failover_that_the_logs_no_longer_hold_is_still_recorded_at_the_old_site(monkeypatch) -> None:
+    sites, order = MagicMock(), Mock()
+    monkeypatch.setattr(give_again, "give_again", Mock(side_effect=IntegrityFault("RETENTION_OVERTOOK", "too old")))
+    monkeypatch.setattr(run, "order", order)
+    assert run._settle(Mock(sites=()), sites, Move("a", MOVED, False, True), FORCED, print) == []
+    order.assert_called_once_with(sites.open.return_value, MOVED, "power off")
 
 
 def test_a_takeover_that_did_not_end_goes_first() -> None:

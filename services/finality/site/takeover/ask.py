@@ -66,7 +66,8 @@ def _seen(site: OpenSite) -> Seen:
     tips = tips_of(site).values()
     last = min(tips, key=lambda tip: tip.epoch)
     rule, leads = last.voters_of(site.name), control.leads
-    if last.epoch > control.last[0] and last.active.site != site.name:  # This control topic has missed a takeover.
+    has_missed_takeover = last.epoch > control.last[0] and last.active.site != site.name
+    if has_missed_takeover:
         leads, age_s = ActiveSite(last.epoch, *last.active), inf
     earlier = sorted(control.homes)[-2:-1]
     seen = Seen(
@@ -79,6 +80,7 @@ def _seen(site: OpenSite) -> Seen:
         fold=min(tip.fold for tip in tips),
         generation=site.names.generation,
         is_mirrored=site.is_mirrored,
+        has_missed_takeover=has_missed_takeover,
     )
     if rule is None:
         return seen

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from finality.core.errors import IntegrityFault
 from finality.core.interfaces import ActiveSite
 from finality.core.note_collections import Collection, Expiry
 from finality.kafka.send_command import copy_control, read_control
 from finality.site.audit.actor import acting_as
 from finality.site.open_site import OpenSite, open_site
 from finality.site.status import tips_of
-from finality.site.takeover.give_again import give_again
+from finality.site.takeover.give_again import give_again_if_retained
 from finality.site.takeover.order import carry_over
 
 __all__ = ["COMPLETED", "complete_takeover", "replicate_commands"]
@@ -40,10 +39,6 @@ def complete_takeover(site: OpenSite, target: ActiveSite, previous: str) -> bool
     if control.last[0] < target.epoch:
         carry_over(open_site(site.context, previous), site, target)
     elif control.leads == target and control.is_forced:
-        try:
-            with acting_as(f"site {site.name}"):
-                give_again(site, target.epoch)
-        except IntegrityFault as fault:
-            if fault.name != "RETENTION_OVERTOOK":  # An earlier release failed over long ago, and left no note.
-                raise
+        with acting_as(f"site {site.name}"):
+            give_again_if_retained(site, target.epoch)
     return True

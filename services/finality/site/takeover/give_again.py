@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
+from finality.core.errors import IntegrityFault
 from finality.core.hashing import encode, stream_id
 from finality.core.log.commands import CommandRecord, decode_command
 from finality.core.log.genesis import Voters
@@ -29,7 +30,7 @@ from finality.site.fork.partition import KafkaPartition
 from finality.site.fork.report import takeover_of
 from finality.site.open_site import OpenSite
 
-__all__ = ["give_again"]
+__all__ = ["give_again", "give_again_if_retained"]
 
 _BACK = 20_000  # input records of a partition: more than come between two flushes of the state, mostly
 
@@ -56,6 +57,16 @@ def give_again(site: OpenSite, epoch: int) -> list[str]:
     wanted = to_give_again(_saved(site), [replicated | rows for rows in folded])
     sender = _Sender(site, epoch, wanted)
     return [command.op for command in wanted if sender.send(command)]
+
+
+def give_again_if_retained(site: OpenSite, epoch: int) -> list[str]:
+    """As `give_again`, but does nothing if the failover was so long ago that the logs no longer reach back to it."""
+    try:
+        return give_again(site, epoch)
+    except IntegrityFault as fault:
+        if fault.name != "RETENTION_OVERTOOK":
+            raise
+        return []
 
 
 def _replicated(site: OpenSite, epoch: int, since_ms: int) -> dict[tuple[int, int], bytes]:

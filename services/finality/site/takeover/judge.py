@@ -35,6 +35,7 @@ class Seen(NamedTuple):
     its log, in the partition that is furthest back. generation: of its topics. voters: living ones, with the greatest
     fold version that each knows. lag: records and seconds that it lacks of who leads, None where that cannot be told.
     before: the site that was active before `leads`. is_member: the log lists voters for this site.
+    has_missed_takeover: `leads` is taken from the log, because the control topic does not record it.
     """
 
     trouble: str = ""
@@ -51,6 +52,7 @@ class Seen(NamedTuple):
     lag: tuple[int, float] | None = (0, 0.0)
     before: str = ""
     is_member: bool = True
+    has_missed_takeover: bool = False
 
 
 class Move(NamedTuple):
@@ -84,7 +86,8 @@ def judge(wanted: Wanted, seen: Mapping[str, Seen]) -> Move:
         raise UsageError(f"unknown site {target!r}; use one of {', '.join(seen)}")
     goes_on = newest.epoch > 1 and ordered_s < RECENT_S
     if target == newest.site:
-        if not goes_on and seen[target].epoch >= newest.epoch:
+        is_unrecorded = any(row.has_missed_takeover or row.leads not in (None, newest) for row in seen.values())
+        if not goes_on and not is_unrecorded and seen[target].epoch >= newest.epoch:
             raise UsageError(f"{target} is already active, in epoch {newest.epoch}")
         before = [row.before for row in seen.values() if row.leads == newest and row.before in seen]
         old = next(iter(before), "") or next((name for name in seen if name != target), target)

@@ -20,7 +20,7 @@ from finality.settings import Context
 from finality.site.open_site import OpenSite
 from finality.site.takeover.ask import Sites, ask
 from finality.site.takeover.follow import FollowedLog, Reached
-from finality.site.takeover.give_again import give_again
+from finality.site.takeover.give_again import give_again_if_retained
 from finality.site.takeover.judge import Move, Wanted, judge
 from finality.site.takeover.order import carry_over, order, ordered_at
 
@@ -126,10 +126,8 @@ def _settle(context: Context, sites: Sites, move: Move, wanted: Wanted, tell: Te
     """What remains when the new site leads: the other control topic, and commands that only some partitions knew."""
     debts = []
     new = sites.opened[move.target.site]
-    if not move.planned:
-        given = give_again(new, move.target.epoch)
-        if given:
-            tell(f"reapplied {counted(len(given), 'command')} at the new active site")
+    if not move.planned and (given := give_again_if_retained(new, move.target.epoch)):
+        tell(f"reapplied {counted(len(given), 'command')} at the new active site")
     old = sites.open(context, move.old)
     try:
         if old is None:
