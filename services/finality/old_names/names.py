@@ -8,6 +8,10 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "ValidatorOptions": "finality.components.validator:ValidatorOptions",
         "ValidatorService": "finality.components.validator:ValidatorService",
     },
+    "finality.core.results.achievement": {
+        "BUILT_IN": "finality.core.contracts.document:BUILT_IN",
+        "verdict_of": "finality.old_names.achievement:verdict_of",
+    },
     "finality.verify.refold.folding": {"UNKNOWN_TIME": "finality.verify.refold.events:UNKNOWN_TIME"},
     "finality.api.routes.contracts": {
         "EVENTS_BODY": "finality.api.http.limits:EVENTS_BODY",

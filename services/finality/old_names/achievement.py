@@ -1,0 +1,17 @@
+"""A function of earlier releases. The job index now counts the share of met contracts from whole entries."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from finality.core.contracts.document import BUILT_IN
+from finality.core.results.achievement import Achieved
+from finality.index.misses import miss_cause
+
+__all__ = ["verdict_of"]
+
+
+def verdict_of(outcome: str, contract: str, marks: Collection[str] = ()) -> Achieved | None:
+    """What one outcome adds to the share, or None if it adds nothing."""
+    found = Achieved(int(outcome == "SATISFIED"), int(bool(miss_cause(outcome, "", contract, marks))))
+    return found if found.all and contract not in ("", BUILT_IN) else None

@@ -1,0 +1,24 @@
+"""The share of met contracts uses the same definition of a miss as every other feature."""
+
+import json
+
+import pytest
+
+from finality.core.results.achievement import verdict_of
+from finality.index.changes import ended_of
+from finality.index.said import decode_said
+
+
+@pytest.mark.parametrize(
+    ("outcome", "marks", "counted"),
+    [
+        ("SATISFIED", [], (1, 0)),
+        ("UNPROVEN", [], (0, 1)),
+        ("CANCELLED", [], None),
+        ("CANCELLED", ["CUT_SHORT"], (0, 1)),
+    ],
+)
+def test_the_index_and_the_released_function_count_a_run_that_was_cut_short(outcome, marks, counted):
+    entry = {"kind": "outcome", "job": "t/s/i/run/1", "contract": ["nightly", "1"], "time": "1"}
+    found = ended_of(decode_said(json.dumps(entry | {"outcome": outcome, "marks": marks}).encode()))
+    assert (found and found[1]) == verdict_of(outcome, "nightly", marks) == counted
