@@ -3,6 +3,7 @@
 import json
 import sys
 import tempfile
+from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -142,8 +143,23 @@ def failover(teams):
     assert teams.ask("acme", "series?owner=payments&label=tier%3Dgold")["series"] == [series]
 
 
+def finish_time(teams):
+    slot = (teams.site.wall_ns() // 10**9 // 60 + 2) * 60
+    at, by = datetime.fromtimestamp(slot, UTC), datetime.fromtimestamp(slot + 7200, UTC)
+    expect = {"cron": f"{at.minute} {at.hour} * * *", "finishBy": f"{by:%H:%M}"}
+    teams.apply("acme", "load", expect=expect, compensations=[{"on": "UNPROVEN", "action": "rerun"}])
+    teams.site.wait(slot - teams.site.wall_ns() / 1e9)
+    teams.site.begin_fault(stop := Fault("stop", "validator", 0, 0))
+    job = teams.run("acme", "load", 1)
+    assert teams.outcome(job) == ""
+    teams.site.end_fault(stop)
+    teams.site.wait(60)
+    assert (teams.outcome(job), teams.sent("acme"), teams.sent("rerun")) == ("SATISFIED", [], [])
+    assert teams.ask("acme", f"jobs/{job}/orders") == []
+
+
 if __name__ == "__main__":
     load_product()
     with tempfile.TemporaryDirectory() as folder:
-        story = {one.__name__: one for one in (sharing, reruns, failover)}[sys.argv[1]]
+        story = {one.__name__: one for one in (sharing, reruns, failover, finish_time)}[sys.argv[1]]
         story(Teams(Path(folder), [Fault("failover", "", 0, 0)] if story is failover else []))

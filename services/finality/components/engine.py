@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from functools import partial
 
+from finality.clock import SystemClock
 from finality.components.launch import Launch
 from finality.core.errors import DependencyError, UsageError
 from finality.runtime.build import copier_of, ingest_of, learner_of, reconciler_of, require_copy, slot_of
 from finality.runtime.build_projector import projector_of
+from finality.runtime.collector_watch import CollectorWatch
 from finality.runtime.run_loop import Loop
 from finality.runtime.snapshot_keeper import SnapshotKeeper
 from finality.site.open_site import OpenSite, open_site
@@ -46,12 +48,16 @@ def ingest(launch: Launch) -> Loop:
 def voter(launch: Launch) -> Loop:
     """The reconciler. The same loop is the standby while another site is active."""
     site = _own(launch)
-    adapt = partial(_with_existing_topics, site)
+    adapt = partial(_with_watches, site, launch)
     return reconciler_of(site, launch.replica, launch.slot, SnapshotKeeper(site), adapt=adapt, traces=launch.traces)
 
 
-def _with_existing_topics(site: OpenSite, ports: ReconcilerInterfaces) -> ReconcilerInterfaces:
-    if not site.context.topics.allow or site.genesis.parameters.log_time == "events":
+def _with_watches(site: OpenSite, launch: Launch, ports: ReconcilerInterfaces) -> ReconcilerInterfaces:
+    if site.genesis.parameters.log_time == "events":
+        return ports
+    # A reload can add or remove a collector without rebuilding the voter.
+    ports = ports._replace(collectors=CollectorWatch(site, lambda: launch.shared.context, SystemClock()).behind)
+    if not site.context.topics.allow:
         return ports
     from finality.features.topics.lag import LagInExistingTopics
 

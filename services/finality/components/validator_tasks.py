@@ -112,7 +112,7 @@ class ActiveTasks:
             Task("uptime", self._record_uptime),
             Task("collectors", self._follow_collectors),
             Task("evidence", lambda: self.evidence.step(0 <= self._index.behind() <= CAUGHT_UP // 10)),
-            Task("evidence-heartbeat", self._link.beat),
+            Task("evidence-heartbeat", self._beat),
             Task("retirements", partial(end_retirements, jobs, registry), _RETURN_S),
             Task("outcomes", self._problems.step),
             Task("schedules", self.schedules.step),
@@ -157,6 +157,10 @@ class ActiveTasks:
     def _record_uptime(self) -> None:
         if self._clock.monotonic_ns() / 1e9 - self._index.heard_s() < _FRESH_S:
             self._outages.beat(self._clock.wall_ns() // 10**6)
+
+    def _beat(self) -> None:
+        if self.schedules.is_current:
+            self._link.beat()
 
     def _follow_collectors(self) -> None:
         epoch = self._active.epoch()

@@ -1,7 +1,7 @@
 """The API's heartbeat, and the watch that finds the gaps in it.
 
 The API writes to the topic `processes`, so a beat shows that both the API and Kafka were there to take a report.
-The validator beats under another key while it sends evidence about other runs.
+The validator beats under another key while it sends evidence about other runs and schedules.
 """
 
 from __future__ import annotations

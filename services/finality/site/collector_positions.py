@@ -1,4 +1,4 @@
-"""Internal. How far each collector has read. The collector writes these notes, and the validator reads them."""
+"""Internal. How far each collector has read. It writes these notes, and the validator and voters read them."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import msgspec
 from finality.core.note_collections import Collection
 from finality.core.notes import Notes
 
-__all__ = ["KUBERNETES", "Position", "position_in", "save_position"]
+__all__ = ["KUBERNETES", "POSITIONS", "Position", "position_in", "save_position"]
 
 KUBERNETES = "kubernetes:cluster"  # the name under which the Kubernetes component saves its position
 
@@ -32,14 +32,14 @@ class Position(msgspec.Struct, frozen=True):
     failing: dict[str, int] = {}
 
 
-_POSITIONS = Collection("collector", Position, key="COLLECTOR", about="How far a collector has read")
+POSITIONS = Collection("collector", Position, key="COLLECTOR", about="How far a collector has read")
 
 
 def position_in(notes: Notes, name: str, now_ns: int) -> Position | None:
     """The saved position of a collector, or None if it has never run."""
-    return _POSITIONS.get(notes, name, now_ns)
+    return POSITIONS.get(notes, name, now_ns)
 
 
 def save_position(notes: Notes, name: str, position: Position, now_ns: int) -> None:
     """Replace the saved position. The owner of the notes writes it to Kafka."""
-    _POSITIONS.put(notes, name, position, now_ns)
+    POSITIONS.put(notes, name, position, now_ns)

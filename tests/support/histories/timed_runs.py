@@ -65,6 +65,8 @@ def event(rng, job, now, rare):
 def tick(rng, now):
     """A tick that may name sources that are behind and a gap, or be invalid."""
     behind = rng.choice(([], [], [], ["*"], ["default/"], ["default/s", "x/"], ["default/other"], ["\n"]))
+    if behind == ["default/other"]:
+        behind = [("default/other", "validator", "collector:default/s", "collector:*/s")[now // STEP % 4], "validator"]
     gaps = [[str(now - 3 * STEP), str(now - rng.randint(-1, 4) * STEP)]] * (rng.random() < 0.15)
     return {"at": str(now)} | {name: value for name, value in (("behind", behind), ("gaps", gaps)) if value}
 

@@ -60,6 +60,7 @@ THREADS = {
     "kafka/source_lag.py": "asking for the names of all topics blocks, and a leader must not wait",
     "kafka/client/watch.py": "the type of the admin client's answers; nothing is started",
     "runtime/service_log.py": "a lock only: Kafka's client speaks from threads of its own",
+    "runtime/collector_watch.py": "reading the collectors' positions blocks, and a leader must not wait",
     "runtime/snapshot_keeper.py": "copying a whole state must not hold up the reconciler",
     "runtime/serve_grpc.py": "the server answers while the loop waits for Kafka",
     "runtime/telemetry/serve_pages.py": "answers about a loop must come while that loop hangs",

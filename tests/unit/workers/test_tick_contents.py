@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 from finality.core.errors import Retry, UsageError
 from finality.core.hashing import encode
+from finality.core.interfaces import IntakeGaps
 from finality.core.log.ticks import Completeness
 from finality.core.records import TICK
 from finality.kafka.intake_beats import IntakeWatch
@@ -104,3 +105,17 @@ def test_a_late_source_holds_log_time_only_before_version_4():
         one.run(9)
     assert old.seen.log_time == site.seen.complete_until("beta", "s1") == START + SECOND
     assert site.seen.complete_until("acme", None) == site.now
+
+
+def test_a_stopped_validator_is_named_at_a_site_that_has_only_schedules():
+    for spec, behind in (({"deadline": "1h"}, ()), ({"expect": {"cron": "0 * * * *"}}, ("validator",))):
+        contents = TickContents(validator=lambda log_time, since: IntakeGaps((), START))
+        assert contents.tick(LongPartition(spec, 4).state, START + 1, 0).behind == behind
+
+
+def test_a_collector_in_a_tick_leaves_the_schedules_to_the_validator():
+    tick = TickContents(collectors=lambda: ["collector:acme/slurm"]).tick(LongPartition(fold=4).state, START, 0)
+    seen = Completeness(1)
+    seen.take(0, encode(tick))
+    assert tick.behind == ("collector:acme/slurm",)
+    assert seen.complete_until("acme", "slurm") == seen.complete_until("acme", None) == START

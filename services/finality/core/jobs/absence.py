@@ -7,14 +7,24 @@ from __future__ import annotations
 
 from finality.core.event import ENDED
 from finality.core.jobs.job import AWAITING, NO_TIME, OPEN_IN_GAP, Job
-from finality.core.jobs.outcome import lacks_start
+from finality.core.jobs.outcome import ended_late, finish_of, lacks_start
 from finality.core.jobs.state import State
 from finality.core.jobs.timers import COMMAND, DEADLINE, HOLD, LEASE, SETTLE
-from finality.core.log.ticks import VALIDATOR, Tick, covers
+from finality.core.log.ticks import COLLECTOR, EVERY_SOURCE, VALIDATOR, Tick, covers
 
-__all__ = ["RECHECK", "is_behind", "may_have_lost_report", "note_gap", "postpone", "take_tick"]
+__all__ = [
+    "RECHECK",
+    "SCHEDULE_WAIT",
+    "is_behind",
+    "may_have_lost_report",
+    "note_gap",
+    "postpone",
+    "settle_time",
+    "take_tick",
+]
 
 RECHECK = 5 * 10**9
+SCHEDULE_WAIT = 10 * 10**9  # In this time, the validator answers or a tick says that it is down.
 _UNDATED_MARGIN = 60 * 10**9
 _FIELDS = {DEADLINE: "deadline", SETTLE: "settle", HOLD: "hold", LEASE: "lease", COMMAND: "command_timer"}
 
@@ -32,14 +42,24 @@ def is_behind(state: State, job: Job) -> bool:
     if job.flags & AWAITING and VALIDATOR in state.behind:
         return True
     tenant, source, _ = job.key.split("/", 2)
-    return any(covers(scope, tenant, None if job.flags & AWAITING else source) for scope in state.behind)
+    wanted, scopes = None if job.flags & AWAITING else source, (one.removeprefix(COLLECTOR) for one in state.behind)
+    return any(scope == f"*/{source}" or covers(scope, tenant, wanted) for scope in scopes)
+
+
+def settle_time(job: Job) -> int:
+    """For how long an ended job settles. That is 0 if it is concluded at once."""
+    settle = job.contract.settle
+    return SCHEDULE_WAIT if settle < SCHEDULE_WAIT and _lacks_schedule(job) else settle
 
 
 def postpone(state: State, job: Job, kind: int, due: int) -> bool:
-    """Let a due timer that waits for a report run a little longer if the job's source is behind. Returns whether."""
+    """Let a due timer that waits for a report run a little longer if that report is delayed. Returns whether."""
     owner = job if kind in (DEADLINE, SETTLE) else job.extra
+    if getattr(owner, _FIELDS[kind], 0) != due:
+        return False
     is_settling = kind == SETTLE and not job.due and not job.flags & AWAITING
-    if is_settling or getattr(owner, _FIELDS[kind], 0) != due or not is_behind(state, job):
+    awaits_validator = (is_settling or kind == DEADLINE) and _lacks_schedule(job) and _is_validator_unheard(state)
+    if not awaits_validator and (is_settling or not is_behind(state, job)):
         return False
     state.touch(job)
     setattr(owner, _FIELDS[kind], state.timers.until(job.key, kind, state.log_time + RECHECK))
@@ -57,6 +77,22 @@ def may_have_lost_report(state: State, job: Job) -> bool:
     last = state.requests.last(job.key)
     is_unanswered = last is not None and not last.rerun and max(last.time, 1) <= state.gap[1]
     return is_unanswered or bool(job.flags & OPEN_IN_GAP and job.phase not in ENDED)
+
+
+def _is_validator_unheard(state: State) -> bool:
+    """The validator's events pass through ingest, like those of any source."""
+    return VALIDATOR in state.behind or EVERY_SOURCE in state.behind
+
+
+def _lacks_schedule(job: Job) -> bool:
+    """Whether a run may be healthy, but would be a miss without the finish time or slot that the validator sends."""
+    contract, extra, has_ended = job.contract, job.extra, job.phase in ENDED
+    if contract.expect is None or not job.is_v4 or (has_ended and job.phase not in contract.target_phases):
+        return False
+    if contract.finish_by:
+        return has_ended and finish_of(job) is None
+    has_origin = extra is not None and (extra.slot != NO_TIME or extra.restart is not None)
+    return bool(contract.deadline) and not has_origin and (not has_ended or ended_late(job, contract))
 
 
 def _began_before_gap_ended(state: State, job: Job) -> bool:

@@ -203,11 +203,13 @@ class JobRules:
                 self.conclude(job, contract, EXPIRED)
             else:
                 self._publish_delta(job, contract)
-        elif not contract.settle:
+        elif not (wait := contract.settle if contract.expect is None else absence.settle_time(job)):
+            if job.is_v4 and not job.flags & AWAITING:
+                job.settle = 0
             self.conclude(job, contract, 0)
         else:
             if moved or not job.settle:
-                job.settle = state.timers.start(state.log_time, job.key, SETTLE, contract.settle)
+                job.settle = state.timers.start(state.log_time, job.key, SETTLE, wait)
             self._publish_delta(job, contract)
 
     def conclude(self, job: Job, contract: Contract, flag: int) -> None:

@@ -8,10 +8,12 @@ import msgspec
 
 from finality.core.event import is_time
 
-__all__ = ["EVERY_SOURCE", "MAX_SCOPES", "VALIDATOR", "Completeness", "Gap", "Tick", "covers", "read_tick"]
+__all__ = ["COLLECTOR", "EVERY_SOURCE", "MAX_SCOPES", "VALIDATOR", "Completeness", "Gap", "Tick", "covers", "read_tick"]
 
 EVERY_SOURCE = "*"
-VALIDATOR = "validator"  # This scope includes no source, only the evidence about other runs.
+VALIDATOR = "validator"  # This scope includes no source, only what the validator sends.
+# Only the fold heeds a scope with this prefix. The validator knows the position of each item that a collector watches.
+COLLECTOR = "collector:"
 MAX_SCOPES = 100
 _MAX_SCOPE_LENGTH = 512
 _KEPT_GAPS = 1_000
@@ -19,7 +21,11 @@ Gap = tuple[int, int]  # the first and the last moment at which reports could no
 
 
 class Tick(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
-    """Each scope in `behind` is `TENANT/SOURCE`, `TENANT/`, `*` or `validator`. Times are ns UTC."""
+    """Times are ns UTC.
+
+    Each scope in `behind` is `TENANT/SOURCE`, `TENANT/`, `*`, `validator`, `collector:TENANT/SOURCE` or
+    `collector:*/SOURCE`.
+    """
 
     at: str
     behind: tuple[str, ...] = ()

@@ -34,6 +34,7 @@ class InputLink:
         self._site = site
         self._topic = site.names.topic("input")
         self._compiled: dict[tuple[int, int], Contract] = {}
+        self._has_schedules = False
         self._appender: KafkaAppender | None = None
         self._reader: KafkaReader | None = None
         self._ticks = Completeness(site.genesis.partitions)
@@ -46,6 +47,7 @@ class InputLink:
     def contracts(self) -> list[Contract]:
         """Every version with terms across runs that was ever applied, because jobs keep the one they started with."""
         for row in read_control(self._site.kafka, self._site.names).commands:
+            self._has_schedules = self._has_schedules or b'"expect":' in row.value
             if row.place not in self._compiled and any(field in row.value for field in _FIELDS):
                 command = decode_command(row.value)
                 if command is not None and command.op == "contract":
@@ -82,8 +84,8 @@ class InputLink:
         return min(time, self._ticks.complete_until(contract.tenant, None)) if self.has_ticks else time
 
     def beat(self) -> None:
-        """Tell the leaders that evidence is being sent. Without that, jobs wait for it beyond `evidenceWait`."""
-        if self._compiled:
+        """Tell the leaders that evidence, slots and finish times are being sent. Without that, jobs wait for them."""
+        if self._compiled or self._has_schedules:
             self._heartbeat.beat()
 
     def rest(self) -> None:

@@ -95,7 +95,7 @@ class Minder:
         self._selectors: dict[str, SelectorIndex] = {}
         self._queue = WakeQueue(self._complete_until, held_by)
         self._watched: list[Contract] = []
-        self._review_at = 0
+        self._review_at = self._reading_since = 0
         self._invalid: set[str] = set()  # the versions whose schedules cannot be evaluated here
         self._failed = SetAside("the schedule of contract", clock)
         self._dropped: set[str] = set()  # the failed timetables that are still to be rebuilt
@@ -105,6 +105,12 @@ class Minder:
     def is_behind(self) -> bool:
         """Something is still to be told."""
         return bool(self._unsent or self._unsaid)
+
+    @property
+    def is_current(self) -> bool:
+        """Whether it knows the contracts, has read the earlier input, and has sent what the runs in it need."""
+        has_read = self._runs is None or self._runs.log_time >= self._reading_since
+        return bool(self._review_at) and has_read and not self._unsent
 
     def watch(self, contracts: Iterable[Contract]) -> None:
         """These are all contracts now. Raises `DependencyError`."""
@@ -338,7 +344,7 @@ class Minder:
         at_head = [partition for partition, offset in starts.items() if offset <= heads[partition]]
         self._runs = InputRuns(self._site.reader("input", starts), partitions, at_head)
         self._runs.ticks.add_gaps([*self._noted_gaps, *(runs.ticks.gaps if runs is not None else ())])
-        self._runs.contracts = self._selectors
+        self._runs.contracts, self._reading_since = self._selectors, self._clock.wall_ns()
 
     def _report_unjudged(self, ident: str, hidden: list[int], blind_until: int) -> None:
         """Slots from the same gap in the input form one period, even if they are decided in several steps."""

@@ -47,7 +47,7 @@ def schedule_warnings(contract: Contract) -> list[Fault]:
         doubts = {doubt for line in expect.cron.splitlines() if (doubt := day_warning(line))}
         found += [Fault(("spec", "expect", "cron"), *doubt, warning=True) for doubt in sorted(doubts)]
     if contract.finish_by and contract.settle < _SHORTEST_SETTLE:
-        reason = "is so short that a brief run can be UNPROVEN until the validator reports its finishBy time"
+        reason = "is so short that, below fold version 4, a brief run can be UNPROVEN until its finishBy time arrives"
         found.append(Fault(("spec", "settle"), reason, "use at least 10s", warning=True))
     pattern = contract.series or contract.names
     if expect is not None and expect.per is None and pattern is not None and _is_wide(pattern.pattern):

@@ -6,16 +6,20 @@ from collections.abc import Iterable, Iterator
 from itertools import islice
 
 from finality.core.alerts import FAILURE_NAMES, Failure
-from finality.core.log.ticks import EVERY_SOURCE, VALIDATOR, Tick, read_tick
+from finality.core.log.ticks import COLLECTOR, EVERY_SOURCE, VALIDATOR, Tick, read_tick
+from finality.core.notes import Notes
 from finality.core.records import KIND, TICK
 from finality.features.self_monitoring.findings import Finding
 from finality.features.self_monitoring.presence import stopped
 from finality.kafka.alerts_topic import read_alerts
 from finality.kafka.client.read_to_end import end_offsets, offsets_at, read_to_end
+from finality.runtime.collector_watch import expected_collectors
+from finality.settings import Context
 from finality.site.changes.processes import current_reports, missing_components
+from finality.site.collector_positions import position_in
 from finality.site.open_site import OpenSite
 
-__all__ = ["check_log_time", "check_processes", "failure_findings"]
+__all__ = ["check_collectors", "check_log_time", "check_processes", "failure_findings"]
 
 _RECENT_MS = 45_000
 _TAIL = 3
@@ -38,10 +42,19 @@ def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
         yield Finding("LOG_TIME_HELD", "", text)
     is_intake_down = any(until == tick.at for tick in ticks if tick for _, until in tick.gaps)
     components = {VALIDATOR: "validator"} | ({EVERY_SOURCE: "api"} if is_intake_down else {})
-    for scope in {scope for tick in ticks if tick for scope in tick.behind}:
+    for scope in {scope for tick in ticks if tick for scope in tick.behind if not scope.startswith(COLLECTOR)}:
         name = "every source" if scope == EVERY_SOURCE else scope
         text = f"the reports of {name} are behind, so its late and missing runs go unnoticed; check the log of ingest"
         yield stopped(components[scope]) if scope in components else Finding("SOURCE_BEHIND", scope, text)
+
+
+def check_collectors(context: Context, notes: Notes, now: int) -> Iterator[Finding]:
+    """A collector whose process is down holds the deadlines of its jobs, and cannot raise its own alert."""
+    for name, expected in expected_collectors(context).items():
+        position = position_in(notes, name, now * 10**6)
+        if position is not None and now - max(position.saved, position.ahead_saved) > expected.max_lag:
+            text = f"collector {name} has stopped reading, so its late and missing runs go unnoticed; check its process"
+            yield Finding("COLLECTOR_BEHIND", f"collector:{name}", text)
 
 
 def _first_tick(site: OpenSite, partition: int, start: int, end: int) -> Tick | None:

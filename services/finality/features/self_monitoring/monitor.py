@@ -23,7 +23,7 @@ from finality.core.interfaces import Clock
 from finality.features.alerts.line import ReceiverHealth
 from finality.features.alerts.news import moment
 from finality.features.alerts.service import Alerting
-from finality.features.self_monitoring.checks import check_log_time, check_processes, failure_findings
+from finality.features.self_monitoring.checks import check_collectors, check_log_time, check_processes, failure_findings
 from finality.features.self_monitoring.findings import Finding, group_findings
 from finality.features.self_monitoring.heartbeat import call_heartbeat
 from finality.features.self_monitoring.notifier import SYSTEM_ALERTS, Notifier
@@ -35,6 +35,7 @@ from finality.runtime.failures import FAILURES, describe_error
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings.flat import has_actions
 from finality.settings.scrubbing import scrub, secrets_of
+from finality.site.collector_positions import POSITIONS
 from finality.site.open_site import OpenSite, open_site
 
 __all__ = ["Monitor"]
@@ -70,7 +71,7 @@ class Monitor:
     def __init__(self, shared: Shared, component: str, clock: Clock) -> None:
         self._shared, self._clock, self._ident = shared, clock, token_hex(6)
         self._active, self._index = shared.active_site(), shared.index()
-        self._notes = shared.notes((PRESENCES, SYSTEM_ALERTS))
+        self._notes = shared.notes((PRESENCES, SYSTEM_ALERTS, POSITIONS))
         self._presence = Presence(
             shared.site, component, self._now(), 0, has_receivers=bool(shared.context.alerts.receivers)
         )
@@ -145,6 +146,8 @@ class Monitor:
             if self._presence.component == "api":
                 with suppress(UsageError):  # The topic `processes` is missing until an upgraded site is set up again.
                     found += check_processes(site, is_active and has_actions(self._shared.context), self._now())
+            if is_active and self._notifier is not None:  # This comes last, so that a collector's own alert is quoted.
+                found += check_collectors(self._shared.context, self._notes.notes, self._now())
         except FinalityError as error:
             return [
                 Finding("KAFKA_UNREACHABLE", "", f"Kafka cannot be used, so this site has stopped working: {error}")

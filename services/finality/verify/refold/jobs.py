@@ -116,6 +116,19 @@ class Job:
             return finish_at(seen.metrics[FINISH][1]) or None if FINISH in seen.metrics else None
         return seen.slot + limit if limit and seen.slot is not None and self.restart is None else None
 
+    @property
+    def lacks_schedule(self) -> bool:
+        """Whether it needs a finish time or a slot from the validator in order not to be a miss."""
+        seen, contract = self.evidence, self.contract
+        if not self.is_v4 or "expect" not in contract.spec or (seen.ended and seen.phase not in contract.targets):
+            return False
+        if "finishBy" in contract.expected:
+            row = seen.metrics.get(FINISH)
+            return seen.ended and (row is None or bool(row[2]) or finish_at(row[1]) is None)
+        if not contract.deadline or seen.slot is not None or self.restart is not None:
+            return False
+        return not seen.ended or (seen.reason != "NEVER_BEGAN" and self.is_late_at(seen.end))
+
     def is_late_at(self, time: int | None) -> bool:
         """Whether a time is known to be after `deadline` or `finishBy`."""
         limit, begun = self.contract.deadline, self.begun

@@ -31,7 +31,7 @@ from finality.verify.refold.owed.judging import finish_of
 from finality.verify.refold.owed.schedules import FINISH
 from finality.verify.refold.owed.selecting import revealed
 from finality.verify.refold.owed.statements import described, is_overdue, lateness, outcome_entry, say_delta
-from finality.verify.refold.silence import POSTPONEMENT
+from finality.verify.refold.silence import POSTPONEMENT, settling_time
 from finality.verify.refold.world import World
 
 __all__ = ["FAMILY", "Life"]
@@ -271,11 +271,13 @@ class Life:
         elif job.command:
             say_delta(self.world, job)
         elif seen.ended and not job.held:
-            if not contract.settle:
+            if not (length := settling_time(job)):
+                if job.is_v4 and AWAITING not in job.flags:
+                    job.timers["settle"] = 0
                 self.conclude(job)
                 return
             if moved or not job.timers["settle"]:
-                job.timers["settle"] = self.world.start(job.key, "settle", contract.settle)
+                job.timers["settle"] = self.world.start(job.key, "settle", length)
             say_delta(self.world, job)
         else:
             if not job.due:

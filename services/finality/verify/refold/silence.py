@@ -9,9 +9,14 @@ from finality.verify.refold.events import is_long
 from finality.verify.refold.jobs import AWAITING, OPEN_IN_GAP, Job
 from finality.verify.refold.reading import BadJson, document_of, is_text, list_of, shaped
 
-__all__ = ["POSTPONEMENT", "Silence"]
+__all__ = ["POSTPONEMENT", "Silence", "settling_time"]
 
 POSTPONEMENT = 5 * 10**9
+
+
+def settling_time(job: Job) -> int:
+    """The length of an ended job's settle timer, or 0 if it has none."""
+    return max(job.contract.settle, 10 * 10**9 if job.lacks_schedule else 0)
 
 
 class Silence:
@@ -50,10 +55,15 @@ class Silence:
     def holds(self, job: Job, timer: str = "") -> bool:
         """Whether a timer of the job, or else a request for it, has to wait."""
         tenant, source = job.key.split("/")[:2]
-        sources = {scope[len(tenant) + 1 :] for scope in self._scopes if scope.startswith(tenant + "/")}
+        scopes = {re.sub("^collector:", "", scope) for scope in self._scopes}
+        sources = {scope[len(tenant) + 1 :] for scope in scopes if scope.startswith(tenant + "/")}
+        is_general = "*" in scopes or "*/" + source in scopes
         if AWAITING in job.flags:
-            return bool(sources or {"*", "validator"}.intersection(self._scopes))
-        return ("*" in self._scopes or bool(sources & {"", source})) and (timer != "settle" or job.due != 0)
+            return bool(sources) or is_general or "validator" in self._scopes
+        is_settling = timer == "settle" and job.due == 0
+        if (is_settling or timer == "deadline") and {"*", "validator"} & {*self._scopes} and job.lacks_schedule:
+            return True
+        return (is_general or bool(sources & {"", source})) and not is_settling
 
     def mark(self, job: Job, log_time: int) -> None:
         """Set or clear the flag of a job that lacks a report."""

@@ -97,6 +97,7 @@ class ReconcilerInterfaces(NamedTuple):
     intake: Callable[[int, int], IntakeGaps | None] | None = None  # see `IntakeWatch.gaps`
     validator: Callable[[int, int], IntakeGaps | None] | None = None  # the same for the intake of evidence
     is_stalled: Callable[[], bool] = bool  # see `LagEverywhere.is_stalled`
+    collectors: Callable[[], Sequence[str]] = tuple  # see `CollectorWatch.behind`
 
 
 class Reconciler:
@@ -120,7 +121,7 @@ class Reconciler:
             ports,
             self._control,
             ports.reference_clock,
-            TickContents(ports.tenant_lag, ports.intake, ports.validator, ports.is_stalled),
+            TickContents(ports.tenant_lag, ports.intake, ports.validator, ports.is_stalled, ports.collectors),
         )
         self._voting = Voting(me, ports, self._options, self._writer)
         self._places: dict[int, Place] = {}

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from finality.core.interfaces import IntakeGaps, ScopedLagWatch
 from finality.core.jobs.state import State
-from finality.core.log.ticks import EVERY_SOURCE, MAX_SCOPES, VALIDATOR, Gap, Tick
+from finality.core.log.ticks import COLLECTOR, EVERY_SOURCE, MAX_SCOPES, VALIDATOR, Gap, Tick
 
 __all__ = ["TickContents"]
 
@@ -29,16 +29,18 @@ class TickContents:
         intake: _Beats = None,
         validator: _Beats = None,
         is_stalled: Callable[[], bool] = bool,
+        collectors: Callable[[], Iterable[str]] = tuple,
     ) -> None:
         self._lag, self._intake, self._validator, self._is_stalled = lag, intake, validator, is_stalled
-        self._contracts, self._has_terms = 0, False
+        self._collectors = collectors
+        self._contracts, self._has_terms, self._has_schedules = 0, False, False
         self._down_since = self._noticed_at = 0
 
     def tick(self, state: State, at: int, forced_at: int) -> Tick | None:
         """The tick for a time, or None to hold log time. forced_at: the time of the last forced failover."""
         if state.fold_version < 4:
             return None if self._lag is not None and self._lag.held() else Tick(str(at))
-        behind = set(self._lag.behind() if self._lag is not None else ())
+        behind = {*(self._lag.behind() if self._lag is not None else ()), *self._collectors()}
         if self._is_stalled():
             behind.add(EVERY_SOURCE)
         gaps: list[Gap] = []
@@ -50,20 +52,21 @@ class TickContents:
             gaps = _unrecorded(state, intake, at, forced_at)
             if self._awaits_senders(intake.down_since, max(until for _, until in (state.gap, *gaps)), at):
                 behind.add(EVERY_SOURCE)
-        if self._needs_evidence(state):
+        self._follow_contracts(state)
+        if self._has_terms:
             gaps = gaps or [state.gap] * bool(state.gap[1])  # The sender of evidence reads only the latest ticks.
-            if self._awaits_validator(state, at):
-                behind.add(VALIDATOR)
+        if (self._has_terms or self._has_schedules) and self._awaits_validator(state, at):
+            behind.add(VALIDATOR)
         if len(behind) > MAX_SCOPES:
-            behind = {"".join(scope.partition("/")[:2]) for scope in behind}
+            behind = {one if one.startswith(COLLECTOR) else "".join(one.partition("/")[:2]) for one in behind}
         scopes = tuple(sorted(behind)) if len(behind) <= MAX_SCOPES else (EVERY_SOURCE,)
         return Tick(str(at), scopes, tuple((str(since), str(until)) for since, until in gaps))
 
-    def _needs_evidence(self, state: State) -> bool:
+    def _follow_contracts(self, state: State) -> None:
         if not self._has_terms and len(state.contracts) > self._contracts:
             self._contracts = len(state.contracts)
             self._has_terms = any(contract.terms is not None for contract in state.contracts.values())
-        return self._has_terms
+            self._has_schedules |= any(contract.expect is not None for contract in state.contracts.values())
 
     def _awaits_validator(self, state: State, at: int) -> bool:
         if self._validator is None:

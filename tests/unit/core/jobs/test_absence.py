@@ -5,7 +5,7 @@ import json
 import pytest
 
 from finality.core.log.evidence import MAY_BE_LOST
-from finality.core.records import EVIDENCE, TICK
+from finality.core.records import EVENT, EVIDENCE, TICK
 from support.histories.long_partition import HOUR, MINUTE, SECOND, START, LongPartition, key
 
 JOB = key(1)
@@ -109,3 +109,77 @@ def test_a_run_that_started_while_no_tick_was_written_keeps_its_deadline(fold, e
     assert requests(part) == []
     wait(part, 2 * SECOND)
     assert requests(part) == expired
+
+
+HOURLY = {"cron": "0 * * * *"}
+
+
+def scheduled(on, settle, **expect):
+    spec = {"settle": settle, "expect": HOURLY | expect, "compensations": [{"on": on, "action": "again"}]}
+    return LongPartition(spec if "finishBy" in expect else spec | {"deadline": "10m"}, 4)
+
+
+def from_validator(part, **fields):
+    part.record(EVENT, json.dumps({"job": JOB, **fields}).encode())
+    wait(part, MINUTE)
+
+
+@pytest.mark.parametrize("settle", ["none", "2s", "30s"])
+@pytest.mark.parametrize("scope", ["validator", "*"])
+def test_a_run_waits_for_its_finish_time_while_that_cannot_arrive(settle, scope):
+    part = scheduled("UNPROVEN", settle, finishBy="09:00")
+    part.event("SUCCEEDED", JOB, start=START, at=START)
+    part.event("FAILED", key("failed"), start=START, at=START)
+    wait(part, 8 * SECOND)  # A leader needs this long to notice that the validator has stopped.
+    wait(part, HOUR, [scope])
+    assert part.last(key("failed"))["outcome"] == "VIOLATED"
+    from_validator(part, metrics={"finality.finish_by": str((START + MINUTE) // SECOND)})
+    assert [row["outcome"] for row in part.said if row.get("job") == JOB and "outcome" in row] == ["SATISFIED"]
+    assert requests(part) == []
+
+
+def test_a_run_that_gets_no_finish_time_from_a_running_validator_is_unproven():
+    part = scheduled("VIOLATED", "none", finishBy="09:00")
+    part.event("SUCCEEDED", JOB, start=START, at=START)
+    wait(part, 11 * SECOND)
+    assert part.last(JOB)["outcome"] == "UNPROVEN"
+
+
+@pytest.mark.parametrize("settle", ["none", "2s", "30s"])
+@pytest.mark.parametrize(("slot", "expired"), [(5 * MINUTE, False), (0, True)])
+def test_a_run_that_started_early_waits_for_the_slot_from_which_its_deadline_counts(settle, slot, expired):
+    part = scheduled("EXPIRED", settle)
+    part.event("RUNNING", JOB, start=START, at=START)
+    wait(part, 12 * MINUTE, ["validator"])
+    part.event("SUCCEEDED", JOB, at=part.time)
+    part.event("SUCCEEDED", key("brief"), start=part.time - 1, at=part.time)
+    wait(part, HOUR, ["validator"])
+    assert (part.last(key("brief"))["outcome"], requests(part)) == ("SATISFIED", [])
+    from_validator(part, slot=str(START + slot))
+    assert (requests(part), part.last(JOB).get("outcome")) == (([JOB], None) if expired else ([], "SATISFIED"))
+
+
+def test_a_slot_that_arrives_after_the_outcome_still_makes_a_cancelled_run_a_miss():
+    part = scheduled("VIOLATED", "none")
+    part.event("CANCELLED", JOB, start=START, at=START)
+    wait(part, HOUR, ["validator"])
+    from_validator(part, slot=str(START))
+    assert (part.last(JOB)["class"], part.last(JOB)["marks"]) == ("outcome", ["CUT_SHORT"])
+
+
+@pytest.mark.parametrize("scope", ["collector:default/s", "collector:*/s"])
+def test_a_collector_that_is_behind_delays_the_deadlines_of_its_source(scope):
+    part = site()
+    for job in (JOB, key("hung", "other")):
+        part.event("RUNNING", job, at=START)
+    wait(part, HOUR, [scope, "collector:beta/other"])
+    part.event("SUCCEEDED", JOB, at=START + MINUTE)
+    wait(part, MINUTE)
+    assert (part.last(JOB)["outcome"], requests(part)) == ("SATISFIED", [key("hung", "other")])
+
+
+def test_a_run_waits_for_evidence_while_a_collector_of_its_tenant_is_behind():
+    part = site("UNPROVEN", settle="none", after=[{"series": "load"}])
+    part.event("SUCCEEDED", JOB, start=START, at=START)
+    wait(part, HOUR, ["collector:default/slurm"])
+    assert (part.last(JOB)["marks"], requests(part)) == (["AWAITING_EVIDENCE"], [])

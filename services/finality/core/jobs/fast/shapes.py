@@ -8,6 +8,7 @@ from typing import NamedTuple
 from finality.core.contracts.contract import Contract
 from finality.core.event import decode_event
 from finality.core.hashing import encode
+from finality.core.jobs.absence import SCHEDULE_WAIT
 from finality.core.jobs.job_rules import JobRules
 
 __all__ = ["Shapes"]
@@ -77,6 +78,8 @@ def _shape_of(contract: Contract) -> Shape | None:
             return None
     is_plain = _PLAIN.fullmatch("".join((contract.name, *contract.expected)))
     is_simple = contract.is_simple and not contract.lists_phases
+    if contract.expect is not None and contract.deadline and 0 < contract.settle < SCHEDULE_WAIT:
+        return None  # A run that seems late settles for longer than the contract says.
     if not is_simple or not is_plain or any(abs(one.digits) > _LARGEST for one in requirements):
         return None
     return Shape(
