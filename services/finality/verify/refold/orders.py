@@ -65,6 +65,8 @@ class Orders:
         entry = {"action": action, "contract": contract, "epoch": world.epoch, "id": ident, "job": job.key}
         if world.fold_version >= 3:
             known = job.description.fields()
+            if job.description.labels:  # The table of labels does not apply to a request.
+                known["labels"] = {name: value for name, (_, value) in job.description.labels.items()}
             entry |= {field: known[field] for field in ("labels", "name", "series", "slot") if field in known}
             number = job.requests[-1][1] + 1 if job.requests else 1
             job.requests = [*job.requests[-31:], [ident, number, time, "", "", 0]]

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import json
 from itertools import permutations
 
 import pytest
 
+from finality.core.records import EVENT
 from support.histories.long_partition import DAY, HOUR, MINUTE, SECOND, START, LongPartition
 from support.histories.small_partition import BASE, JOB
 
@@ -236,3 +238,14 @@ def test_a_job_that_is_open_at_the_switch_does_not_become_overdue():
     part.event("RUNNING", at=START)
     passes(part, DAY)
     assert part.last(JOB)["class"] == "pending"
+
+
+def test_a_request_has_the_labels_of_the_description_in_both_implementations():
+    predicates, actions = [{"name": "p", "cel": 'labels.quality == "ok"'}], [{"on": "VIOLATED", "action": "again"}]
+    part = LongPartition({"settle": "5s", "predicates": predicates, "compensations": actions}, 4)
+    for attempt, revision, quality in ((2, "1", "bad"), (1, "3", "ok")):
+        event = {"job": JOB, "phase": "FAILED", "attempt": attempt, "revision": revision}
+        part.record(EVENT, json.dumps(event | {"labels": {"quality": quality}}).encode())
+    for _ in range(2):
+        part.wait(MINUTE)
+    assert [row["labels"] for row in part.said if row["kind"] == "command"] == [{"quality": "ok"}]
