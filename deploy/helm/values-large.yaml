@@ -27,7 +27,7 @@ projector:
   resources: {requests: {cpu: "1", memory: 512Mi}, limits: {memory: 2Gi}}
 index:
   persistent: true
-  size: 20Gi
+  size: 20Gi  # This holds 15 million runs. For more, raise it, lower the setting index.retention_days, or set index.url.
 strimzi:
   enabled: true
 serviceMonitor:
