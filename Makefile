@@ -8,7 +8,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check
 LOCKED := --require-hashes -r
 RARELY_IMPORTED := site-packages/(faker|mypyc?|pip|setuptools|pygments/lexers|holidays/countries)/
 
-.PHONY: setup demo test lint promises bench chaos screenshots clean
+.PHONY: setup demo test lint promises bench chaos dist screenshots clean
 
 setup: $(READY)
 
@@ -60,9 +60,12 @@ bench: $(READY)
 chaos: $(READY)
 	@$(BIN)/python tests/run.py chaos
 
+dist: $(STAMP)
+	@deploy/release/build dist
+
 screenshots: $(STAMP)
 	@$(BIN)/python tests/manual/screenshots.py
 
 clean:
 	@test ! -x $(BIN)/finality || $(BIN)/finality stack down || true
-	@rm -rf .venv .finality .mypy_cache .ruff_cache .pytest_cache .hypothesis build
+	@rm -rf .venv .finality .mypy_cache .ruff_cache .pytest_cache .hypothesis build dist
