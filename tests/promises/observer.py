@@ -8,6 +8,7 @@ import json
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import NamedTuple
+from urllib.parse import quote
 
 from promises.model import TENANTS, iso
 
@@ -77,7 +78,11 @@ class Observer:
         """Take the last look at everything."""
         seen, company = self._seen, self._day.company
         seen.until = self._day.finality.now()
-        jobs = (yield from self._get("jobs?limit=1000"))["jobs"]
+        page = yield from self._get("jobs?limit=1000")
+        jobs = page["jobs"]
+        while page["next"]:
+            page = yield from self._get(f"jobs?limit=1000&cursor={quote(page['next'])}")
+            jobs += page["jobs"]
         gone = seen.jobs.keys() - {job["key"] for job in jobs}
         self._note(
             [*jobs, *({"key": key, "outcome": "", "state": "gone", "phase": "", "marks": ()} for key in sorted(gone))]

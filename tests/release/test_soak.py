@@ -1,0 +1,100 @@
+"""The simulated company on two real sites for 45 minutes, with a fault every 35 seconds.
+
+A process that restarts loses whatever it has leaked. The only kill therefore comes first and the only failover last,
+and the two processes are measured in between. FINALITY_SOAK_MINUTES and FINALITY_SOAK_SEED change the run.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from itertools import cycle
+from math import ceil
+from random import Random
+
+import pytest
+
+from promises.day import Day
+from promises.judge import Judge
+from promises.model import RECEIVERS, Fault
+from promises.plan import CHANNELS, draw_company
+from promises.stories import story_of
+from release.levels import levels
+from release.measured_installation import MeasuredInstallation
+from serve.conftest import serve
+
+__all__ = ["serve"]
+pytestmark = pytest.mark.chaos
+
+RECURRING = ("switchover", "second-validator", "receiver-503", "pause", "lost-response", "redis", "source", "kafka")
+EVERY_S, LENGTH_S = 35, (10, 20)
+FAILOVER_S = 60  # before the end of the day
+FEWEST_MINUTES = 8  # Every fault then happens once, and the sites switch there and back.
+
+
+def draw_faults(company):
+    dice, last = Random(f"{company.seed}/soak"), company.end - FAILOVER_S
+    faults = [Fault("stop", "serve", company.begin + 5, company.begin + 15)]
+    for begin, kind in zip(range(company.begin + 45, last - EVERY_S, EVERY_S), cycle(RECURRING)):
+        is_receiver = kind in ("receiver-503", "lost-response")
+        target = dice.choice(list(RECEIVERS)) if is_receiver else "serve" * (kind == "pause")
+        faults.append(Fault(kind, target, begin, begin + (0 if kind == "switchover" else dice.uniform(*LENGTH_S))))
+    return [*faults, Fault("failover", "", last, last + 20)]
+
+
+def measure(installation, company):
+    """Start when the restart has really ended, which can be later than planned."""
+    restart, failover = company.faults[0], company.faults[-1]
+    while installation.now() <= restart.end:
+        yield installation.now() + 1
+    yield from installation.measure(failover.begin - 5)
+
+
+def show_progress(installation, company):
+    for minute, moment in enumerate(range(company.begin + 60, company.end, 60), 1):
+        yield moment
+        for last in installation.samples[-1:]:
+            figures = ", ".join(f"{name} {value:.0f}" for name, value in last._asdict().items() if name != "at")
+            print(f"minute {minute}: {figures}", flush=True)
+
+
+def play(installation, folder, seed, minutes):
+    day = Day(None, installation, folder)
+    installation.serve = day.serve
+    started = time.time()
+    installation.run(day.connect())
+    setup_s = max(60, 6 * (time.time() - started))  # The contracts take longer to apply on a busy machine.
+    company = day.company = draw_company(seed, 60 * ceil((time.time() + setup_s) / 60), 60, minutes)
+    company.faults = draw_faults(company)
+    installation.spawn(installation.kill_hung_scripts())
+    installation.spawn(measure(installation, company))
+    installation.spawn(show_progress(installation, company))
+    installation.run(day.play(tail_s=120))
+    if installation.errors:
+        raise installation.errors[0]
+    return Judge(company, day.seen)
+
+
+def test_a_soak_breaks_no_promise_and_its_resources_level_off(serve, stack1, tmp_path):
+    minutes, seed = int(os.environ.get("FINALITY_SOAK_MINUTES", "45")), int(os.environ.get("FINALITY_SOAK_SEED", "19"))
+    assert minutes >= FEWEST_MINUTES, f"FINALITY_SOAK_MINUTES must be at least {FEWEST_MINUTES}"
+    installation = MeasuredInstallation(tmp_path, stack1, serve)
+    try:
+        judge = play(installation, tmp_path, seed, minutes)
+    finally:
+        installation.close()
+
+    company, stories = judge.company, [story_of(judge, one) for one in judge.violations()]
+    causes = [*(truth.at for truth in judge.misses.values()), *(fault.begin for fault in company.faults)]
+    found = levels(installation.samples, causes)
+    counts = f"{len(company.runs)} runs, {len(judge.misses)} true misses, {len(company.faults)} faults"
+    print(f"Seed {seed}, {minutes} minutes: {counts}, {len(stories)} violations", *found, sep="\n")
+    print("Notes:", ", ".join(f"{kind} {count}" for kind, count in installation.notes.kinds().most_common()))
+    problems = [*stories, *(str(level) for level in found if level.grows)]
+    assert not problems, "\n\n".join(problems)
+
+    satisfied = [run for run in company.runs if [one[-1].outcome for one in judge.histories(run)] == ["SATISFIED"]]
+    assert len(satisfied) > len(company.runs) / 2
+    assert {run.series.channel for run in satisfied} == set(CHANNELS)
+    assert {one.receiver for one in judge.seen.notifications} == set(RECEIVERS)
+    assert installation.notes.kinds()["alert-miss"], "The notes were not read."
