@@ -8,7 +8,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check
 LOCKED := --require-hashes -r
 RARELY_IMPORTED := site-packages/(faker|mypyc?|pip|setuptools|pygments/lexers|holidays/countries)/
 
-.PHONY: setup demo test lint promises bench chaos dist screenshots clean
+.PHONY: setup demo test lint promises bench chaos release-check dist screenshots clean
 
 setup: $(READY)
 
@@ -59,6 +59,11 @@ bench: $(READY)
 
 chaos: $(READY)
 	@$(BIN)/python tests/run.py chaos
+
+# `set -f` keeps the shell from expanding a pattern in PARTS.
+release-check: export FINALITY_DATA ?= $(abspath $(wildcard ../shared/data))
+release-check: $(READY)
+	@set -f; $(BIN)/python tests/run.py release $(PARTS) $(if $(AT_ONCE),--at-once $(AT_ONCE)) $(if $(TABLE),--table)
 
 dist: $(STAMP)
 	@deploy/release/build dist

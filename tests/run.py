@@ -1,7 +1,8 @@
 """Runs the tests in groups and prints the slowest tests, the retried tests and the time of each group.
 
 `fast` is `make test`, `ci` is everything else that CI runs, and `chaos` is `make chaos`. `suites` runs the heavy
-suites and records those that pass. A failed group does not stop the others. docs/internals/TESTING.md has the groups.
+suites and records those that pass. `release` is `make release-check`, whose groups are called parts. A failed group
+does not stop the others. docs/internals/TESTING.md has the groups.
 """
 
 from __future__ import annotations
@@ -16,9 +17,11 @@ from collections import Counter
 from pathlib import Path
 
 from support.runner.chaos_slices import VARIABLE, chosen_slice
-from support.runner.groups import NEVER_RETRIED, Group, Run
+from support.runner.groups import NEVER_RETRIED, Group, Run, pytest
 from support.runner.ordering import DURATIONS, file_of
-from support.runner.suites import SUITES, chosen_suites, digest_of, record_failure, record_pass
+from support.runner.release_check import ReleaseCheck
+from support.runner.release_parts import release_parts
+from support.runner.suites import SUITES, chosen_suites, digest_of, record_failure, record_pass, suite_groups
 
 BIN = Path(sys.executable).parent
 ROOT = Path(__file__).resolve().parent.parent
@@ -40,17 +43,9 @@ APART = (  # These tests use none of the shared servers, so they need not wait f
     "tests/accelerator",
 )
 SUITES_AT_ONCE = 3
-LONG_SUITES = ("game-day", "kubelet", "guest", "browser", "stack", "airflow", "kubernetes")  # They start first.
-# The agent's tests measure the machine's load, so they run alone. The other two also change the machine's cgroups.
-HOLDS = {"agent": tuple(SUITES), "kubelet": ("cgroups",), "slurm": ("cgroups",)}
+PARTS_AT_ONCE = 2  # A release tolerates no retry, so its tests get more of the CPU.
 ALONE = ("env", "FINALITY_FAST=off")
 FOLDING = ("tests/property", "tests/unit/core/quorum", "tests/unit/core/log")
-
-
-def pytest(markers: str, *options: str, hung_s: int = 1500) -> list[str]:
-    """A pytest command. A test that runs for `hung_s` seconds fails with the stack traces of all its threads."""
-    hung = ("-o", f"faulthandler_timeout={hung_s}", "-o", "faulthandler_exit_on_timeout=true")
-    return [sys.executable, "-m", "pytest", "-m", markers, *hung, *options]
 
 
 def fast() -> list[Group]:
@@ -99,24 +94,16 @@ def ci() -> list[Group]:
     ]
 
 
-def suites() -> list[Group]:
-    """The heavy suites, each with servers of its own."""
-    return [
-        Group(name, pytest("not chaos"), 40, tests=SUITES[name].tests, holds=(name, *HOLDS.get(name, ())))
-        for name in dict.fromkeys((*LONG_SUITES, *SUITES))
-    ]
-
-
 def chaos() -> list[Group]:
     """All chaos tests, then 20,000 simulation seeds, which take about four hours of CPU time."""
     seeds = [str(BIN / "finality"), "simulate", "--first", "1000", "--seeds", "20000"]
     return [
-        Group("chaos", [sys.executable, "-m", "pytest", "-m", "chaos", "tests"], 300),
+        Group("chaos", [sys.executable, "-m", "pytest", "-m", "chaos", "--ignore=tests/release", "tests"], 300),
         Group("seeds", seeds, 300, after=("chaos",)),
     ]
 
 
-PLANS = {"fast": fast, "ci": ci, "suites": suites, "chaos": chaos}
+PLANS = {"fast": fast, "ci": ci, "suites": suite_groups, "chaos": chaos}
 
 
 def record_durations(run: Run) -> None:
@@ -140,27 +127,56 @@ def record_suites(run: Run, digests: dict[str, str]) -> None:
             print(f"The suite {name} stays due, because it did not pass at the first attempt.")
 
 
-def main() -> int:
-    """Run a plan, or some of its groups. Return 0 if every test passed."""
+def parse_arguments() -> tuple[argparse.ArgumentParser, argparse.Namespace]:
+    """The parser, for further errors, and the arguments."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("plan", nargs="?", choices=PLANS, default="fast")
+    parser.add_argument("plan", nargs="?", choices=[*PLANS, "release"], default="fast")
     parser.add_argument("groups", nargs="*", help="Run only these groups of the plan. `suites due` runs the due ones.")
     parser.add_argument("--record", action="store_true", help="Record the tests' durations and the suites that pass.")
-    parser.add_argument("--at-once", type=int, choices=(1, 2, 3), default=SUITES_AT_ONCE, help="Suites to run at once.")
+    parser.add_argument("--at-once", type=int, choices=(1, 2, 3), help="Suites or parts of `release` to run at once.")
+    parser.add_argument("--table", action="store_true", help="With `release`: print the results, and run nothing.")
     chosen = parser.parse_intermixed_args()
+    if chosen.table and chosen.plan != "release":
+        parser.error("--table belongs to the plan release")
+    return parser, chosen
+
+
+def prepare() -> None:
+    """Set up this process, from which the groups inherit."""
+    if not os.environ.get("FINALITY_DATA"):
+        print("FINALITY_DATA is not set, so tests that read data outside the repository are left out.", flush=True)
+    if sys.platform == "linux":  # A thread that wakes up then lets the running one finish its time slice.
+        os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # The run then kills its groups.
+
+
+def release(names: list[str], at_once: int, only_table: bool) -> bool:
+    """Run the named parts, or else those that have not passed. Return whether all of these have now passed."""
+    check = ReleaseCheck(ROOT, ROOT / "build" / "release-check", release_parts())
+    chosen = check.choose(names)
+    try:
+        if chosen and not only_table:
+            prepare()
+            check.run(chosen, at_once)
+    finally:
+        print(check.table(), flush=True)
+    return all(check.has_passed(part.name) for part in chosen)
+
+
+def main() -> int:
+    """Run a plan, or some of its groups. Return 0 if every test passed."""
+    parser, chosen = parse_arguments()
+    if chosen.plan == "release":
+        return 0 if release(chosen.groups, chosen.at_once or PARTS_AT_ONCE, chosen.table) else 1
     is_suites = chosen.plan == "suites"
     if is_suites and chosen.groups == ["due"]:
         chosen.groups = list(chosen_suites(ROOT)) or parser.error("no suite is due")
     groups = {group.name: group for group in PLANS[chosen.plan]()}
     if unknown := set(chosen.groups) - set(groups):
         parser.error(f"{chosen.plan} has no group {min(unknown)!r}: choose from {', '.join(groups)}")
-    if not os.environ.get("FINALITY_DATA"):
-        print("FINALITY_DATA is not set, so tests that read data outside the repository are left out.", flush=True)
-    if sys.platform == "linux":  # A thread that wakes up then lets the running one finish its time slice.
-        os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # The run then kills its groups.
+    prepare()
     with tempfile.TemporaryDirectory(prefix="finality-tests-") as folder:
-        run = Run(ROOT, Path(folder), chosen.at_once if is_suites else len(groups))
+        run = Run(ROOT, Path(folder), (chosen.at_once or SUITES_AT_ONCE) if is_suites else len(groups))
         digests = {name: digest_of(ROOT, name) for name in SUITES}
         passed = run.all([groups[name] for name in dict.fromkeys(chosen.groups or groups)])
         if is_suites or chosen.record:

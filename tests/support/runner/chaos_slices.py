@@ -10,9 +10,10 @@ import os
 import pytest
 
 VARIABLE = "FINALITY_CHAOS_SLICE"
+UPGRADE = "tests/containers/compose/test_upgrade.py::test_an_upgrade_one_service_after_the_other_and_back"
 SLICES: dict[str, tuple[str, ...]] = {
     "none": (),
-    "upgrade": ("tests/containers/compose/test_upgrade.py",),
+    "upgrade": (f"{UPGRADE}[2a43e19]",),
     "secured": ("tests/containers/compose/test_secured.py",),
 }
 SLICES["all"] = tuple(prefix for prefixes in SLICES.values() for prefix in prefixes)

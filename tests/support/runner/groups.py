@@ -17,12 +17,20 @@ from typing import Any, NamedTuple
 from support import timing
 from support.runner.results import not_passed, recorded
 
-__all__ = ["NEVER_RETRIED", "Group", "Run"]
+__all__ = ["NEVER_RETRIED", "RETRY", "TIMED_OUT", "Ended", "Group", "Listener", "Run", "Running", "pytest"]
 
-NEVER_RETRIED = ("tests/unit", "tests/property", "tests/simulation", "tests/promises")  # They need no server.
+# The first four need no server. The tests of a release take too long to run twice.
+NEVER_RETRIED = ("tests/unit", "tests/property", "tests/simulation", "tests/promises", "tests/release")
 TIMED_OUT = 124
+RETRY = ", retry"  # ends the name of a group's second attempt
 SLOWEST = 10
 FATAL = re.compile(r"Fatal Python error: (?:Segmentation fault|Aborted|Bus error)$", re.M)  # in pytest's own process
+
+
+def pytest(markers: str, *options: str, hung_s: int = 1500) -> list[str]:
+    """A pytest command. A test that runs for `hung_s` seconds fails with the stack traces of all its threads."""
+    hung = ("-o", f"faulthandler_timeout={hung_s}", "-o", "faulthandler_exit_on_timeout=true")
+    return [sys.executable, "-m", "pytest", "-m", markers, *hung, *options]
 
 
 class Group(NamedTuple):
@@ -52,6 +60,7 @@ class Ended(NamedTuple):
     cpu_s: float
     not_passed: dict[str, str]
     passed: list[str]
+    skipped: list[str]
     crashes: list[str]
 
     @property
@@ -99,8 +108,16 @@ class Running:
         cpu_s = sum(os.times()[2:4]) - sum(before[2:4])
         fatal = FATAL.findall(self._output.read_text("utf-8", "replace"))
         crashes = recorded(self._results, "crash") or [f"{self.group.name}: {line}" for line in fatal]
-        results = not_passed(self._results), recorded(self._results, "passed"), crashes
-        return Ended(self.group, TIMED_OUT if code is None else code, wall_s, cpu_s, *results)
+        results = not_passed(self._results), recorded(self._results, "passed"), recorded(self._results, "skipped")
+        return Ended(self.group, TIMED_OUT if code is None else code, wall_s, cpu_s, *results, crashes)
+
+    def progress(self) -> str:
+        """How long the group has run, with the number of its finished tests or else its last line of output."""
+        if collected := recorded(self._results, "collected"):
+            done = f"{len(recorded(self._results, 'finished'))} of {len(collected[0])} tests"
+        else:
+            done = self._output.read_text("utf-8", "replace").strip().rpartition("\n")[2][:80] or "no output yet"
+        return f"{self.group.name}: {(time.monotonic() - self._began) / 60:.0f} min, {done}"
 
     def kill(self) -> None:
         """Kill whatever is left of the group's processes, and print their output."""
@@ -110,10 +127,24 @@ class Running:
         print(f"== {self.group.name}\n{self._output.read_text('utf-8', 'replace')}", end="", flush=True)
 
 
+class Listener:
+    """Is told what happens during a run. This one ignores it."""
+
+    def starting(self, group: Group) -> None:
+        """A group or its retry is about to start."""
+
+    def waiting(self, running: Sequence[Running]) -> None:
+        """These groups are running. This is called ten times a second."""
+
+    def ended(self, ended: Ended) -> None:
+        """A group or its retry has ended."""
+
+
 class Run:
     """One run of groups in the project folder `root`. It keeps its temporary files in `folder`."""
 
-    def __init__(self, root: Path, folder: Path, at_once: int = sys.maxsize) -> None:
+    def __init__(self, root: Path, folder: Path, at_once: int = sys.maxsize, listener: Listener | None = None) -> None:
+        self._listener = listener or Listener()
         self._root = root
         self._at_once = at_once
         self._folder = folder
@@ -164,12 +195,15 @@ class Run:
                     held = {name for one in running for name in one.group.holds}
                     if len(running) < self._at_once and held.isdisjoint(group.holds):
                         waiting.remove(group)
+                        self._listener.starting(group)
                         running.append(Running(group, self._root, self._folder, self._times))
                 time.sleep(0.1)
+                self._listener.waiting(running)
                 for one in list(running):
                     if result := one.poll():
                         running.remove(one)
                         ended.append(result)
+                        self._listener.ended(result)
         finally:
             for one in running:
                 one.kill()
@@ -178,4 +212,4 @@ class Run:
 
 def _retry_of(ended: Ended) -> Group:
     tests = list(dict.fromkeys(ended.not_passed.values()))
-    return ended.group._replace(name=f"{ended.group.name}, retry", tests=tests, workers=1, after=())
+    return ended.group._replace(name=ended.group.name + RETRY, tests=tests, workers=1, after=())

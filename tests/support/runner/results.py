@@ -62,6 +62,8 @@ class Recorder:
             self._write(crash=f"{report.nodeid}: {crash}")
         if report.when == "call" and report.passed:
             self._write(passed=report.nodeid)
+        if report.skipped and not hasattr(report, "wasxfail"):
+            self._write(skipped=report.nodeid)
         if report.when == "teardown":
             self._write(finished=report.nodeid)
 
@@ -71,10 +73,11 @@ class Recorder:
 
 
 def _events(path: Path) -> list[dict]:
-    return [json.loads(line) for line in path.read_text("utf-8").splitlines()] if path.exists() else []
+    """The complete lines. pytest may be in the middle of writing the last one."""
+    return [json.loads(line) for line in path.read_text("utf-8").split("\n")[:-1]] if path.exists() else []
 
 
-def recorded(path: Path, kind: str) -> list[str]:
+def recorded(path: Path, kind: str) -> list:
     """The values of one kind of event, such as `crash` or `passed`."""
     return [event[kind] for event in _events(path) if kind in event]
 

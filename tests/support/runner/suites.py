@@ -13,7 +13,9 @@ from hashlib import sha256
 from pathlib import Path
 from typing import NamedTuple
 
-__all__ = ["SUITES", "chosen_suites", "digest_of", "record_failure", "record_pass"]
+from support.runner.groups import Group, pytest
+
+__all__ = ["SUITES", "chosen_suites", "digest_of", "record_failure", "record_pass", "suite_groups"]
 
 VARIABLE = "FINALITY_SUITES"
 RECORD = Path(__file__).with_name("suites.json")
@@ -87,6 +89,17 @@ SUITES = {
         ("features/collectors", "sources/temporal.py", "features/collectors/collector_lag.py"),
     ),
 }
+LONG_SUITES = ("game-day", "kubelet", "guest", "browser", "stack", "airflow", "kubernetes")  # They start first.
+# The agent's tests measure the machine's load, so they run alone. The other two also change the machine's cgroups.
+HOLDS = {"agent": tuple(SUITES), "kubelet": ("cgroups",), "slurm": ("cgroups",)}
+
+
+def suite_groups() -> list[Group]:
+    """The heavy suites, each with servers of its own."""
+    return [
+        Group(name, pytest("not chaos"), 40, tests=SUITES[name].tests, holds=(name, *HOLDS.get(name, ())))
+        for name in dict.fromkeys((*LONG_SUITES, *SUITES))
+    ]
 
 
 def digest_of(root: Path, name: str) -> str:
