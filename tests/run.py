@@ -95,7 +95,7 @@ def ci() -> list[Group]:
 
 
 def chaos() -> list[Group]:
-    """All chaos tests, then 20,000 simulation seeds, which take about four hours of CPU time."""
+    """All chaos tests, then 20,000 simulation seeds, which take many hours of CPU time."""
     seeds = [str(BIN / "finality"), "simulate", "--first", "1000", "--seeds", "20000"]
     return [
         Group("chaos", [sys.executable, "-m", "pytest", "-m", "chaos", "--ignore=tests/release", "tests"], 300),

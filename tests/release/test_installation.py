@@ -5,6 +5,7 @@ pip resolves the dependencies as it does for a user, without our locks. The git 
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 import zipfile
@@ -46,7 +47,8 @@ def test_the_accelerator_is_built_for_the_stable_abi(dist):
 
 def test_the_packaged_chart_renders_like_its_folder(dist):
     def helm(*words):
-        return subprocess.check_output([conda_programs("kubernetes-helm", "4.2") / "helm", *words], text=True)
+        said = subprocess.check_output([conda_programs("kubernetes-helm", "4.2") / "helm", *words], text=True)
+        return re.sub(r"\bLS0tLS1CRUdJTi\S+", "PEM", said)  # Each rendering makes a new certificate for the webhook.
 
     chart = dist / f"finality-{__version__}.tgz"
     assert yaml.safe_load(helm("show", "chart", chart))["appVersion"] == __version__
@@ -65,8 +67,8 @@ def test_an_installation_runs_the_quickstart(way, request, tmp_path):
     else:
         folder.mkdir()
     with closing(Shell(folder)) as shell:
-        # The folder of `make setup` has the accelerator's dependencies already compiled.
-        shell.tell(f"unset PYTHONPATH; REPOSITORY={ROOT.as_uri()}; export CARGO_TARGET_DIR={ROOT}/build/cargo")
+        shell.tell(f"unset PYTHONPATH; REPOSITORY=file://localhost{ROOT}")
+        shell.tell(f"export CARGO_TARGET_DIR={ROOT}/build/cargo")  # It holds the accelerator's compiled dependencies.
         for line in next(block for block in blocks(page) if block.heading == heading).lines:
             line = line.replace("/opt/finality", str(home)).replace("~/finality", str(home))
             line = line.replace("[api]", "[api,stack]")  # The quickstart needs the local Kafka and Redis.

@@ -16,7 +16,7 @@ __all__ = ["first_seed", "release_parts"]
 MINUTES = 58
 LAST_RELEASE = "5c6b0b2b"
 SIMULATOR_SEEDS, PROMISE_SEEDS = (5, 1_000), (6, 50)  # the number of parts, and the seeds in each
-PLANTED_PARTS = 2
+PLANTED_PARTS = 4
 _SIMULATOR_BUG = "tests/simulation/test_simulation.py::test_every_slip_is_noticed"
 _OTHER_BUGS = (
     "tests/promises/test_promises.py::test_the_judge_finds_a_bug_that_is_planted_in_the_outbox",
