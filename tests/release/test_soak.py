@@ -6,6 +6,7 @@ and the two processes are measured in between. FINALITY_SOAK_MINUTES and FINALIT
 
 from __future__ import annotations
 
+import json
 import os
 import time
 from itertools import cycle
@@ -29,13 +30,15 @@ pytestmark = pytest.mark.chaos
 RECURRING = ("switchover", "second-validator", "receiver-503", "pause", "lost-response", "redis", "source", "kafka")
 EVERY_S, LENGTH_S = 35, (10, 20)
 FAILOVER_S = 60  # before the end of the day
+# The judge expects a failover to lose only the last few seconds, so ingest must have caught up from earlier faults.
+CALM_S = 90
 FEWEST_MINUTES = 8  # Every fault then happens once, and the sites switch there and back.
 
 
 def draw_faults(company):
     dice, last = Random(f"{company.seed}/soak"), company.end - FAILOVER_S
     faults = [Fault("stop", "serve", company.begin + 5, company.begin + 15)]
-    for begin, kind in zip(range(company.begin + 45, last - EVERY_S, EVERY_S), cycle(RECURRING)):
+    for begin, kind in zip(range(company.begin + 45, last - CALM_S, EVERY_S), cycle(RECURRING)):
         is_receiver = kind in ("receiver-503", "lost-response")
         target = dice.choice(list(RECEIVERS)) if is_receiver else "serve" * (kind == "pause")
         faults.append(Fault(kind, target, begin, begin + (0 if kind == "switchover" else dice.uniform(*LENGTH_S))))
@@ -84,6 +87,8 @@ def test_a_soak_breaks_no_promise_and_its_resources_level_off(serve, stack1, tmp
     finally:
         installation.close()
 
+    (tmp_path / "samples.json").write_text(json.dumps([sample._asdict() for sample in installation.samples]))
+    print(f"The samples and the logs of the sites are in {tmp_path}.")
     company, stories = judge.company, [story_of(judge, one) for one in judge.violations()]
     causes = [*(truth.at for truth in judge.misses.values()), *(fault.begin for fault in company.faults)]
     found = levels(installation.samples, causes)

@@ -34,10 +34,11 @@ def first_seed(version: str) -> int:
 def release_parts() -> list[Group]:
     """All parts. Those that use every core, or that measure time or memory, run alone."""
     shared = [*suite_groups(), *_chaos_with_servers()]
+    soak = _chaos("soak", "tests/release/test_soak.py", options=("--capture=no",))
     alone = [
         _chaos("install", "tests/release/test_installation.py"),
         _chaos("upgrade", f"{UPGRADE}[{LAST_RELEASE}]"),
-        _chaos("soak", "tests/release/test_soak.py", options=("--capture=no",)),
+        soak._replace(command=["env", "-u", "FINALITY_SOAK_MINUTES", *soak.command]),  # A short soak is not a pass.
         _chaos("chaos-demo", "tests/stack/test_demo_hard.py"),
         _chaos("chaos-takeovers", "tests/sites/test_takeover_often.py"),
         *_seeds(),

@@ -41,7 +41,7 @@ def constant(file, name):
 
 def selected(markers):
     """The paths and test IDs of the parts that run pytest with this expression."""
-    return [test for part in PARTS if part.tests and part.command[4] == markers for test in part.tests]
+    return [test for part in PARTS if markers in part.command for test in part.tests]
 
 
 def chaos_tests(path):
