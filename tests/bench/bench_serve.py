@@ -51,9 +51,9 @@ def start(folder: Path, name: str, *words: str, variables: dict[str, str] | None
     return Served(Running(name, command, folder / f"{name}.log", folder, variables=variables, fresh=True))
 
 
-def megabytes(pid: int) -> float:
+def megabytes(pid: int, field: str = "VmRSS") -> float:
     """The resident memory of a process."""
-    return int(re.findall(r"VmRSS:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) * 1024 / 1e6
+    return int(re.findall(rf"{field}:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) * 1024 / 1e6
 
 
 def indexed_outcomes(index: Path) -> int:

@@ -47,12 +47,14 @@ class _Site:
         self.site, self._config = new_site(stack, self._folder.name, partitions=8, log_time="ticks")
         self.index, self._changes, self.runs = self._folder / "index.sqlite", count(1), 0
         self.served = start(self._folder, "serve", "--config", str(self._config), "serve", "--index", str(self.index))
-        self._days, self._idle = days, 0.0
+        self._days, self.idle, self.import_s = days, 0.0, 0.0
 
     def fill(self) -> None:
         until(lambda: self.served.page("/readyz")[0] == 200, "readiness")
         self.apply(self.series)
+        before = cpu_s_of(self.served.process.pid)
         self._send(event for day in range(self._days, 0, -1) for event in self._events(day))
+        self.import_s = (cpu_s_of(self.served.process.pid) - before) / self.runs
 
     def run_today(self) -> None:
         """One run of each series in its slot, which the validator has to match."""
@@ -81,8 +83,8 @@ class _Site:
             assert status < 300, f"{path}: {text}"
 
     def measure_idle(self) -> None:
-        self._idle = 0.0
-        self._idle = self.cpu_s(lambda: time.sleep(5)) / 5
+        self.idle = 0.0
+        self.idle = self.cpu_s(lambda: time.sleep(5)) / 5
 
     def cpu_s(self, work: Callable[[], object], times: int = 1) -> float:
         def total() -> float:
@@ -91,7 +93,7 @@ class _Site:
         before, began = total(), time.monotonic()
         for _ in range(times):
             work()
-        return (total() - before - self._idle * (time.monotonic() - began)) / times
+        return (total() - before - self.idle * (time.monotonic() - began)) / times
 
     def bytes_of(self, home: Path) -> tuple[int, int]:
         """The sizes of the index and of the certified log on the broker's disk."""
@@ -145,10 +147,13 @@ def _footprint(home: Path, site: _Site) -> list[Row]:
     live_s = site.cpu_s(site.run_today)
     index, log = site.bytes_of(home)
     return [
+        Row("idle", site.idle * 100, "% of a core"),
+        Row("an imported run", site.import_s * 1e3, "ms of CPU time"),
         Row("a live scheduled run", live_s / site.series * 1e3, "ms of CPU time"),
         Row("the index", index / site.runs, "bytes for each run", None, f"{index / log:.2f} times the log"),
         Row("the certified log", log / site.runs, "bytes for each run"),
         Row("memory of serve", megabytes(site.served.process.pid), "MB"),
+        Row("its peak during the import", megabytes(site.served.process.pid, "VmHWM"), "MB"),
     ]
 
 
@@ -175,4 +180,5 @@ def large() -> list[Table]:
     with ExitStack() as opened:
         home, (site,) = _filled(opened, [(5_000, 60)])
         site.get(*OVERVIEW)
+        time.sleep(20)
         return [Table("A site with 5,000 contracts and 300,000 runs", _footprint(home, site))]

@@ -18,6 +18,7 @@ from typing import Protocol, TypeVar
 from finality.clock import SystemClock
 from finality.core.errors import DependencyError, Disposition, FinalityError
 from finality.core.figures import Figure
+from finality.runtime.free_memory import FREED_MEMORY
 from finality.runtime.service_log import ServiceLog, plain_lines
 from finality.runtime.telemetry.pulse import Pulse
 
@@ -163,6 +164,7 @@ def run_steps(step: Callable[[], int], log: ServiceLog, pulse: Pulse, stop: Stop
             failures = 0
             log.look()
             pulse.beat()
+            FREED_MEMORY.release()
         except FinalityError as error:
             if error.disposition is not Disposition.RETRY:
                 raise
