@@ -70,6 +70,6 @@ def refresh_series(base: Database, members: Collection[tuple[int, str]]) -> None
     base.executemany("delete from series where id = ?", empty)
     base.executemany(
         "update series set latest = ?, state = ?, rank = ?, members = ?, contract = "
-        "(select contract from jobs cross join kinds on kinds.id = kind where jobs.id = ?) where id = ?",
+        "(select contract from kinds where kinds.id = (select kind from jobs where jobs.id = ?)) where id = ?",
         statuses,
     )

@@ -4,6 +4,8 @@ import random
 import secrets
 import time
 from contextlib import closing
+from itertools import count
+from unittest.mock import patch
 
 import msgspec
 import pytest
@@ -20,7 +22,7 @@ from finality.index.postgres.shared_index import SharedIndex
 from finality.index.read_index import IndexReader
 from finality.index.said import decode_said, searchable
 from finality.index.write_index import IndexWriter
-from support.api.written_runs import run_entry
+from support.api.written_runs import change_of_entry, run_entry
 
 
 class Writer:
@@ -137,3 +139,28 @@ def test_a_wrong_password_is_named_in_one_line(index, monkeypatch):
     monkeypatch.setenv("PGPASSWORD", "not-the-password")
     with pytest.raises(IndexUnusable, match=r"^[^\n]*password authentication failed[^\n]*PGPASSWORD$"):
         Writer(index)
+
+
+@pytest.mark.parametrize("before", [0, 3, 600])
+def test_a_large_batch_is_written_in_linear_time_whatever_the_statistics_say(postgres, index, before):
+    """Autovacuum has analysed the tables with this many runs, and beside the dead rows of a failed transaction."""
+    base, runs, numbers = Connection(*index, is_writer=True), 600, count(1)
+    prepare_schema(base, "h")
+    writer = IndexWriter(base)
+
+    def write(size, outcome, prefix=""):
+        entries = [run_entry(f"{prefix}{number}", number, outcome, series=f"s{number}") for number in range(size)]
+        writer.write([change_of_entry(entry, next(numbers)) for entry in entries], {})
+
+    write(before, "SATISFIED", "early-")
+    with patch.object(base, "index_texts", side_effect=OSError), pytest.raises(OSError):  # noqa: PT011
+        write(runs, "")
+    postgres.sql("vacuum (analyze, truncate false)")
+    for outcome in ("", "VIOLATED", "SATISFIED"):
+        write(runs, outcome)
+    writer.forget(0)
+    base.execute("select pg_stat_force_next_flush()")
+    read = base.execute("select indexrelname, idx_tup_read from pg_stat_user_indexes where schemaname = ?", (index[1],))
+    most = max(read.fetchall(), key=lambda row: row[1])
+    writer.close()
+    assert runs < most[1] < 60 * runs, most

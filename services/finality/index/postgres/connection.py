@@ -25,6 +25,7 @@ __all__ = ["SEARCHED", "TAGS", "Connection"]
 SEARCHED = "(lower(key) || ' ' || text)"
 TAGS = "string_to_array(tags, ' ')"
 _WRITE_S = 50.0  # This is below the time after which a silent main loop counts as hung.
+_MANY = 200  # rows of one statement
 _SLACK_S = 2.0  # The client waits this much longer than the server's own limit.
 _DEFAULTS = {"connect_timeout": 3, "keepalives_idle": 20, "application_name": "finality"}
 # Each statement is written for one index, also while the tables are too new to have statistics.
@@ -80,6 +81,8 @@ class Connection:
         if rows := list(rows):
             with self._using() as session:
                 session.cursor().executemany(translate(sql).encode(), rows)
+            if len(rows) >= _MANY and (insert := re.match(r"insert into (\w+)", sql)):
+                self._analyse(insert[1], len(rows))
 
     def execute_each(self, sql: str, rows: Iterable[Sequence[Any]]) -> Iterator[Rows]:
         """See `Database`."""
@@ -144,6 +147,12 @@ class Connection:
         if self._session is not None:
             self._session.close()
         self._session = None
+
+    def _analyse(self, table: str, added: int) -> None:
+        """Plans for a nearly empty table can scan it for each row of a batch, and autovacuum comes too late."""
+        (known,) = self.execute("select reltuples from pg_class where oid = to_regclass(?)", (table,)).fetchone()
+        if added > known:
+            self.execute(f"analyze {table}")
 
     @contextmanager
     def _using(self) -> Iterator[_Session]:
