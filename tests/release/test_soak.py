@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import os
 import time
-from itertools import cycle
+from itertools import chain, cycle
 from math import ceil
 from random import Random
 
@@ -32,13 +32,15 @@ EVERY_S, LENGTH_S = 35, (10, 20)
 FAILOVER_S = 60  # before the end of the day
 # The judge expects a failover to lose only the last few seconds, so ingest must have caught up from earlier faults.
 CALM_S = 90
-FEWEST_MINUTES = 8  # Every fault then happens once, and the sites switch there and back.
+FEWEST_MINUTES = 8  # Every fault then happens at least once.
 
 
 def draw_faults(company):
     dice, last = Random(f"{company.seed}/soak"), company.end - FAILOVER_S
     faults = [Fault("stop", "serve", company.begin + 5, company.begin + 15)]
-    for begin, kind in zip(range(company.begin + 45, last - CALM_S, EVERY_S), cycle(RECURRING)):
+    # A process opens further Kafka clients when it first takes each role, so the warm-up switches there and back.
+    kinds = chain(["switchover"], cycle(RECURRING))
+    for begin, kind in zip(range(company.begin + 45, last - CALM_S, EVERY_S), kinds, strict=False):
         is_receiver = kind in ("receiver-503", "lost-response")
         target = dice.choice(list(RECEIVERS)) if is_receiver else "serve" * (kind == "pause")
         faults.append(Fault(kind, target, begin, begin + (0 if kind == "switchover" else dice.uniform(*LENGTH_S))))
