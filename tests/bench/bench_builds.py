@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -21,6 +22,7 @@ __all__ = ["FAST", "PYTHON", "RELEASE", "Build", "builds_in"]
 RELEASE = "5c6b0b2b"
 PYTHON = "Python alone"
 FAST = "this build"
+_COMPILED = ROOT / "build" / f"accelerator-{RELEASE}"
 _CALL = "import json, sys; from {} import {} as work; print(json.dumps(work(*json.loads(sys.argv[1]))))"
 
 
@@ -45,15 +47,17 @@ class Build(NamedTuple):
 def builds_in(folder: Path, needs_accelerator: bool = True) -> list[Build]:
     """The release, which is unpacked into the folder, and this checkout without and with the accelerator.
 
-    The release refuses this checkout's accelerator, so its own is compiled if this checkout has one. A benchmark of
+    The release refuses this checkout's accelerator, so its own is compiled, once, if this one exists. A benchmark of
     code that the release does not accelerate can save that minute with `needs_accelerator`.
     """
     words, release = ["git", "archive", RELEASE, "services", "deploy/rights"], folder / RELEASE
     with tarfile.open(fileobj=io.BytesIO(subprocess.check_output(words, cwd=ROOT))) as archive:
         archive.extractall(release, filter="data")
     if needs_accelerator and ACCELERATOR.module is not None:
-        install = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--target", release / "services"]
-        subprocess.run([*install, release / "services/finality-fast"], timeout=1_200, check=True)
+        if not (_COMPILED / "finality_fast").exists():
+            install = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--target", _COMPILED]
+            subprocess.run([*install, release / "services/finality-fast"], timeout=1_200, check=True)
+        shutil.copytree(_COMPILED, release / "services", dirs_exist_ok=True)
 
     def build(name: str, source: Path, **more: str) -> Build:
         path = os.pathsep.join([str(source / "services"), str(ROOT / "tests")])

@@ -33,7 +33,6 @@ from support.histories.borg_history import SAMPLE, sample_events
 
 __all__ = [
     "costs_table",
-    "in_turn",
     "release_copy",
     "release_line",
     "release_load",
@@ -87,7 +86,7 @@ def stage(with_dr: bool = False) -> Iterator[tuple[list[Build], Callable[..., Pa
         yield builds_in(Path(folder)), new_config
 
 
-def in_turn(what: str, builds: Sequence[Build], measure: Callable[[Build], object]) -> dict[str, list]:
+def _in_turn(what: str, builds: Sequence[Build], measure: Callable[[Build], object]) -> dict[str, list]:
     found: dict[str, list] = {build.name: [] for build in builds}
     for number in range(_ROUNDS):
         print(f"{what}: round {number + 1} of {_ROUNDS}", flush=True)
@@ -106,7 +105,7 @@ def costs_table(heading: str, name: str, unit: str, costs: Costs) -> Table:
 def release_line() -> list[Table]:
     """The pipeline on a backlog of the Borg events."""
     with stage() as (builds, new_config):
-        found = in_turn("pipeline", builds, lambda build: build.call(run_line, str(new_config(build))))
+        found = _in_turn("pipeline", builds, lambda build: build.call(run_line, str(new_config(build))))
     return [
         costs_table(
             f"The {part} on a backlog", part, "µs/event", {name: [row[part] for row in found[name]] for name in found}
@@ -132,7 +131,7 @@ def _starts(builds: list[Build], new_config: Callable[..., Path], kind: str) -> 
         return Row(*build.call(bench_recovery.start, configs[build.name], "reconciler", bench_recovery.JOBS)).value
 
     heading = f"Start of a reconciler with a million {kind} jobs"
-    return costs_table(heading, f"start_{kind}", "s", in_turn("start", builds, start))
+    return costs_table(heading, f"start_{kind}", "s", _in_turn("start", builds, start))
 
 
 def release_load() -> list[Table]:
@@ -147,7 +146,7 @@ def release_load() -> list[Table]:
             opened.callback(process.kill)
             running[build.name] = (site_of(config), process, iter(sample_events()))
         time.sleep(15)  # until each leads its partitions
-        costs = in_turn("light load", builds, lambda build: light_load_us(*running[build.name]))
+        costs = _in_turn("light load", builds, lambda build: light_load_us(*running[build.name]))
         for site, process, _ in running.values():
             assert process.code is None, str(process)
             assert opened.enter_context(closing(Follower(site))).count(), "no job got an outcome"
@@ -163,5 +162,5 @@ def release_copy() -> list[Table]:
             copying = Copying(config, build.service(config, "copier", "--site", "dr"))
             copiers[build.name] = opened.enter_context(closing(copying))
             copying.part(300, 120_000)
-        costs = in_turn("copier", builds, lambda build: copiers[build.name].part(300, 100_000)[0] * 10)
+        costs = _in_turn("copier", builds, lambda build: copiers[build.name].part(300, 100_000)[0] * 10)
     return [costs_table("The copier", "copier", "µs/record", costs)]

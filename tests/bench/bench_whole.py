@@ -8,11 +8,13 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from http.client import HTTPConnection
+from itertools import repeat
 from pathlib import Path
+from threading import Barrier
 
 from bench.bench_builds import PYTHON, Build
 from bench.bench_line import OUTCOMES
-from bench.bench_release import costs_table, in_turn, site_of, stage
+from bench.bench_release import costs_table, site_of, stage
 from bench.bench_rows import Table, cpu_s_of
 from bench.bench_serve import indexed_outcomes, start
 from finality.site.replay import send_files
@@ -42,12 +44,13 @@ def _post_events(served: Served) -> int:
     return _CLIENTS * _EACH
 
 
-def _costs(build: Build, config: Path) -> tuple[float, float]:
+def _costs(build: Build, config: Path, together: Barrier) -> tuple[float, float]:
     """CPU microseconds for each event that is posted alone, and for each event of a backlog."""
     index, words = config.with_suffix(".sqlite"), ("--config", str(config), "serve", "--index")
     served = start(config.parent, config.stem, *words, str(index), variables=build.variables)
 
     def cost(send: Callable[[], int], outcomes: int) -> float:
+        together.wait()
         before, events = cpu_s_of(served.process.pid), send()
         until(lambda: indexed_outcomes(index) >= outcomes, "the outcomes", lambda: time.sleep(0.1), 600)
         return (cpu_s_of(served.process.pid) - before) / events * 1e6
@@ -63,13 +66,18 @@ def _costs(build: Build, config: Path) -> tuple[float, float]:
         served.process.stop()
 
 
-def release_serve() -> list[Table]:
-    """Both builds use their accelerator."""
-    with stage() as (builds, new_config):
+def release_serve(rounds: int = 3) -> list[Table]:
+    """Both builds use their accelerator. They work at the same time, so that a busy machine slows both alike."""
+    found = []
+    with stage() as (builds, new_config), ThreadPoolExecutor() as pool:
         builds = [build for build in builds if build.name != PYTHON]
-        found = in_turn("serve", builds, lambda build: _costs(build, new_config(build, 8)))
+        for number in range(rounds):
+            print(f"serve: round {number + 1} of {rounds}", flush=True)
+            configs, together = [new_config(build, 8) for build in builds], Barrier(len(builds), timeout=900)
+            found.append(list(pool.map(_costs, builds, configs, repeat(together))))
     parts = {"single_events": "One event in each HTTP request", "serve": "A backlog of Borg events"}
-    return [
-        costs_table(heading, name, "µs/event", {build: [row[at] for row in rows] for build, rows in found.items()})
-        for at, (name, heading) in enumerate(parts.items())
-    ]
+    tables = []
+    for part, (name, heading) in enumerate(parts.items()):
+        costs = {build.name: [row[at][part] for row in found] for at, build in enumerate(builds)}
+        tables.append(costs_table(heading, name, "µs/event", costs))
+    return tables

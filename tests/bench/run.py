@@ -1,16 +1,8 @@
-"""Runs benches, each in a process of its own, and prints their tables. docs/reference/EVIDENCE.md has the results.
+"""Runs benchmarks, each in a process of its own, and prints their tables. docs/reference/EVIDENCE.md has the results.
 
-    .venv/bin/python tests/bench/run.py [--json FILE] [line] [serve] [copy] [api] [parts] [sources] [neighbours] [year]
-                                        [realistic] [names] [exec] [causes] [validator] [agent] [placement] [notes]
-                                        [storm] [tenants]
-                                        [versions] [workflows]
-                                        [state] [recovery] [quorum] [voters] [backlog] [distance] [quiet] [growth]
-                                        [kubernetes] [borg] [release-line] [release-start] [release-load] [release-copy]
-
-Without a name it runs those of the first row, which takes about a quarter of an hour on two cores: what a record costs
-us and others, and how quick the HTTP API is. The second row is about much to remember, outages, several voters, far
-sites, little to do, and many partitions. A figure of one day says little; ratios of one run say more: both sides were
-measured in turn.
+Without a name it runs those in `USUAL`, which takes about an hour on two cores. They measure what an event costs here
+and in other programs, and how that cost grows with a site. The others concern large state, outages, several voters,
+distant sites and many partitions. Trust ratios more than timings, because one run measures both sides.
 """
 
 from __future__ import annotations
@@ -96,8 +88,12 @@ USUAL = (
     "tenants",
     "agent",
     "placement",
+    "sizes",
+    "release-serve",
+    "release-paths",
+    "release-line",
 )
-LIMIT_S = 1_800.0  # of one bench: it ends what hangs, and leaves time for slow machines
+LIMIT_S = 3_600.0  # of one bench: it ends what hangs, and leaves time for slow machines
 
 
 def state() -> list[Table]:
