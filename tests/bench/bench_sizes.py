@@ -83,8 +83,14 @@ class _Site:
             assert status < 300, f"{path}: {text}"
 
     def measure_idle(self) -> None:
-        self.idle = 0.0
-        self.idle = self.cpu_s(lambda: time.sleep(5)) / 5
+        """The validator and the projector can still be working when the index is complete, so this waits for them."""
+
+        def is_idle() -> bool:
+            self.idle = 0.0
+            self.idle = self.cpu_s(lambda: time.sleep(5)) / 5
+            return self.idle < 0.15
+
+        until(is_idle, "an idle server", patience_s=400)
 
     def cpu_s(self, work: Callable[[], object], times: int = 1) -> float:
         def total() -> float:
@@ -180,5 +186,4 @@ def large() -> list[Table]:
     with ExitStack() as opened:
         home, (site,) = _filled(opened, [(5_000, 60)])
         site.get(*OVERVIEW)
-        time.sleep(20)
         return [Table("A site with 5,000 contracts and 300,000 runs", _footprint(home, site))]
