@@ -9,7 +9,7 @@ from pathlib import Path
 
 from finality.cli.output import note, plain
 from finality.cli.progress import Bar
-from finality.core.errors import DependencyError
+from finality.core.errors import DependencyError, FinalityError
 from finality.features.redaction.records import redacted_at
 from finality.index.job_index import JobIndex
 from finality.index.postgres.shared_index import SharedIndex
@@ -27,7 +27,11 @@ _STALLED_S = 30.0
 @contextmanager
 def running_index(site: OpenSite, limit_s: float) -> Iterator[IndexReader | None]:
     """The shared index or that of a service on this machine, if it is current within this time. Nothing is redacted."""
-    for place in _places(site)[0]:
+    try:
+        places, _ = _places(site)
+    except FinalityError:  # This machine may lack psycopg, or its user the permission to list the services.
+        places = []
+    for place in places:
         with closing(IndexReader(place)) as jobs:
             if await_index(site, jobs, limit_s=limit_s):
                 yield jobs

@@ -6,11 +6,13 @@ import json
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from typer.testing import CliRunner
 
 from finality.cli import jobs
+from finality.core.errors import UsageError
 from finality.core.hashing import encode
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.read_model import latest_entry_of, read_row, row_of
@@ -91,6 +93,7 @@ def test_jobs_list_and_show_name_the_job(monkeypatch: pytest.MonkeyPatch) -> Non
     stored = read_row(b"0" + row_of(*latest_entry_of(history[-1])).word)
     assert stored is not None
     monkeypatch.setattr("finality.cli.direct_scope.chosen_site", lambda *_: SimpleNamespace(genesis=part.genesis))
+    monkeypatch.setattr("finality.cli.site_index._places", Mock(side_effect=UsageError("psycopg is missing")))
     monkeypatch.setattr("finality.api.operations.jobs._excuse", lambda *_: None)
     monkeypatch.setattr("finality.api.operations.jobs.history_of", lambda *_: (0, history, ""))
     monkeypatch.setattr(
