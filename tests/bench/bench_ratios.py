@@ -12,6 +12,11 @@ from typing import Any, NamedTuple
 
 __all__ = ["Ratio", "document", "ratio_lines", "ratio_of"]
 
+_MEANING = (
+    "A ratio whose name ends in `_growth` is the cost at a large site over that at a small one, so lower is better. "
+    "The others are our events per CPU second over theirs."
+)
+
 
 class Ratio(NamedTuple):
     """rounds: the ratio of each round."""
@@ -32,7 +37,7 @@ def ratio_of(name: str, ours: Sequence[float], theirs: Sequence[float]) -> Ratio
 
 def ratio_lines(ratios: Iterable[Ratio]) -> list[str]:
     """A table for people."""
-    lines = ["### Events per CPU second, ours over theirs", "", "| ratio | median | lowest | highest | rounds |"]
+    lines = ["### Ratios", "", _MEANING, "", "| ratio | median | lowest | highest | rounds |"]
     lines.append("| --- | ---: | ---: | ---: | ---: |")
     for one in ratios:
         row = f"{one.median:.2f} | {min(one.rounds):.2f} | {max(one.rounds):.2f} | {len(one.rounds)}"
