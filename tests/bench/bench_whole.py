@@ -49,10 +49,15 @@ def _costs(build: Build, config: Path, together: Barrier) -> tuple[float, float]
     index, words = config.with_suffix(".sqlite"), ("--config", str(config), "serve", "--index")
     served = start(config.parent, config.stem, *words, str(index), variables=build.variables)
 
+    def pause() -> None:
+        """On an overloaded machine, the release's watchdog ends it during one long step of its index."""
+        assert served.process.code is None, str(served.process)
+        time.sleep(0.25)
+
     def cost(send: Callable[[], int], outcomes: int) -> float:
         together.wait()
         before, events = cpu_s_of(served.process.pid), send()
-        until(lambda: indexed_outcomes(index) >= outcomes, "the outcomes", lambda: time.sleep(0.1), 600)
+        until(lambda: indexed_outcomes(index) >= outcomes, "the outcomes", pause, 600)
         return (cpu_s_of(served.process.pid) - before) / events * 1e6
 
     def backlog() -> int:
