@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from itertools import chain as joined
-from itertools import repeat
+from itertools import islice, repeat
 from typing import TYPE_CHECKING
 
 from finality.accelerator import ACCELERATOR
@@ -30,11 +30,33 @@ def _has_no_other_kind(entry: bytes) -> bool:
     return entry.count(b'"kind":"') == entry.count(_CONTROL_MARK)
 
 
+def _are_own(rows: list[BlockRow], tip: LogTip, own: list[OwnEntry]) -> bool:
+    """Whether the rows are in order, have no control entry, and equal entries whose chain continues the tip's."""
+    if not own or len(own) != len(rows) or own[-1].position > MAX_INT:
+        return False
+    position, ordinal = tip.position, tip.ordinal
+    for row, known in zip(rows, own, strict=True):
+        ordinal = ordinal + 1 if row.position == position else 0
+        if row.position < position or row.position != known.position or not ordinal == row.ordinal == known.ordinal:
+            return False
+        position = row.position
+    entries = [known.entry for known in own]
+    if entries != [b"" + row.entry for row in rows] or max(map(len, entries)) > MAX_ENTRY_BYTES:
+        return False
+    first = own[0]
+    chain = chain_next(tip.stream, tip.index + 1, tip.chain, first.position, first.ordinal, tip.fold, first.entry)
+    return chain == first.chain and _CONTROL_MARK not in b"".join(entries)
+
+
 def follow_rows(rows: list[BlockRow], tip: LogTip, links: list[bytes], own: Iterable[OwnEntry]) -> bytes | str | None:
     """Append the chain value after each row to `links`. own: the reader's entries after the tip, to save hashing.
 
     Returns the control entry that ends the block, None if there is none, or the reason why the block does not count.
     """
+    own = list(islice(own, len(rows)))
+    if _are_own(rows, tip, own):
+        links += [known.chain for known in own]
+        return None
     if ACCELERATOR.module is not None and 0 <= tip.fold < 2**32:
         last = (tip.stream, tip.fold, tip.index, tip.chain)
         if (found := ACCELERATOR.module.follow_rows(last, rows, (tip.position, tip.ordinal))) is not None:

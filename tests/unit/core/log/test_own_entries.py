@@ -7,7 +7,6 @@ from typing import Any
 import msgspec
 import pytest
 
-from finality.accelerator import ACCELERATOR
 from finality.core.log import accept_blocks, block_rows
 from finality.core.log.accept_blocks import Block, Leader, VoterRow, accept_log, encode_log_record
 from finality.core.quorum.replica import Replica
@@ -37,7 +36,6 @@ def test_no_entry_is_hashed_twice(replica: Replica, monkeypatch: pytest.MonkeyPa
     value, hashed = block_of(replica), []
     right = accept_log(value, replica.tip, HOME)
     link = block_rows.chain_next
-    monkeypatch.setattr(ACCELERATOR, "module", None)  # It hashes every entry, which costs less than comparing it.
     monkeypatch.setattr(block_rows, "chain_next", lambda *parts: (hashed.append(parts), link(*parts))[1])
     assert accept_log(value, replica.tip, HOME, own=replica.window) == right
     assert len(hashed) == 1  # it shows that both chains are one
