@@ -4,7 +4,8 @@ import java.util.Map;
 
 /** What one event says of one job. Fields that the workloads do not use are skipped, and unknown ones rejected. */
 @JsonIgnoreProperties({
-    "answers", "conditions", "holder", "lease", "max_attempts", "parts", "precision", "root", "slot", "snapshot"})
+    "answers", "conditions", "history", "holder", "lease", "max_attempts", "parts", "precision", "root", "slot",
+    "snapshot", "stored"})
 final class Event {
     static final long NO_TIME = Long.MIN_VALUE;
 
