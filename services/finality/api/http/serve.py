@@ -13,6 +13,7 @@ from typing import Any
 import uvicorn
 
 from finality.api.access.proxies import MarkProxied
+from finality.api.http.arrival import TimedProtocol
 from finality.api.http.limits import OPERATIONS
 from finality.core.errors import UsageError
 from finality.runtime.certificates import check_certificate
@@ -63,6 +64,7 @@ class Server:
         self._server = _CalmServer(
             uvicorn.Config(
                 MarkProxied(app),
+                http=TimedProtocol,
                 log_config=None,
                 access_log=False,
                 server_header=False,

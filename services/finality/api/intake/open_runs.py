@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Any
+from weakref import WeakValueDictionary
 
 import msgspec
 from litestar.concurrency import sync_to_thread
@@ -69,10 +70,17 @@ class OpenRuns:
         self._notes = Notes()
         self._offset = 0
         self._reading = asyncio.Lock()
+        self._opening: WeakValueDictionary[tuple[str, str], asyncio.Lock] = WeakValueDictionary()
         self._read_at = 0  # when the last complete read began
 
     async def find(self, tenant: str, name: str) -> Started | None:
-        """The latest run of this name, if it has not ended."""
+        """The latest run of this name, if it has not ended. It waits for starts that this process is still storing."""
+        if (opening := self._opening.get((tenant, name))) is not None:
+            async with opening:
+                pass
+        return await self._latest(tenant, name)
+
+    async def _latest(self, tenant: str, name: str) -> Started | None:
         await self._catch_up()
         started, ended = (runs.get(self._notes, f"{tenant}/{name}", time.time_ns()) for runs in (STARTS, _ENDS))
         return started if started != ended else None
@@ -106,9 +114,17 @@ class OpenRuns:
                 self._notes.drop_ended(time.time_ns())
                 self._read_at = began
 
-    async def open(self, tenant: str, name: str, run: Started) -> None:
-        """Call it after `find`. Raises `UsageError` if the tenant has too many names."""
-        await self._write(STARTS, tenant, name, run)
+    async def open(self, tenant: str, name: str, run: Started, retry_ns: int) -> Started:
+        """Record a start and return its run, which is the open one if that began at most `retry_ns` earlier.
+
+        Raises `UsageError` if the tenant has too many names.
+        """
+        async with self._opening.setdefault((tenant, name), asyncio.Lock()):
+            latest = await self._latest(tenant, name)
+            if latest is not None and int(run.start) - int(latest.start) <= retry_ns:
+                return latest
+            await self._write(STARTS, tenant, name, run)
+            return run
 
     async def close(self, tenant: str, name: str, run: Started) -> None:
         """Record that a run has ended."""

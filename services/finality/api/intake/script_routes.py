@@ -22,6 +22,7 @@ from litestar.exceptions import ClientException, NotFoundException, PermissionDe
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import FromQuery
 
+from finality.api.http.arrival import arrival_of
 from finality.api.http.methods import with_options
 from finality.api.http.problems import may_answer
 from finality.api.http.ways_in import SENDERS
@@ -142,7 +143,9 @@ async def _ping(
         if event == "log":  # It says nothing about the run's state. The body is read so that the client can finish.
             await _tail_of(request)
             return "OK"
-        report = _report_of(name, event, rid or secrets.token_hex(8))
+        # A start without `rid` gets the present time, so that its retries during a stall count as the same start.
+        moment = time.time_ns() if event == "start" and not rid else arrival_of(request.scope)
+        report = _report_of(name, event, rid or secrets.token_hex(8), moment)
         report.message = scrub(await _tail_of(request)) or report.message
         report.order = order
         phases = [report.phase]
@@ -152,10 +155,12 @@ async def _ping(
             phases, report.reason, report.message = ["FAILED", "SUCCEEDED"], "NO_EXIT_CODE", _EMPTY_CODE
         elif report.end:
             await runs.note_ending(tenant, name, event.isdigit())
-        run = None if rid else await runs.find(tenant, name)
-        if report.phase == "RUNNING" and not rid and (run is None or report.start - int(run.start) > _RETRY_NS):
-            run = Started(report.id, str(report.start))
-            await runs.open(tenant, name, run)
+        if rid:
+            run = None
+        elif report.phase == "RUNNING":
+            run = await runs.open(tenant, name, Started(report.id, str(report.start)), _RETRY_NS)
+        else:
+            run = await runs.find(tenant, name)
         if run is not None:
             report.id, report.start = run.id, int(run.start)
             report.end = report.end and max(report.end, report.start)
@@ -166,8 +171,7 @@ async def _ping(
     return "OK"
 
 
-def _report_of(name: str, event: str, ident: str) -> ScriptReport:
-    now = time.time_ns()
+def _report_of(name: str, event: str, ident: str, now: int) -> ScriptReport:
     if event == "start":
         return ScriptReport(name, ident, "RUNNING", start=now)
     if event == "fail":

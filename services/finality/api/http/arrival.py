@@ -1,0 +1,50 @@
+"""Finds out when a ping reached this machine, which can be long before a stalled process reads it.
+
+A ping carries no time of its own. Without this, a stall would lengthen a run, or put its ending before its start.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import struct
+import sys
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from uvicorn.protocols.http.auto import AutoHTTPProtocol
+
+__all__ = ["TimedProtocol", "arrival_of"]
+
+_KEY = "finality.arrived"
+_LAST_DATA_MS = struct.Struct("52xI")  # `tcpi_last_data_recv` in Linux's `struct tcp_info`
+_LEAST_MS = 100  # The kernel counts in steps of up to 10 ms, which could reorder the pings of a very short run.
+
+
+class TimedProtocol(AutoHTTPProtocol):  # type: ignore[misc, valid-type]
+    """Adds the arrival time to a ping's scope. It cannot wait for the handler, because the client may have left."""
+
+    def data_received(self, data: bytes) -> None:
+        """Other requests are spared the system call."""
+        super().data_received(data)
+        scope = self.scope or {}
+        path = scope.get("path", "")
+        if _KEY not in scope and ("/ping/" in path or "/hc/" in path):
+            scope[_KEY] = time.time_ns() - _waited_ns(self.transport)
+
+
+def arrival_of(scope: Mapping[str, Any]) -> int:
+    """When a ping arrived, in nanoseconds since the Unix epoch. It is the present time under another server."""
+    return int(scope.get(_KEY) or time.time_ns())
+
+
+def _waited_ns(transport: asyncio.BaseTransport) -> int:
+    connection = transport.get_extra_info("socket")
+    if sys.platform == "linux" and connection is not None:
+        with suppress(OSError, struct.error):
+            info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _LAST_DATA_MS.size)
+            if (waited := int(_LAST_DATA_MS.unpack(info)[0])) >= _LEAST_MS:
+                return waited * 10**6
+    return 0
