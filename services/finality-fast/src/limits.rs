@@ -7,6 +7,7 @@ use crate::shape::Shape;
 
 const ENDING_WAIT: i128 = 60_000_000_000;
 const PAUSE: i128 = 10_000_000_000;
+const LEAST_WAIT: i128 = 30_000_000_000;
 
 /// How long the deadline timer of a new job runs.
 pub fn first_wait(deadline: i128, job: &Job, event: &Event) -> i128 {
@@ -23,7 +24,7 @@ pub fn first_wait(deadline: i128, job: &Job, event: &Event) -> i128 {
 pub fn wait_after_pause(job: &Job, previous: i128, now: i128) -> i128 {
     let (wait, seen) = (-job.deadline, job.stored.max(job.latest.into()));
     if job.is_v4 && 0 < previous && previous < seen && seen < now - PAUSE {
-        return wait.min(ENDING_WAIT).max(wait - (now - seen));
+        return wait.min(LEAST_WAIT).max(wait - (now - seen));
     }
     wait
 }

@@ -10,6 +10,7 @@ from typing import Protocol
 
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED, Event
+from finality.core.jobs.absence import RECHECK
 from finality.core.jobs.job import BEYOND_LIMIT, EXPIRED, IMPORTED, NO_TIME, QUARANTINED, Job
 from finality.core.jobs.outcome import finish_of
 from finality.core.jobs.state import State
@@ -30,6 +31,7 @@ __all__ = [
 
 ENDING_WAIT = 60 * 10**9  # for the ending of a run that is already overdue when it is reported
 _PAUSE = 10 * 10**9
+_LEAST_WAIT = 30 * 10**9  # after a pause; the first tick and the alert must also fit into a minute
 
 
 class _Timed(Protocol):
@@ -56,7 +58,7 @@ def wait_after_pause(job: Job, previous: int, now: int) -> int:
     """How long a waiting deadline timer runs from this tick on. Its run has kept going while no tick was written."""
     wait, seen = -job.deadline, max(job.latest, job.stored)
     if job.is_v4 and 0 < previous < seen < now - _PAUSE:
-        return max(min(wait, ENDING_WAIT), wait - (now - seen))
+        return max(min(wait, _LEAST_WAIT), wait - (now - seen))
     return wait
 
 
@@ -82,7 +84,7 @@ def follow_schedule(state: State, job: Job, event: Event, before: int | None) ->
     elif due != before:
         if due > max(state.log_time, job.stored):
             job.deadline = state.timers.until(job.key, DEADLINE, due)
-        elif not 0 < job.deadline <= state.log_time:
+        elif not 0 < job.deadline <= state.log_time + RECHECK:  # A postponed timer has had its wait.
             job.deadline = state.timers.start(state.log_time, job.key, DEADLINE, ENDING_WAIT)
 
 

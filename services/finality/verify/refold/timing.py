@@ -25,10 +25,10 @@ def start_deadline(world: World, job: Job, event: dict[str, Any]) -> None:
 
 def deduct_pause(job: Job, before: int, now: int) -> None:
     """Shorten a waiting deadline timer by the time since the job's last report, if that fell between two ticks."""
-    if job.is_v4 and before and job.timers["deadline"] < -MINUTE:
+    if job.is_v4 and before and job.timers["deadline"] < -MINUTE // 2:
         passed = now - max(job.evidence.latest or 0, job.stored)
         if MINUTE // 6 < passed < now - before:
-            job.timers["deadline"] = min(job.timers["deadline"] + passed, -MINUTE)
+            job.timers["deadline"] = min(job.timers["deadline"] + passed, -MINUTE // 2)
 
 
 def reschedule(world: World, job: Job, before: int | None) -> None:
@@ -38,7 +38,7 @@ def reschedule(world: World, job: Job, before: int | None) -> None:
         return
     if world.log_time < due and job.stored < due:
         job.timers["deadline"] = world.alarm(job.key, "deadline", due)
-    elif not 0 < job.timers["deadline"] <= world.log_time:
+    elif not 0 < job.timers["deadline"] <= world.log_time + MINUTE // 12:
         job.timers["deadline"] = world.start(job.key, "deadline", MINUTE)
 
 

@@ -111,6 +111,17 @@ def test_a_run_that_started_while_no_tick_was_written_keeps_its_deadline(fold, e
     assert requests(part) == expired
 
 
+def test_a_run_that_ran_out_of_time_while_no_tick_was_written_expires_half_a_minute_later():
+    part = site(fold=4)
+    part.event("RUNNING", JOB, at=part.time + MINUTE)
+    part.time += 20 * MINUTE
+    wait(part, SECOND)
+    wait(part, 28 * SECOND)
+    assert requests(part) == []
+    wait(part, 2 * SECOND)
+    assert requests(part) == [JOB]
+
+
 HOURLY = {"cron": "0 * * * *"}
 
 
@@ -157,6 +168,15 @@ def test_a_run_that_started_early_waits_for_the_slot_from_which_its_deadline_cou
     assert (part.last(key("brief"))["outcome"], requests(part)) == ("SATISFIED", [])
     from_validator(part, slot=str(START + slot))
     assert (requests(part), part.last(JOB).get("outcome")) == (([JOB], None) if expired else ([], "SATISFIED"))
+
+
+def test_a_hung_run_that_has_waited_for_its_slot_does_not_wait_another_minute():
+    part = scheduled("EXPIRED", "none")
+    part.event("RUNNING", JOB, start=START, at=START)
+    wait(part, HOUR, ["validator"])
+    part.record(EVENT, json.dumps({"job": JOB, "slot": str(START)}).encode())
+    wait(part, 6 * SECOND)
+    assert requests(part) == [JOB]
 
 
 def test_a_slot_that_arrives_after_the_outcome_still_makes_a_cancelled_run_a_miss():
