@@ -56,6 +56,8 @@ def reason_to_withdraw(jobs: IndexReader, question: Question, sent: Callable[[],
         return "the job has its outcome and no longer waits for it"
     if later := later_run(jobs, order):
         return f"the failure was reported late and {later} has run since"
+    if not order.requested_by and (missed := _slot_acted_on(jobs, run, order.action, sent)):
+        return f"the action has already run for its slot, {missed}"
     if not question.is_rerun:
         return ""
     if has_news and said.phase not in ENDED and int(said.start or 0) > made:
@@ -92,6 +94,28 @@ def _run_for_slot(jobs: IndexReader, missed: Run) -> str:
     return ""
 
 
+def _slot_acted_on(jobs: IndexReader, run: Run, action: str, sent: Callable[[], Iterable[Done]]) -> str:
+    """The missed slot of a run that reported late, if the action was sent for it. The two share one budget."""
+    if not run.group or is_placeholder_key(run.job):
+        return ""
+    latest = IndexedRuns(jobs).member_runs(run.tenant, run.group, run.member, (MAX_TIME, 0), _MOST_RUNS)
+    slots = {
+        one.job: one.slot
+        for one in latest
+        if is_placeholder_key(one.job) and one.slot and one.contract[0] == run.contract[0]
+        if one.slot == run.slot or (not run.slot and int(one.slot) <= run.appeared)
+    }
+    for done in sent() if slots else ():
+        is_own = run.slot or run.appeared // 10**6 <= done.begun
+        if done.job in slots and done.action == action and is_own and _was_sent(done):
+            return done.job
+    return ""
+
+
+def _was_sent(done: Done) -> bool:
+    return done.state == "begun" or bool(done.request)
+
+
 def _is_unmarked_rerun(jobs: IndexReader, run: Run, action: str, sent: Callable[[], Iterable[Done]]) -> bool:
     """Whether the last runs of the series each began right after the action had been run for the one before."""
     if not run.group:
@@ -117,6 +141,6 @@ def _is_unmarked_rerun(jobs: IndexReader, run: Run, action: str, sent: Callable[
 def _has_started(done: Done, later: Run, earlier: Run) -> bool:
     """A job that began again after the request was retried in place, and needs no mark."""
     began = later.appeared // 10**6
-    was_sent = done.job == earlier.job and (done.state == "begun" or bool(done.request))
+    was_sent = done.job == earlier.job and _was_sent(done)
     is_prompt = done.begun <= began <= (done.ended or began) + _START_MS
     return was_sent and is_prompt and earlier.began // 10**6 <= done.begun and (earlier.ended or 0) < later.appeared

@@ -62,6 +62,27 @@ def test_a_run_that_reports_late_needs_no_make_up_run(tmp_path, hour, slot, is_n
     assert (reason(tmp_path, missed, run_entry("late", hour, "", series="backup", slot=slot)) == "") == is_needed
 
 
+@pytest.mark.parametrize("is_rerun", [True, False])
+@pytest.mark.parametrize(
+    ("hour", "slot", "sent_text", "is_needed"),
+    [
+        (1.1, "", "./backup", False),
+        (1.3, str(T0 + HOUR), "./backup", False),
+        (1.1, "", "", True),
+        (1.3, "", "./backup", True),
+        (1.1, str(T0 + 2 * HOUR), "./backup", True),
+    ],
+)
+def test_a_run_that_reports_late_shares_its_slots_budget(tmp_path, hour, slot, sent_text, is_needed, is_rerun):
+    """The slot was due at hour 1, and its request was handled at hour 1.25."""
+    key = "acme/airflow/expected/run/nightly@2026-03-02T01:00Z"
+    missed = run_entry("", 1.4, job=key, series="backup", slot=str(T0 + HOUR))
+    late = run_entry("late", hour, "", series="backup", phase="FAILED", slot=slot)
+    sent = [Done(key, "again", 1, "failed", (T0 + 5 * HOUR // 4) // 10**6, request=sent_text)]
+    wanted = "" if is_needed else f"the action has already run for its slot, {key}"
+    assert reason(tmp_path, late, missed, sent=sent, is_rerun=is_rerun) == wanted
+
+
 @pytest.mark.parametrize(
     ("count", "delay_s", "more", "wanted"),
     [(4, 1, {}, UNMARKED), (3, 1, {}, ""), (4, 60, {}, ""), (4, 1, {"slot": "1"}, ""), (4, 1, {"reruns": ["r"]}, "")],
