@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+from contextlib import closing
+
 import pytest
 
 from finality.core.event import DELAYED, ORDER_LABEL
+from finality.features.alerts.outbox.records import miss_of
 from finality.index.job_query import JobQuery
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
+from support.api.alert_case import AlertCase, problem
 from support.api.reports import report_and_files
+from support.web.alert_receivers import Fault
 
 BY_SERIES = {"alerts": {"groupBy": "series"}}
 LIMITED = {"limits": {"runTime": "1h"}, **BY_SERIES}
@@ -156,3 +161,31 @@ def test_a_spooled_failure_notifies_even_after_the_next_success(watched):
         site.event(event | {"job": "default/canonical/prod/run/old", "stored": str(site.time)})
     site.wait(10 * SECOND)
     assert site.sent() == ["VIOLATED", "recovered"]
+
+
+def test_an_ending_that_a_receiver_missed_is_dropped_when_the_series_fails_again(watched):
+    site = watched(backup=BY_SERIES)
+    site.run("backup", "FAILED")
+    assert site.sent() == ["VIOLATED"]
+    faults = site.case.servers["webhook"].faults
+    faults.extend([Fault(503)] * 100)
+    site.run("backup")
+    assert site.sent() == []
+    site.run("backup", "FAILED")
+    site.sent()
+    faults.clear()
+    site.wait(2 * MINUTE)
+    assert site.sent() == ["VIOLATED"]
+    site.run("backup")
+    assert site.sent() == ["recovered"]
+
+
+@pytest.mark.parametrize(("rerun", "openings"), [("acme/canonical/prod/run/again", 1), ("", 2)])
+def test_a_failed_rerun_does_not_reopen_an_aged_alert_but_a_new_attempt_does(rerun, openings):
+    with closing(AlertCase("webhook")) as case:
+        for number, started in enumerate(("", rerun), 1):
+            miss = miss_of(problem(1, case.now, attempts=number, series="load"))
+            miss.entry, miss.rerun = number, started
+            case.alerting.outbox.add(miss, case.now)
+            case.run(70 * 60_000, 60_000)
+        assert [word for word, _ in case.servers["webhook"].told] == ["opened", "resolved"] * openings

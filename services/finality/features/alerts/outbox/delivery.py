@@ -2,6 +2,7 @@
 
 Before a request leaves, the alert records it as `doubtful`. After a crash or a lost response, the same message is
 therefore sent again under the same ID. It keeps covering the same misses, because the receiver may drop the repeat.
+An ending is not repeated once its alert has returned.
 """
 
 from __future__ import annotations
@@ -64,6 +65,8 @@ def next_message(
         return None
     is_due = backlog.due is not None and backlog.due <= now
     if told is not None and told.how == "doubtful":
+        if alert.is_open and not told.open and (backlog.due is not None or backlog.is_silenced):
+            return _opening(alert, backlog, rhythm, now) if is_due else None  # The ending is no longer true.
         if told.open and not alert.is_open and (backlog.is_silenced or rhythm.is_human):
             return replace(_ending(alert, told, backlog, now), is_late=not told.reminders)
         is_late = told.is_late or (told.open and not alert.is_open and not told.reminders)

@@ -260,6 +260,7 @@ class Outbox:
                 known.run, known.entry, known.missed = miss.run, miss.entry, max(known.missed, miss.missed)
                 known.links = tuple(dict.fromkeys((*miss.links, *known.links)))[:_MAX_LINKS]
                 known.upstream, known.profile = known.upstream or miss.upstream, miss.profile
+                known.rerun = miss.rerun
                 if miss.cause != known.cause:
                     known.earlier_cause, known.cause = known.cause, miss.cause
             if known.is_settling and miss.why and not known.why:
@@ -387,5 +388,7 @@ def _has_failed_again(known: Miss, miss: Miss) -> bool:
         return False
     if not miss.entry:
         return miss.missed > known.missed
+    if known.why != "repaired" and miss.rerun != known.rerun:  # A failed rerun leaves the same miss unrepaired.
+        return False
     is_retry = known.why != "recovered" and (miss.run.attempts or 1) > max(known.attempts, known.run.attempts or 1)
     return is_retry or (known.why == "repaired" and Mark(miss.entry).epoch == Mark(known.entry).epoch)

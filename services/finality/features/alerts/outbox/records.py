@@ -65,6 +65,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     upstream: BrokenJob | None = None  # The farthest upstream run that has missed or not finished.
     is_explained: bool = False  # That run has missed too, or may still miss.
     is_attempt: bool = False  # It is the late report of a missed slot, or a rerun whose ending may have been lost.
+    rerun: str = ""  # The latest job that an action request started for it.
     is_skipped: bool = False
     has_dependants: bool = False
     profile: Profile = NO_PROFILE

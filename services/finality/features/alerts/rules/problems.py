@@ -231,7 +231,7 @@ class Problems:
         miss.why = "recovered" if self._facts.has_recovered(tenant, said, miss.missed) else ""
         is_scheduled = said.slot or (contract is not None and contract.expect is not None)
         miss.is_recurring = bool(said.group) and (bool(is_scheduled) or self._facts.is_recurring(tenant, said.group))
-        miss.parent = said.parent
+        miss.parent, miss.rerun = said.parent, said.reruns[-1] if said.reruns else ""
         miss.is_skipped = said.phase in ("SKIPPED", "CANCELLED") or said.reason == "UPSTREAM_FAILED"
         original = self._job_of_request(said.labels.get(ORDER_LABEL, "")) if said.uncounted else ""
         own_slot = self._facts.missed_slot(tenant, said)
@@ -244,7 +244,7 @@ class Problems:
         miss.links = tuple(
             filter(
                 None,
-                (*upstream[:_LINKS], said.parent, original, own_slot, *said.reruns[-1:]),
+                (*upstream[:_LINKS], said.parent, original, own_slot, miss.rerun),
             )
         )
         miss.has_dependants = bool(downstream)
