@@ -5,6 +5,7 @@ from __future__ import annotations
 from random import Random
 
 from promises.model import RECEIVERS, Fault
+from promises.reporters import repeat_topic_report
 
 KINDS = ("stop", "pause", "second-validator", "kafka", "redis", "receiver-503", "lost-response", "source")
 TAKEOVERS = ("switchover", "failover")
@@ -35,6 +36,8 @@ def strike(day):
         fault.end = float("inf")
         day.current_fault = fault
         finality.begin_fault(fault)
+        if fault.kind == "source":
+            finality.spawn(repeat_topic_report(day))
         yield finality.now() + length
         finality.end_fault(fault)
         if fault.kind == "failover":

@@ -182,6 +182,8 @@ class _Planner:
             fate = "healthy" if company.is_calm and fate != "healthy" else self.fate(series)
             if number == 0 and "per" in series.terms.spec.get("expect", ()):
                 fate = "healthy"  # Finality cannot expect a series that it has never seen.
+            if number == 0 and series.name == SUGGESTED and fate == "never started":
+                fate = "healthy"  # An interval only begins with the day, so it cannot expect a run at that moment.
             parent = upstream[number] if upstream else None
             if parent and not (parent.attempts and parent.attempts[-1].ending == "succeeded"):
                 fate = self.dice.choice(self.possible(series, ("failed", "skipped", "never started", "healthy")))

@@ -83,6 +83,15 @@ def import_history(day, runs):
         report.delivered = day.finality.now()
 
 
+def repeat_topic_report(day):
+    """Write the topic's latest report again. A failing registry pauses the Source only once a record needs it."""
+    runs = [run for run in day.company.runs if run.series.channel == "topic"]
+    reports = [(run, attempt, report) for run in runs for attempt in run.attempts for report in attempt.reports]
+    if delivered := [row for row in reports if row[2].delivered and not row[2].is_lost]:
+        while not _send(day, *max(delivered, key=lambda row: row[2].delivered)):
+            yield day.finality.now() + _RETRY_S
+
+
 def note_script_reports(day, tenant, reports, is_accepted):
     """`finality exec` chooses the IDs of its runs, so the company reads them from the requests that pass its proxy."""
     for sent in reports:
