@@ -95,6 +95,7 @@ class Timetable:
         self._filled: dict[int, str] = {}
         self._runs: dict[str, int] = {}
         self._by_ending: dict[int, Run | None] = {}  # slots filled without a start, and another run for each
+        self._early: set[int] = set()  # those of them whose ending came before the slot
         self._due: int | None = None  # the first slot after `upto`, once it is known
         self.unjudged: list[int] = []
         self.series = ""
@@ -122,10 +123,11 @@ class Timetable:
         else:  # The scheduler's times may differ a little from those in the contract.
             slot = self._first_free(run.slot) if run.is_scheduled else None
         if slot is None and self._by_ending and (own := self.own_slot(run)) in self._by_ending:
-            self._by_ending[own] = run
+            slot = self._contest(own, run)
         if slot is not None:
             if run.is_ending and not run.slot and self._expect.reports != "end":
                 self._by_ending[slot] = None
+                self._early |= {slot} if run.at < slot else set()
             self._filled[slot] = run.job
             self._runs[run.job] = slot
             self.series = run.series or self.series
@@ -207,6 +209,7 @@ class Timetable:
         self.upto = over
         empty = [slot for slot in due if self._filled.pop(slot, None) is None]
         self._by_ending = {slot: run for slot, run in self._by_ending.items() if slot > over}
+        self._early &= self._by_ending.keys()
         hidden = [slot for slot in empty if blind_until and slot - self.grace <= blind_until]
         self.unjudged += hidden
         return empty[len(hidden) :]
@@ -215,10 +218,21 @@ class Timetable:
         self.is_changed |= self.lacks_starts != run.is_ending
         self.lacks_starts = run.is_ending
 
+    def _contest(self, slot: int, run: Run) -> int | None:
+        """A run that started on time takes the slot from an early ending, which may be that of the run before."""
+        if run.is_ending or slot not in self._early:
+            self._by_ending[slot] = run
+            return None
+        self._runs.pop(self._filled[slot], None)
+        self._early.remove(slot)
+        del self._by_ending[slot]
+        return slot
+
     def _place_again(self, run: Run, taken: int) -> int | None:
         """A start has arrived after its ending, which may have taken the slot of the next run."""
         del self._filled[taken], self._runs[run.job]
         waiting = self._by_ending.pop(taken)
+        self._early.discard(taken)
         slot = self.began(run)
         if waiting is not None and slot != taken:
             self.began(waiting)

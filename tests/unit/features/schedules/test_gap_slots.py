@@ -19,3 +19,12 @@ def test_a_gap_excuses_an_interval_only_when_the_job_may_have_run(days, hour, is
     ticks.take(0, json.dumps({"at": gap[1], "gaps": [gap]}).encode())
     runs = [Run("run", MIDNIGHT - day * DAY) for day in range(days)]
     assert bool(gap_over(table, MIDNIGHT + 26 * HOUR, ticks, lambda: runs)) == is_excused
+
+
+@pytest.mark.parametrize(("end", "slot"), [(-MINUTE, MIDNIGHT + HOUR), (MINUTE, None)])
+def test_a_punctual_run_takes_its_slot_from_an_earlier_ending_whose_start_was_lost(end, slot):
+    table = timetable_of(contract("hourly", {"expect": {"cron": "0 * * * *"}}), MIDNIGHT)
+    assert table.began(Run("before", MIDNIGHT + HOUR + end, is_ending=True)) == MIDNIGHT + HOUR
+    punctual = Run("punctual", MIDNIGHT + HOUR + 2 * MINUTE)
+    assert (table.began(punctual), table.slot_of(punctual)) == (slot, slot)
+    assert table.decide(MIDNIGHT + 2 * HOUR) == []
