@@ -93,6 +93,17 @@ def test_an_incident_opens_on_an_open_upstream_run_whose_miss_then_joins(watched
     assert kinds(site) + kinds(site, MINUTE) == ["reminder"]
 
 
+def test_an_incident_waits_for_its_open_root_although_the_dependant_has_recovered(watched):
+    site = watched(**{"import": {}, "report": AFTER})
+    root = site.start("import")
+    site.wait(MINUTE)
+    site.run("report", "FAILED")
+    site.case.alerting.outbox.succeeded(("default", "report", ""), "", site.case.now, site.case.now)
+    assert kinds(site) == ["opened"]
+    site.end(root, "FAILED")
+    assert kinds(site) + kinds(site, MINUTE) == ["reminder"]
+
+
 def test_a_dependant_that_fails_after_its_root_has_recovered_is_a_new_incident(watched):
     site = watched(**{"import": {}, "report": AFTER})
     site.run("import", "FAILED")

@@ -115,6 +115,8 @@ def ends_at(alert: Standing, own: Collection[Miss], quiet: int) -> int:
         return 0
     is_unproven = any(not miss.series and miss.why == "recovered" for miss in own)
     settled = max((miss.ended + _DEPENDANTS_MS for miss in own if miss.has_dependants), default=0)
+    awaiting = (miss for miss in own if any(link.startswith(absent_link("")) for link in miss.links))
+    settled = max([settled, *(miss.joined + _DEPENDANTS_MS for miss in awaiting)])  # Their root may still miss.
     return max(settled, alert.broke + quiet if is_unproven or (alert.returned and not alert.series) else 0)
 
 
