@@ -21,7 +21,7 @@ from finality.kafka.client.read_to_end import end_offsets
 from finality.site.log_reader import view_of
 from finality.site.open_site import OpenSite
 
-__all__ = ["await_index", "indexed_tips"]
+__all__ = ["await_index", "indexed_tips", "missing_records"]
 
 _STALLED_S = 15.0
 
@@ -51,6 +51,15 @@ def indexed_tips(site: OpenSite, base: Database) -> list[LogTip]:
     return tips
 
 
+def missing_records(site: OpenSite, jobs: IndexReader, ends: Mapping[int, int]) -> int:
+    """How many records before these end offsets of the log the index has not stored yet."""
+    marks, total = jobs.ask(_table, "partition, mark from marks"), 0
+    for partition, end in ends.items():
+        mark = decode_checkpoint(marks.get(partition, b""), view_of(site, partition).tip.stream)
+        total += max(0, end - (mark.offset if mark else 0))
+    return total
+
+
 def _table(base: Database, columns: str) -> dict[Any, Any]:
     return dict(base.execute(f"select {columns}").fetchall())
 
@@ -59,7 +68,7 @@ def _catches_up(site: OpenSite, jobs: IndexReader, progress: Callable[[int], Non
     ends = end_offsets(site.kafka, site.names.topic("log"), range(site.genesis.partitions))
     previous, advanced = None, time.monotonic()
     while time.monotonic() - advanced < _STALLED_S:
-        missing = _missing(site, jobs.ask(_table, "partition, mark from marks"), ends)
+        missing = missing_records(site, jobs, ends)
         backfills = jobs.ask(backfills_in)
         if not missing and not backfills:
             return True
@@ -70,11 +79,3 @@ def _catches_up(site: OpenSite, jobs: IndexReader, progress: Callable[[int], Non
         progress(missing)
         time.sleep(0.1)
     return False
-
-
-def _missing(site: OpenSite, marks: Mapping[int, bytes], ends: Mapping[int, int]) -> int:
-    total = 0
-    for partition, end in ends.items():
-        mark = decode_checkpoint(marks.get(partition, b""), view_of(site, partition).tip.stream)
-        total += max(0, end - (mark.offset if mark else 0))
-    return total

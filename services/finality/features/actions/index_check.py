@@ -11,13 +11,11 @@ from typing import NamedTuple
 from finality.core.errors import FinalityError
 from finality.core.interfaces import Clock
 from finality.core.notes import Notes
-from finality.core.results.read_model import decode_checkpoint
 from finality.features.actions.need import BEHIND, Question
 from finality.features.actions.outdated import answer_from
-from finality.index.database import Database
 from finality.index.job_index import JobIndex
+from finality.index.running_index import missing_records
 from finality.kafka.client.read_to_end import end_offsets
-from finality.site.log_reader import view_of
 from finality.site.open_site import OpenSite
 
 __all__ = ["IndexCheck"]
@@ -66,8 +64,7 @@ class IndexCheck:
                 return False
             self._goals = {other: goal for other, goal in self._goals.items() if now - goal.fetched_at < _KEPT_NS}
             self._goals[key] = _Goal(self._fetch_ends(site), now)
-        marks = self._index.jobs.ask(_marks)
-        return all(_offset(site, partition, marks) >= end for partition, end in self._goals[key].ends.items())
+        return not missing_records(site, self._index.jobs, self._goals[key].ends)
 
     def _fetch_ends(self, site: OpenSite) -> dict[int, int]:
         """After a failure, the other questions do not each wait for Kafka too."""
@@ -77,12 +74,3 @@ class IndexCheck:
         except FinalityError:
             self._retry_at = self._clock.monotonic_ns() + _RETRY_NS
             raise
-
-
-def _marks(base: Database) -> dict[int, bytes]:
-    return dict(base.execute("select partition, mark from marks").fetchall())
-
-
-def _offset(site: OpenSite, partition: int, marks: dict[int, bytes]) -> int:
-    mark = decode_checkpoint(marks.get(partition, b""), view_of(site, partition).tip.stream)
-    return mark.offset if mark else 0
