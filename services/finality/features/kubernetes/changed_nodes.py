@@ -6,6 +6,7 @@ Argo keeps all nodes in the workflow's object, so each update repeats all of the
 from __future__ import annotations
 
 from array import array
+from collections import OrderedDict
 from hashlib import blake2b
 
 from msgspec.structs import replace
@@ -24,7 +25,7 @@ class ChangedNodes:
     """Beyond its limits it forgets the least recently updated workflows, whose nodes are then all reported again."""
 
     def __init__(self, most_nodes: int = _MOST_NODES) -> None:
-        self._digests: dict[tuple[str, str], array[int]] = {}  # by stream and the workflow's job key
+        self._digests: OrderedDict[tuple[str, str], array[int]] = OrderedDict()  # by stream and the workflow's job key
         self._count, self._most_nodes = 0, most_nodes
 
     def among(self, stream: str, events: list[Event], is_gone: bool) -> list[Event]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from functools import lru_cache
 
 import orjson
@@ -54,8 +55,8 @@ class JobEvents:
         self._source_of = lru_cache(1_024)(lambda tenant: Kubernetes(SourceSettings(tenant, instance)))
         self._rules = EventRules("kubernetes", RuleSettings(context.redact, context.sources, secrets_of(context)))
         self._open: dict[str, Event] = {}  # by uid, without the facts of Pods
-        self._failed: dict[str, Event] = {}
-        self._pods: dict[str, dict[str, PodFacts]] = {}  # by the uid of their Job
+        self._failed: OrderedDict[str, Event] = OrderedDict()
+        self._pods: OrderedDict[str, dict[str, PodFacts]] = OrderedDict()  # by the uid of their Job
 
     def job(self, job: Box, is_deleted: bool) -> list[Event]:
         """The event of a Job. One that is being deleted before it has ended is cancelled."""
@@ -90,7 +91,7 @@ class JobEvents:
         if len(pods) > _PODS:
             del pods[min(pods, key=lambda name: (pods[name].weight, pods[name].restarts, pods[name].has_started))]
         if len(self._pods) > _JOBS:
-            del self._pods[next(iter(self._pods))]
+            self._pods.popitem(last=False)
         after = job and with_pods(job, pods.values())
         return [after] if after is not None and before is not None and after.revision != before.revision else []
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Mapping
 from math import ceil
 from operator import attrgetter
@@ -76,8 +77,9 @@ class Evidence:
 
     def __init__(self, retry_s: float) -> None:
         self.retry_s = retry_s
-        self._series: dict[tuple[str, str], _Series] = {}
-        self._nodes: dict[str, tuple[float, float, float]] = {}  # time, runs, and misses above the series' own rates
+        self._series: OrderedDict[tuple[str, str], _Series] = OrderedDict()
+        # Each node has a time, its runs, and its misses above the series' own rates.
+        self._nodes: OrderedDict[str, tuple[float, float, float]] = OrderedDict()
         self._count = 0
         self._penalties: tuple[float, dict[str, float]] = (0.0, {})
 
@@ -96,7 +98,7 @@ class Evidence:
             own.misses -= own.runs.pop(next(iter(own.runs))).missed
             self._count -= 1
         while len(self._series) > _SERIES or self._count > _ALL_RUNS:
-            self._count -= len(self._series.pop(next(iter(self._series))).runs)
+            self._count -= len(self._series.popitem(last=False)[1].runs)
 
     def knows(self, tenant: str, series: str) -> bool:
         """Whether a run of the series has been counted."""
@@ -152,7 +154,7 @@ class Evidence:
         left = 0.5 ** (max(0.0, run.at - at) / _HALF_LIFE_S)
         self._nodes[run.node] = (max(at, run.at), runs * left + 1, before * left + excess)
         if len(self._nodes) > _NODES:
-            del self._nodes[next(iter(self._nodes))]
+            self._nodes.popitem(last=False)
 
 
 def _records(runs: list[Run], retry_s: float) -> dict[str, NodeRecord]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import queue
 import threading
 import time
+from collections import OrderedDict
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -38,7 +39,7 @@ class ClusterWatch:
         self._items: queue.Queue[Item] = queue.Queue(10_000)
         self._streams = (Stream(_NODES, ""), Stream(_PODS, ""))
         self._unlisted = set(self._streams)
-        self._listed_nodes: dict[str, Node] = {}
+        self._listed_nodes: OrderedDict[str, Node] = OrderedDict()
         self._listed_pods: dict[str, _Pod] = {}
         self._waiting: dict[str, str] = {}  # the key of each unschedulable Pod's request, by UID
         with desk.lock:
@@ -114,7 +115,7 @@ class ClusterWatch:
         for name in book.nodes[self._name].keys() - self._listed_nodes.keys():
             book.remove_node(self._name, name)
         while self._listed_nodes:
-            book.set_node(self._listed_nodes.pop(next(iter(self._listed_nodes))))
+            book.set_node(self._listed_nodes.popitem(last=False)[1])
 
     def _replace_pods(self) -> None:
         for uid in {*self._desk.engine.book.pods(self._name), *self._waiting} - self._listed_pods.keys():
