@@ -58,7 +58,9 @@ def main():
                 kinds[one["kind"]] += 1
                 first_seed.setdefault(one["kind"], result["seed"])
             progress = f"seed {result['seed']} ({len(results)} of {len(seeds)})"
-            print(f"{progress}: {len(result['violations'])} violations, {cpu_s:.1f} CPU seconds", file=sys.stderr)
+            found = "".join(f"; promise {kind}" for kind in dict.fromkeys(one["kind"] for one in result["violations"]))
+            count = len(result["violations"])
+            print(f"{progress}: {count} violations, {cpu_s:.1f} CPU seconds{found}", file=sys.stderr)
     if chosen.json:
         chosen.json.write_text(json.dumps(results, indent=1) + "\n")
     for kind, count in sorted(kinds.items()):
