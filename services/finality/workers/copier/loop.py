@@ -15,6 +15,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from itertools import groupby
+from math import inf
 from typing import NamedTuple
 
 from finality.core.errors import DependencyError, Fenced, IntegrityFault
@@ -151,6 +152,11 @@ class _Lane:
         planned = isinstance(source, InputTail) and source.tip.active == self.home
         return not planned or self.log.copy.taken_over or self.tails.log.tip.position >= source.place
 
+    def is_standby_after(self, epoch: float) -> bool:
+        """Whether another site has taken over in a later epoch. A takeover reaches the partitions one by one."""
+        tip = self.tails.input.tip
+        return tip.epoch > epoch and tip.active != self.home
+
     @property
     def is_busy(self) -> bool:
         """Something came, or the target is not known to hold everything yet."""
@@ -188,6 +194,7 @@ class Copier:
         ]
         self._inspected_at = self._heard_at = ports.clock.monotonic_ns()
         self._round_at = 0
+        self._left_in = inf  # the earliest epoch in which it stopped copying a partition
 
     def _lane(self, partition: int, source: Home, tails: Tails) -> _Lane:
         where, batch = f"partition {partition} at {tails.input.home.site}", self._options.batch
@@ -201,15 +208,21 @@ class Copier:
         )
 
     def step(self) -> int:
-        """One round; how many records it read. Raises `Fenced` when the target leads itself in every partition."""
+        """One round; how many records it read.
+
+        Raises `Fenced` when the target leads itself in every partition, or no longer leads where the copy has stopped.
+        """
         landed = self._input.step(_SLICE) + self._log.step(_SLICE)
         now = self._ports.clock.monotonic_ns()
         is_round = now >= self._round_at
         over = [partition for partition, lane in self._lanes.items() if (is_round or lane.is_busy) and lane.over]
         if over:
+            self._left_in = min(self._left_in, *(self._tails[partition].input.tip.epoch for partition in over))
             self._lanes = {partition: lane for partition, lane in self._lanes.items() if partition not in over}
         if not self._lanes:
             raise Fenced("the target site is now active, so replication to it has stopped")
+        if is_round and any(lane.is_standby_after(self._left_in) for lane in self._lanes.values()):
+            raise Fenced("the target site has become a standby again; restart the copier to replicate all partitions")
         try:
             read = self._read_input(_SLICE, 0 if landed else self._wait_s(now)) + self._read_log(100)
         except IntegrityFault as fault:
