@@ -187,7 +187,8 @@ class Contract:
         self.verdicts = phase_verdicts(self.target_phases) if len(self.expected) == 1 else None
         self.needs_labels = self.follow_latest or any(row.needs_labels for row in self.predicates.values())
         is_special = self.contiguous or self.job_lease or self.cascade or self.needs_labels or self.finish_by
-        self.is_simple = not is_special and self.terms is None
+        needs_slot = self.deadline and self.expect is not None and self.expect.reports == "end"
+        self.is_simple = not is_special and not needs_slot and self.terms is None
 
     def _read_actions(self, spec: Spec) -> None:
         lease, probe = spec.job_lease, spec.liveness_probe

@@ -85,14 +85,15 @@ def _is_validator_unheard(state: State) -> bool:
 
 
 def _lacks_schedule(job: Job) -> bool:
-    """Whether a run may be healthy, but would be a miss without the finish time or slot that the validator sends."""
+    """Whether a run that may be healthy cannot be judged without the finish time or slot that the validator sends."""
     contract, extra, has_ended = job.contract, job.extra, job.phase in ENDED
     if contract.expect is None or not job.is_v4 or (has_ended and job.phase not in contract.target_phases):
         return False
     if contract.finish_by:
         return has_ended and finish_of(job) is None
     has_origin = extra is not None and (extra.slot != NO_TIME or extra.restart is not None)
-    return bool(contract.deadline) and not has_origin and (not has_ended or ended_late(job, contract))
+    is_undated = contract.expect.reports == "end" and job.earliest == NO_TIME
+    return bool(contract.deadline) and not has_origin and (not has_ended or is_undated or ended_late(job, contract))
 
 
 def _began_before_gap_ended(state: State, job: Job) -> bool:

@@ -118,7 +118,7 @@ class Job:
 
     @property
     def lacks_schedule(self) -> bool:
-        """Whether it needs a finish time or a slot from the validator in order not to be a miss."""
+        """Whether it needs a finish time or a slot from the validator before it can be judged."""
         seen, contract = self.evidence, self.contract
         if not self.is_v4 or "expect" not in contract.spec or (seen.ended and seen.phase not in contract.targets):
             return False
@@ -127,6 +127,8 @@ class Job:
             return seen.ended and (row is None or bool(row[2]) or finish_at(row[1]) is None)
         if not contract.deadline or seen.slot is not None or self.restart is not None:
             return False
+        if seen.earliest is None and contract.spec["expect"].get("reports") == "end":
+            return True
         return not seen.ended or (seen.reason != "NEVER_BEGAN" and self.is_late_at(seen.end))
 
     def is_late_at(self, time: int | None) -> bool:

@@ -179,6 +179,16 @@ def test_a_hung_run_that_has_waited_for_its_slot_does_not_wait_another_minute():
     assert requests(part) == [JOB]
 
 
+@pytest.mark.parametrize("settle", ["none", "30s"])
+@pytest.mark.parametrize(("slot", "outcome"), [(START - 11 * MINUTE, "EXPIRED"), (START - MINUTE, "SATISFIED")])
+def test_a_run_that_reports_only_its_ending_is_not_satisfied_before_its_slot_is_known(settle, slot, outcome):
+    part = scheduled("VIOLATED", settle, reports="end")
+    part.event("SUCCEEDED", JOB, at=START)
+    wait(part, HOUR, ["validator"])
+    from_validator(part, slot=str(slot))
+    assert [row["outcome"] for row in part.said if row.get("job") == JOB and "outcome" in row] == [outcome]
+
+
 def test_a_slot_that_arrives_after_the_outcome_still_makes_a_cancelled_run_a_miss():
     part = scheduled("VIOLATED", "none")
     part.event("CANCELLED", JOB, start=START, at=START)
