@@ -174,6 +174,7 @@ class VirtualInstallation:
         site.kafka.link.cut_until = site.redis_link.cut_until = 2**62 * is_lost
         for service in site.services:
             service.is_held = is_lost
+        self._round_at = self.world.now  # A stopped service would otherwise stay down beyond the fault's end.
         if fault.kind in TAKEOVERS:
             self.sites[self.standby].is_quiet = False
         if fault.kind == "second-validator":
