@@ -8,12 +8,14 @@ from typing import Any, NamedTuple
 
 from finality.core.contracts.contract import Contract
 from finality.core.log.ticks import Completeness, Gap
+from finality.features.schedules.schedule import slots
 from finality.features.schedules.timetable import Run, Timetable
 
-__all__ = ["MAX_GAP_SLOTS", "GapSlot", "NotJudged", "gap_over", "slot_filled_late"]
+__all__ = ["MAX_GAP_SLOTS", "GapSlot", "NotJudged", "ends_earlier_slot", "gap_over", "slot_filled_late"]
 
 MAX_GAP_SLOTS = 1_000  # of one contract that a late report can still fill
 _MIN_PACES = 3
+_SKEW = 5 * 10**9  # A short run can seem to end this long before its slot.
 
 
 class GapSlot(NamedTuple):
@@ -53,5 +55,19 @@ def slot_filled_late(timetable: Timetable, waiting: tuple[GapSlot, ...], run: Ru
         earliest = slot - schedule.interval + timetable.grace if schedule.is_rolling else slot - timetable.grace
         is_near = earliest <= run.at <= timetable.closes_at(slot) and row.owner in ("", run.owner.suffix)
         if is_near and (schedule.is_rolling or timetable.own_slot(run) == slot):
-            return row
+            return None if run.at < slot and ends_earlier_slot(timetable, waiting, run) else row
     return None
+
+
+def ends_earlier_slot(timetable: Timetable, waiting: tuple[GapSlot, ...], run: Run) -> bool:
+    """Whether an ending comes after a slot whose start may have been lost, and before the next slot.
+
+    It proves no punctual start for the first, and must not pass for an early run of the second.
+    """
+    expect = timetable.contract.expect
+    if not run.is_ending or run.slot or expect is None or expect.reports == "end" or timetable.schedule.is_rolling:
+        return False
+    earlier = [
+        row.slot * 10**6 for row in waiting if row.slot * 10**6 <= run.at and row.owner in ("", run.owner.suffix)
+    ]
+    return bool(earlier) and run.at + _SKEW < next(slots(expect, max(earlier)), 0)

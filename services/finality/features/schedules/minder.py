@@ -31,7 +31,14 @@ from finality.features.schedules.expected_runs import (
     moment,
     timetable_id,
 )
-from finality.features.schedules.gap_slots import MAX_GAP_SLOTS, GapSlot, NotJudged, gap_over, slot_filled_late
+from finality.features.schedules.gap_slots import (
+    MAX_GAP_SLOTS,
+    GapSlot,
+    NotJudged,
+    ends_earlier_slot,
+    gap_over,
+    slot_filled_late,
+)
 from finality.features.schedules.input_runs import InputRuns
 from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, owners_of, timetable_for
 from finality.features.schedules.placeholders import is_selected, missed_job, missed_run
@@ -238,7 +245,7 @@ class Minder:
         """The slot that a run fills. A late report takes its slot off the list of those that were not judged."""
         row = slot_filled_late(timetable, self._gap_slots[ident], run)
         if row is None:
-            return timetable.began(run)
+            return None if ends_earlier_slot(timetable, self._gap_slots[ident], run) else timetable.began(run)
         timetable.began(run._replace(slot=row.slot * 10**6))  # With that slot, it cannot fill a later one as well.
         left = self._gap_slots[ident] = tuple(other for other in self._gap_slots[ident] if other != row)
         self._record_gap_slot(ident, timetable.contract, row.slot)
