@@ -42,7 +42,10 @@ def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
         yield Finding("LOG_TIME_HELD", "", text)
     is_intake_down = any(until == tick.at for tick in ticks if tick for _, until in tick.gaps)
     components = {VALIDATOR: "validator"} | ({EVERY_SOURCE: "api"} if is_intake_down else {})
-    for scope in {scope for tick in ticks if tick for scope in tick.behind if not scope.startswith(COLLECTOR)}:
+    scopes = {scope for tick in ticks if tick for scope in tick.behind if not scope.startswith(COLLECTOR)}
+    if is_intake_down:  # Jobs then wait for the validator too, even while it is working.
+        scopes.discard(VALIDATOR)
+    for scope in scopes:
         name = "every source" if scope == EVERY_SOURCE else scope
         text = f"the reports of {name} are behind, so its late and missing runs go unnoticed; check the log of ingest"
         yield stopped(components[scope]) if scope in components else Finding("SOURCE_BEHIND", scope, text)
