@@ -181,12 +181,11 @@ class ActiveTasks:
         """Drift counts checks, so they keep their interval, and pause while Finality itself is what keeps jobs open."""
         now = self._clock.wall_ns()
         monitors = [row for row in PRESENCES.all(self._notes.notes, now).values() if row.site == self._site.name]
-        is_stalled = any(
-            one.group == "outcomes" for row in monitors if row.is_alive(now // 10**6) for one in row.findings
-        )
+        findings = [one for row in monitors if row.is_alive(now // 10**6) for one in row.findings]
+        is_stalled = any(one.group == "outcomes" for one in findings)
         if self._clock.monotonic_ns() >= self._drift_at and not is_stalled:
             self._drift_at = self._clock.monotonic_ns() + round(0.9 * every_s * 10**9)
-            self._open_jobs.check_drift(drift)
+            self._open_jobs.check_drift(drift, lambda said: any(one.holds_jobs_of(*said.origin) for one in findings))
 
     def _check_risks(self, contracts: list[Contract]) -> None:
         self._open_jobs.check_risks(contracts, self._now())

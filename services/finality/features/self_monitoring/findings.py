@@ -7,6 +7,8 @@ from collections.abc import Iterable
 
 import msgspec
 
+from finality.core.log.ticks import covers
+
 __all__ = ["Finding", "group_findings"]
 
 _MAX_EACH = 5  # alerts of one name; further findings share one more alert
@@ -36,6 +38,11 @@ class Finding(msgspec.Struct, frozen=True):
         if self.name.startswith("COMPONENT_"):
             return self.subject in ("api", "validator", "index", "collector", "kubernetes")
         return self.name in (*_OUTAGE, *_LATE_REPORTS, "TASK_FAILED")
+
+    def holds_jobs_of(self, tenant: str, source: str) -> bool:
+        """Whether such jobs wait for their reports while this lasts."""
+        is_intake = (self.name, self.subject) == ("COMPONENT_STOPPED", "api")
+        return is_intake or (self.name == "SOURCE_BEHIND" and covers(self.subject, tenant, source))
 
     @property
     def group(self) -> str:

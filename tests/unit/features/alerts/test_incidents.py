@@ -6,6 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from finality.features.alerts.progress import position_of
+from finality.features.alerts.rules.upstream import upstream_of
 from finality.features.alerts.silences import SILENCES, Silence
 from finality.features.alerts.why import MISSES_OF_JOB, notifications_of
 from finality.settings import ReceiverOptions
@@ -102,6 +103,21 @@ def test_an_incident_waits_for_its_open_root_although_the_dependant_has_recovere
     assert kinds(site) == ["opened"]
     site.end(root, "FAILED")
     assert kinds(site) + kinds(site, MINUTE) == ["reminder"]
+
+
+def test_a_root_is_found_through_a_run_that_never_started(watched):
+    site = watched(**{"import": {}, "sales": AFTER, "report": {"after": [{"series": "sales", "within": "1h"}]}})
+    site.run("import")
+    site.run("sales")
+    site.wait(3 * HOUR)
+    site.run("import", "FAILED")
+    assert kinds(site) == ["opened"]
+    site.wait(90 * MINUTE)
+    report = site.run("report", "FAILED")
+    assert [(one.series, one.row is None) for one in upstream_of(report, site.jobs, site.problems._contract)] == [
+        ("import", False),
+        ("sales", True),
+    ]
 
 
 def test_a_dependant_that_fails_after_its_root_has_recovered_is_a_new_incident(watched):

@@ -8,6 +8,9 @@ import pytest
 
 from finality.core.event import DELAYED, ORDER_LABEL
 from finality.features.alerts.outbox.records import miss_of
+from finality.features.alerts.rules.drift import Drift
+from finality.features.alerts.rules.open_jobs import OpenJobAlerts
+from finality.features.self_monitoring.findings import Finding
 from finality.index.job_query import JobQuery
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
@@ -189,3 +192,40 @@ def test_a_failed_rerun_does_not_reopen_an_aged_alert_but_a_new_attempt_does(rer
             case.alerting.outbox.add(miss, case.now)
             case.run(70 * 60_000, 60_000)
         assert [word for word, _ in case.servers["webhook"].told] == ["opened", "resolved"] * openings
+
+
+@pytest.mark.parametrize(("trigger", "sent"), [("backfill", []), ("manual", ["recovered"])])
+def test_a_backfill_does_not_end_the_alert_of_a_missed_slot(watched, trigger, sent):
+    site = watched(load={"expect": {"cron": "0 2 * * *"}})
+    site.wait(3 * HOUR)
+    assert site.sent() == ["VIOLATED"]
+    site.run("load", labels={"trigger": trigger})
+    assert site.sent() == sent
+
+
+def test_a_slot_that_is_decided_after_its_late_run_has_alerted_opens_no_second_alert(watched):
+    site = watched(load={"expect": {"cron": "0 2 * * *", "reports": "end"}, "deadline": "10m"})
+    site.schedules._known_until = lambda contract, log_time: MIDNIGHT  # A source is behind.
+    site.wait(3 * HOUR)
+    site.event({"job": "default/canonical/prod/run/late", "name": "load", "phase": "SUCCEEDED", "at": str(site.time)})
+    site.wait(MINUTE)
+    site.wait(MINUTE)
+    assert site.sent() == ["EXPIRED"]
+    site.run("load")
+    assert site.sent() == ["recovered"]
+    site.schedules._known_until = lambda contract, log_time: log_time
+    site.wait(MINUTE)
+    site.wait(MINUTE)
+    assert (len(site.missed()), site.sent()) == (1, [])
+
+
+@pytest.mark.parametrize(
+    ("name", "subject", "sent"),
+    [("COMPONENT_STOPPED", "api", []), ("SOURCE_BEHIND", "default/", []), ("SOURCE_BEHIND", "other/", ["DRIFT"])],
+)
+def test_a_run_that_waits_for_finality_itself_does_not_drift(watched, name, subject, sent):
+    site = watched(load={"settle": "1h"})
+    site.run("load", "FAILED")
+    alerts = OpenJobAlerts(site.jobs, site.case.alerting, site.problems.problem, None, site.case)
+    alerts.check_drift(Drift(1), lambda said: Finding(name, subject, "").holds_jobs_of(*said.origin))
+    assert site.sent() == sent

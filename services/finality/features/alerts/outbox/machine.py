@@ -111,9 +111,11 @@ class Outbox:
         """The open alerts on misses that an earlier release has written."""
         return [ident for ident, alert in self.alerts.items() if _is_unadopted(alert)]
 
-    def succeeded(self, scope: tuple[str, str, str], member: str, started: int, now: int) -> None:
-        """A run has met its contract. `scope` is as in `Miss`."""
-        failing = (miss for miss in self.misses.find("failing", scope) if not miss.is_settling)
+    def succeeded(
+        self, scope: tuple[str, str, str], member: str, started: int, now: int, answers: Callable[[Miss], bool] = bool
+    ) -> None:
+        """A run has met its contract. `scope` is as in `Miss`, and `answers` says which misses it can recover."""
+        failing = (miss for miss in self.misses.find("failing", scope) if not miss.is_settling and answers(miss))
         earlier = [miss for miss in failing if miss.missed <= started and grouping.overlaps(member, miss.member)]
         self.end(earlier, "recovered", now)
 

@@ -46,12 +46,16 @@ class OpenJobAlerts:
         self._failing_probes: dict[tuple[str, str], str] = {}
         self._at_risk = 0
 
-    def check_drift(self, drift: Drift) -> None:
-        """Alert on the jobs whose requirements have been overdue in several checks. A miss has its own alert."""
+    def check_drift(self, drift: Drift, is_held: Callable[[Said], bool] = lambda said: False) -> None:
+        """Alert on the jobs whose requirements have been overdue in several checks. A miss has its own alert.
+
+        A job that `is_held` waits for Finality itself, so it does not begin to drift.
+        """
         pages = self._jobs.every(JobQuery(owing=True), _QUERY_S)
         rows = ((row.said, row) for row in islice(chain.from_iterable(pages), _MAX_OVERDUE))
         overdue = {said.job: row for said, row in rows if not said.miss and self._is_watched(said)}
-        drifting = drift.look(overdue, self._clock.wall_ns())
+        counted = [job for job, row in overdue.items() if job in self._drifting or not is_held(row.said)]
+        drifting = drift.look(counted, self._clock.wall_ns())
         for job in drifting:
             if job not in self._drifting or job in self._failed_jobs:
                 self._raise("DRIFT", overdue[job], "")

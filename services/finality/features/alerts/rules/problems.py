@@ -19,7 +19,7 @@ from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.alerts.progress import position_of
 from finality.features.alerts.rules.log_cursor import LogCursor
 from finality.features.alerts.rules.managed import ManagedMisses
-from finality.features.alerts.rules.series_facts import SeriesFacts, arrival_bound, recovery_time
+from finality.features.alerts.rules.series_facts import SeriesFacts, arrival_bound, can_recover, recovery_time
 from finality.features.alerts.rules.upstream import Upstream, upstream_of
 from finality.features.alerts.service import Alerting
 from finality.features.alerts.standing import BrokenJob, short_name
@@ -169,7 +169,8 @@ class Problems:
         tenant = parse_job_key(said.job).tenant
         outbox.succeeded((tenant, "", said.contract[0]), "", arrival_bound(row, said, said.ended or 0) - 1, now)
         if outbox.misses.find("failing", scope := (tenant, said.group, "")):
-            outbox.succeeded(scope, said.member.key, arrival_bound(row, said, recovery_time(said)), now)
+            started = arrival_bound(row, said, recovery_time(said))
+            outbox.succeeded(scope, said.member.key, started, now, lambda miss: can_recover(said, miss.run.job))
         if failing := outbox.misses.find("failing", scope):
             aged = self._jobs.health(tenant, said.group).aged
             outbox.end([miss for miss in failing if miss.member in aged], "aged", now)
@@ -234,7 +235,7 @@ class Problems:
         miss.parent, miss.rerun = said.parent, said.reruns[-1] if said.reruns else ""
         miss.is_skipped = said.phase in ("SKIPPED", "CANCELLED") or said.reason == "UPSTREAM_FAILED"
         original = self._job_of_request(said.labels.get(ORDER_LABEL, "")) if said.uncounted else ""
-        own_slot = self._facts.missed_slot(tenant, said)
+        own_slot = self._facts.missed_slot(tenant, said) or self._facts.late_run(tenant, said)
         linked = self._alerting.outbox.misses.find("link", (tenant, said.job))
         own_slot = own_slot or next((one.run.job for one in linked if _is_slot_of(one, miss)), "")
         miss.is_attempt = bool(own_slot or (original and GAP_IN_REPORTS in said.marks))

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from itertools import takewhile
 
+from finality.core.event import TRIGGER
 from finality.index.find_runs import RunQuery
-from finality.index.members import Activity
+from finality.index.members import Activity, is_placeholder_key
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import LATEST
 from finality.index.said import Said
 from finality.index.tables import changed_ms
 
-__all__ = ["SeriesFacts", "arrival_bound", "recovery_time"]
+__all__ = ["SeriesFacts", "arrival_bound", "can_recover", "recovery_time"]
 
 _MORE_RUNS = 100  # A lookup passes over this many runs that decide nothing.
 _SKEW_MS = 5_000
@@ -29,6 +30,11 @@ def recovery_time(said: Said) -> int:
     return int((said.reruns and said.slot) or said.start or said.ended or 0)
 
 
+def can_recover(said: Said, missed_job: str) -> bool:
+    """A backfill is for another period, so it does not show that a schedule works again."""
+    return said.labels.get(TRIGGER) != "backfill" or said.job == missed_job or not is_placeholder_key(missed_job)
+
+
 class SeriesFacts:
     """The answers are kept, so one object serves one batch of entries."""
 
@@ -39,6 +45,7 @@ class SeriesFacts:
     def has_recovered(self, tenant: str, said: Said, missed: int) -> bool:
         """Whether a run has succeeded that started after this time, in ms."""
         good = [(row, run) for row, run in self._runs(_peers(tenant, said, _MORE_RUNS)) if run.outcome == "SATISFIED"]
+        good = [(row, run) for row, run in good if can_recover(run, said.job)]
         return any(
             run.job == said.job
             or arrival_bound(row, run, recovery_time(run) if said.group else run.ended or 0) > missed
@@ -53,6 +60,11 @@ class SeriesFacts:
                 if run.slot == said.slot or (is_within and not said.slot):
                     return run.job
         return ""
+
+    def late_run(self, tenant: str, said: Said) -> str:
+        """The run that came too late for this missed slot. It can be judged first while the schedule has to wait."""
+        runs = self._runs(_peers(tenant, said, _MORE_RUNS)) if said.group and said.reason == "NEVER_BEGAN" else ()
+        return next((run.job for _, run in runs if run.slot == said.slot and not is_placeholder_key(run.job)), "")
 
     def is_recurring(self, tenant: str, series: str) -> bool:
         """Whether a series has run on three different days."""

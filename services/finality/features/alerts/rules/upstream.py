@@ -5,7 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from finality.core.contracts.contract import Contract
+from finality.core.contracts.document import After
+from finality.core.contracts.quantity import parse_duration
 from finality.features.across_runs.neighbours import after_finding
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns, run_of
@@ -44,9 +48,20 @@ def upstream_of(said: Said, jobs: IndexReader, contract_of: Callable[[Said], Con
                 elif finding.job:
                     chains.append(through(jobs.job(finding.job), term.series, finding.verdict == "UNMET"))
                 elif finding.verdict == "UNMET":
-                    last = latest(run, term.series)
-                    chains.append([*chain(run, contract_of(last.said) if last else None), Upstream(term.series, None)])
+                    chains.append([*behind_absent(run, term), Upstream(term.series, None)])
         return min(filter(None, chains), key=_earliest_miss, default=[])
+
+    def behind_absent(run: Run, term: After) -> list[Upstream]:
+        """The chain of an upstream run that does not exist. It could have started at any time within the term."""
+        last, before = latest(run, term.series), set(visited)
+        contract = contract_of(last.said) if last else None
+        found = chain(run, contract)
+        if found and found[0].row is None and term.within:
+            visited.intersection_update(before)
+            start = str(run.began - parse_duration(term.within))
+            earlier = chain(replace(run, start=start, created=start), contract)
+            return earlier if not _earliest_miss(earlier or found)[0] else found
+        return found
 
     def latest(run: Run, series: str) -> Row | None:
         return next(iter(jobs.runs(RunQuery(run.tenant, 1, series, until=run.began, newest_first=True))), None)
