@@ -137,7 +137,10 @@ impl Jobs {
                 continue;
             }
             if job.deadline < 0 {
-                job.deadline = -crate::limits::wait_after_pause(&job, previous, log_time);
+                job.deadline = -crate::limits::wait_after_pause(&job, -job.deadline, previous, log_time);
+            }
+            if job.settle < 0 && job.due != 0 {
+                job.settle = -crate::limits::wait_after_pause(&job, -job.settle, previous, log_time);
             }
             for (kind, timer) in [(DEADLINE, &mut job.deadline), (SETTLE, &mut job.settle)] {
                 if *timer < 0 {

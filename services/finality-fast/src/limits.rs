@@ -20,10 +20,11 @@ pub fn first_wait(deadline: i128, job: &Job, event: &Event) -> i128 {
     }
 }
 
-/// How long a waiting deadline timer runs from this tick on.
-pub fn wait_after_pause(job: &Job, previous: i128, now: i128) -> i128 {
-    let (wait, seen) = (-job.deadline, job.stored.max(job.latest.into()));
-    if job.is_v4 && 0 < previous && previous < seen && seen < now - PAUSE {
+/// How long a waiting timer for a run's ending runs from this tick on.
+pub fn wait_after_pause(job: &Job, wait: i128, previous: i128, now: i128) -> i128 {
+    let seen = job.stored.max(job.latest.into());
+    let was_unread = job.earliest() == job.latest && seen < now - ENDING_WAIT - PAUSE;
+    if job.is_v4 && previous > 0 && seen > 0 && (was_unread || (previous < seen && seen < now - PAUSE)) {
         return wait.min(LEAST_WAIT).max(wait - (now - seen));
     }
     wait

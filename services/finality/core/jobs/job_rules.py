@@ -337,9 +337,10 @@ class JobRules:
                 continue
             state.touch(job)
             if job.deadline < 0:
-                job.deadline = timers.arm(now, key, DEADLINE, -wait_after_pause(job, previous, now))
+                job.deadline = timers.arm(now, key, DEADLINE, -wait_after_pause(job, -job.deadline, previous, now))
             if job.settle < 0:
-                job.settle = timers.arm(now, key, SETTLE, job.settle)
+                wait = wait_after_pause(job, -job.settle, previous, now) if job.due else -job.settle
+                job.settle = timers.arm(now, key, SETTLE, -wait)
             extra = job.extra
             if extra is not None:
                 if extra.hold < 0:

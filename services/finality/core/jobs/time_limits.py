@@ -54,10 +54,12 @@ def first_wait(job: Job, deadline: int, event: _Timed) -> int:
     return ENDING_WAIT if left <= 0 else min(max(left, ENDING_WAIT), deadline)
 
 
-def wait_after_pause(job: Job, previous: int, now: int) -> int:
-    """How long a waiting deadline timer runs from this tick on. Its run has kept going while no tick was written."""
-    wait, seen = -job.deadline, max(job.latest, job.stored)
-    if job.is_v4 and 0 < previous < seen < now - _PAUSE:
+def wait_after_pause(job: Job, wait: int, previous: int, now: int) -> int:
+    """How long a timer for an ending runs from this tick on. The run has kept going while its report was unread."""
+    seen = max(job.latest, job.stored)
+    # A single report that was over a minute old when it was stored would have a stored time.
+    was_unread = job.earliest == job.latest and seen < now - ENDING_WAIT - _PAUSE
+    if job.is_v4 and previous > 0 and seen > 0 and (was_unread or previous < seen < now - _PAUSE):
         return max(min(wait, _LEAST_WAIT), wait - (now - seen))
     return wait
 

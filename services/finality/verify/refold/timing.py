@@ -24,11 +24,14 @@ def start_deadline(world: World, job: Job, event: dict[str, Any]) -> None:
 
 
 def deduct_pause(job: Job, before: int, now: int) -> None:
-    """Shorten a waiting deadline timer by the time since the job's last report, if that fell between two ticks."""
-    if job.is_v4 and before and job.timers["deadline"] < -MINUTE // 2:
-        passed = now - max(job.evidence.latest or 0, job.stored)
-        if MINUTE // 6 < passed < now - before:
-            job.timers["deadline"] = min(job.timers["deadline"] + passed, -MINUTE // 2)
+    """Shorten the waiting timers for an ending by the time since the job's last report, if that was read late."""
+    seen = job.evidence
+    passed = now - max(seen.latest or 0, job.stored)
+    is_unread = seen.earliest == seen.latest and MINUTE + MINUTE // 6 < passed < now
+    if job.is_v4 and before and (is_unread or MINUTE // 6 < passed < now - before):
+        for timer in ("deadline", "settle") if job.due else ("deadline",):
+            if job.timers[timer] < -MINUTE // 2:
+                job.timers[timer] = min(job.timers[timer] + passed, -MINUTE // 2)
 
 
 def reschedule(world: World, job: Job, before: int | None) -> None:

@@ -6,6 +6,7 @@ import pytest
 
 from finality.core.log.evidence import MAY_BE_LOST
 from finality.core.records import EVENT, EVIDENCE, TICK
+from finality.index.misses import miss_cause
 from support.histories.long_partition import HOUR, MINUTE, SECOND, START, LongPartition, key
 
 JOB = key(1)
@@ -120,6 +121,18 @@ def test_a_run_that_ran_out_of_time_while_no_tick_was_written_expires_half_a_min
     assert requests(part) == []
     wait(part, 2 * SECOND)
     assert requests(part) == [JOB]
+
+
+@pytest.mark.parametrize("terms", [{"deadline": "2m"}, {"limits": {"runTime": "1m"}}])
+@pytest.mark.parametrize(("is_sent_late", "seconds"), [(False, 30), (True, 60)])
+def test_a_hung_run_whose_start_lay_unread_waits_less_than_one_that_was_sent_late(terms, is_sent_late, seconds):
+    part = LongPartition(terms, 4)
+    wait(part, 5 * MINUTE, ["default/s"])
+    part.event("RUNNING", JOB, start=START, at=START, **({"stored": str(part.time)} if is_sent_late else {}))
+    wait(part, (seconds - 1) * SECOND)
+    assert not miss_cause(part.last(JOB).get("outcome", ""), "RUNNING", "c", part.last(JOB).get("marks", ()))
+    wait(part, 2 * SECOND)
+    assert miss_cause(part.last(JOB).get("outcome", ""), "RUNNING", "c", part.last(JOB).get("marks", ()))
 
 
 HOURLY = {"cron": "0 * * * *"}
