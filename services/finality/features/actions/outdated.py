@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from datetime import UTC, datetime
 from itertools import pairwise
 
 from finality.core.errors import FinalityError
 from finality.core.event import DELAYED, ENDED, MAX_TIME, TRIGGER
+from finality.core.job_key import parse_job_key
 from finality.core.notes import Notes
 from finality.features.actions.need import UNMARKED, Question
 from finality.features.actions.order import Order
@@ -14,7 +16,7 @@ from finality.features.actions.orders import ORDERS, Done
 from finality.features.series.registry import Registry
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns, run_of
-from finality.index.members import is_placeholder_key
+from finality.index.members import EXPECTED, is_placeholder_key
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
 
@@ -100,16 +102,24 @@ def _slot_acted_on(jobs: IndexReader, run: Run, action: str, sent: Callable[[], 
         return ""
     latest = IndexedRuns(jobs).member_runs(run.tenant, run.group, run.member, (MAX_TIME, 0), _MOST_RUNS)
     slots = {
-        one.job: one.slot
+        one.job
         for one in latest
         if is_placeholder_key(one.job) and one.slot and one.contract[0] == run.contract[0]
         if one.slot == run.slot or (not run.slot and int(one.slot) <= run.appeared)
     }
-    for done in sent() if slots else ():
-        is_own = run.slot or run.appeared // 10**6 <= done.begun
-        if done.job in slots and done.action == action and is_own and _was_sent(done):
+    for done in [one for one in sent() if EXPECTED in one.job] if slots or run.slot else ():
+        is_own = done.job in slots and (run.slot or run.appeared // 10**6 <= done.begun)
+        if done.action == action and _was_sent(done) and (is_own or _is_named_after_slot(done.job, run)):
             return done.job
     return ""
+
+
+def _is_named_after_slot(job: str, run: Run) -> bool:
+    """A failover can lose the job of a missed slot, but not the record of its action."""
+    if not run.slot or not is_placeholder_key(job) or (key := parse_job_key(job)).tenant != run.tenant:
+        return False
+    minute = datetime.fromtimestamp(int(run.slot) // 10**9, UTC).strftime("%Y-%m-%dT%H:%MZ")
+    return key.id.removeprefix(f"{EXPECTED}:") == f"{run.contract[0]}@{minute}"
 
 
 def _was_sent(done: Done) -> bool:

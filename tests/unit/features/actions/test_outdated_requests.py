@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import closing
+from datetime import UTC, datetime
 
 import pytest
 
@@ -81,6 +82,14 @@ def test_a_run_that_reports_late_shares_its_slots_budget(tmp_path, hour, slot, s
     sent = [Done(key, "again", 1, "failed", (T0 + 5 * HOUR // 4) // 10**6, request=sent_text)]
     wanted = "" if is_needed else f"the action has already run for its slot, {key}"
     assert reason(tmp_path, late, missed, sent=sent, is_rerun=is_rerun) == wanted
+
+
+@pytest.mark.parametrize(("contract", "is_needed"), [("nightly", False), ("other-nightly", True)])
+def test_a_slot_that_a_failover_has_lost_still_uses_its_runs_budget(tmp_path, contract, is_needed):
+    minute = datetime.fromtimestamp((T0 + HOUR) // 10**9, UTC).strftime("%Y-%m-%dT%H:%MZ")
+    late = run_entry("late", 1, "", series="backup", phase="FAILED", slot=str(T0 + HOUR))
+    sent = [Done(f"acme/airflow/expected/run/{contract}@{minute}", "again", 1, "done", 1, request="./backup")]
+    assert (reason(tmp_path, late, sent=sent) == "") == is_needed
 
 
 @pytest.mark.parametrize(

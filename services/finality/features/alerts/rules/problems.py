@@ -24,6 +24,7 @@ from finality.features.alerts.rules.upstream import Upstream, upstream_of
 from finality.features.alerts.service import Alerting
 from finality.features.alerts.standing import BrokenJob, short_name
 from finality.features.alerts.wording import last_line, what_happened
+from finality.features.schedules.placeholders import missed_job
 from finality.features.series.labels import labels_of_run
 from finality.index.advice import what_to_send
 from finality.index.job_query import JobQuery
@@ -238,6 +239,7 @@ class Problems:
         own_slot = self._facts.missed_slot(tenant, said) or self._facts.late_run(tenant, said)
         linked = self._alerting.outbox.misses.find("link", (tenant, said.job))
         own_slot = own_slot or next((one.run.job for one in linked if _is_slot_of(one, miss)), "")
+        own_slot = own_slot or self._lost_slot(tenant, said, contract)
         miss.is_attempt = bool(own_slot or (original and GAP_IN_REPORTS in said.marks))
         miss.is_explained = any(one.row and (one.row.said.miss or not one.row.said.outcome) for one in chain[:1])
         upstream = [one.row.said.job if one.row else absent_link(one.series) for one in chain]
@@ -257,6 +259,13 @@ class Problems:
         ):
             miss.upstream = replace(miss.upstream, what=f"is {period.kind} and had not run")
         return miss
+
+    def _lost_slot(self, tenant: str, said: Said, contract: Contract | None) -> str:
+        """The job of a run's missed slot, if a failover has lost it but the alert for its rerun still names it."""
+        if not said.slot or contract is None or contract.expect is None or is_placeholder_key(said.job):
+            return ""
+        job: str = missed_job(contract, int(said.slot), int(said.slot))["job"]
+        return job if self._alerting.outbox.misses.find("link", (tenant, job)) else ""
 
 
 def _is_slot_of(other: Miss, miss: Miss) -> bool:
