@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from math import inf
 from typing import NamedTuple
 
@@ -100,11 +100,14 @@ def backlog_of(alert: Standing, misses: Sequence[Miss], name: str, silenced: Map
         return Backlog(is_silenced=all(miss.key in silenced for miss in [one for one in own if not one.why] or own))
     covers = max(miss.sequence for miss in waiting)
     if told is not None and told.open:
-        named = [miss for miss in own if miss.upstream is None or miss.upstream.job]  # An absent root explains less.
-        heard = {miss.incident for miss in named if miss.receipts[name].reaches and miss.receipts[name].at}
-        return Backlog(
-            min(update_at(told, miss.joined, miss.incident in heard and _follows(miss)) for miss in waiting), covers
-        )
+        # A further miss of a series that is known to fail is merged without a message, so it introduces no incident.
+        covered = [miss for miss in own if miss.sequence <= told.covers]
+        heard = [miss for miss in covered if miss.receipts[name].reaches and miss.receipts[name].at]
+        named = [miss for miss in heard if miss.upstream is None or miss.upstream.job]  # An absent root explains less.
+        incidents = {miss.incident for miss in named}
+        roots = {run.job for miss in heard for run in (miss.run, miss.upstream) if run is not None}
+        times = (update_at(told, miss.joined, miss.incident in incidents and _follows(miss, roots)) for miss in waiting)
+        return Backlog(min(times), covers)
     first = min(
         waiting, key=lambda miss: (miss.cause == "BUDGET", miss.cause == "UNPROVEN", bool(miss.upstream), miss.sequence)
     )
@@ -115,6 +118,8 @@ def backlog_of(alert: Standing, misses: Sequence[Miss], name: str, silenced: Map
     return Backlog(due, covers, labels=() if is_own else (first.contract, first.cause, first.series))
 
 
-def _follows(miss: Miss) -> bool:
-    """Whether its incident's root explains it. The root's own miss is news even if the incident is known."""
-    return miss.cause == "BUDGET" or (miss.is_explained if miss.upstream else not miss.has_dependants)
+def _follows(miss: Miss, roots: Container[str]) -> bool:
+    """Whether a root that the receiver knows explains it. The root's own miss is news even if the incident is known."""
+    if miss.cause == "BUDGET" or miss.upstream is None:
+        return miss.cause == "BUDGET" or not miss.has_dependants
+    return miss.is_explained and miss.upstream.job in roots
