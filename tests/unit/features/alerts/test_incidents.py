@@ -12,7 +12,7 @@ from finality.features.alerts.why import MISSES_OF_JOB, notifications_of
 from finality.settings import ReceiverOptions
 from support.across_runs.dependent_runs import MINUTE, SECOND
 from support.across_runs.pipeline_day import TEAMS, PipelineDay
-from support.across_runs.watched_site import DAY, HOUR
+from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
 from support.web.alert_receivers import SECRET, Fault, SlackServer, WebhookServer
 
 AFTER = {"after": [{"series": "import", "within": "1h"}]}
@@ -103,6 +103,17 @@ def test_an_incident_waits_for_its_open_root_although_the_dependant_has_recovere
     assert kinds(site) == ["opened"]
     site.end(root, "FAILED")
     assert kinds(site) + kinds(site, MINUTE) == ["reminder"]
+
+
+def test_a_dependant_of_a_run_that_reported_too_late_joins_the_alert_of_its_slot(watched):
+    site = watched(**{"import": {"expect": {"cron": "0 2 * * *"}, "settle": "none"}, "report": AFTER})
+    slot = MIDNIGHT + 2 * HOUR
+    site.until(slot + 10 * MINUTE)
+    assert kinds(site) == ["opened"]
+    times = {"start": str(slot), "at": str(slot + MINUTE)}
+    site.event({"job": "default/canonical/prod/run/late", "name": "import", "phase": "CANCELLED", **times})
+    site.run("report", "SKIPPED")
+    assert "opened" not in kinds(site)
 
 
 def test_a_root_is_found_through_a_run_that_never_started(watched):

@@ -152,15 +152,16 @@ class Problems:
         elif said.outcome and not said.miss:
             outbox.repaired(said.job, position_of(row.epoch or 0, row.number), now, said.attempts)
         elif not said.miss:
-            self._still_open(row, said, outbox)
+            outbox.settling(said.job, position_of(row.epoch or 0, row.number))
+        if not said.miss:
+            self._link_to_slot(said, outbox)
         for job in said.reruns if said.outcome else ():  # The original job alerts for its chain.
             outbox.repaired(job, 0, now)
         if said.outcome == "SATISFIED":
             self._succeeded(row, said, outbox, now)
 
-    def _still_open(self, row: Row, said: Said, outbox: Outbox) -> None:
-        """A run is linked to its missed slot now, because a rerun would hide when it first started."""
-        outbox.settling(said.job, position_of(row.epoch or 0, row.number))
+    def _link_to_slot(self, said: Said, outbox: Outbox) -> None:
+        """Link a late run to its missed slot, for its dependants and before a rerun hides when it first started."""
         tenant = parse_job_key(said.job).tenant
         failing = outbox.misses.latest("failing", (tenant, said.group, ""))
         if failing and is_placeholder_key(failing.run.job) and (slot := self._facts.missed_slot(tenant, said)):
