@@ -39,6 +39,7 @@ def release_parts() -> list[Group]:
         _chaos("install", "tests/release/test_installation.py"),
         _chaos("upgrade", f"{UPGRADE}[{LAST_RELEASE}]"),
         soak._replace(command=["env", "-u", "FINALITY_SOAK_MINUTES", *soak.command]),  # A short soak is not a pass.
+        _chaos("chaos-voters", "tests/agreement"),
         _chaos("chaos-demo", "tests/stack/test_demo_hard.py"),
         _chaos("chaos-takeovers", "tests/sites/test_takeover_often.py"),
         *_seeds(),
@@ -63,7 +64,6 @@ def _chaos_with_servers() -> list[Group]:
     return [
         _chaos("chaos-drills", "tests/drills"),
         _chaos("chaos-compose", *_COMPOSE, f"{UPGRADE}[2a43e19]", holds=("profiles",)),
-        _chaos("chaos-voters", "tests/agreement"),
         _chaos("chaos-faults", "tests/faults"),
         _chaos("chaos-sites", *(f"tests/sites/test_{name}.py" for name in copier)),
         _chaos("chaos-services", *services, holds=("browser",)),
