@@ -48,7 +48,7 @@ def after_finding(
     needed = int(run.time or 0)
     if (upstream is None or not (upstream.outcome or has_ended)) and known < needed:
         return needed
-    if upstream is None and known < LATEST and _is_settling_undated(run, term.series, history):
+    if known < LATEST and (_is_undated(upstream) if upstream else _is_settling_undated(run, term.series, history)):
         return known + 1
     if _may_be_lost(upstream, run, term, has_gap):
         return Finding(MAY_BE_LOST, upstream.job if upstream else "", "UNKNOWN")
@@ -95,7 +95,12 @@ def follow_up_finding(
 def _is_settling_undated(run: Run, series: str, history: History) -> bool:
     """A run whose ending arrived first shows its times only with its outcome, and may then be the upstream run."""
     recent = history.runs(run.tenant, series, (int(run.time or 0) + _ARRIVAL_SPREAD, 0), _FEW)
-    return any(one.phase in ENDED and not (one.outcome or one.start or one.created or one.end) for one in recent)
+    return any(map(_is_undated, recent))
+
+
+def _is_undated(run: Run) -> bool:
+    """Such a run stands at its entry's log time. If its own times are later, its next entry wakes no earlier run."""
+    return run.phase in ENDED and not (run.outcome or run.start or run.created or run.end)
 
 
 def _may_be_lost(upstream: Run | None, run: Run, term: After, has_gap: HasGap) -> bool:
