@@ -29,6 +29,7 @@ __all__ = [
     "ALERTS",
     "ANY_CONTRACT",
     "KNOWN",
+    "UNFINISHED",
     "WORST",
     "BrokenJob",
     "Standing",
@@ -48,6 +49,7 @@ _ITEMS = 5  # of a job, in words
 _LONGEST = 60  # characters of one value in words
 _NAME, _TEXT = 120, 300
 _LINK = re.compile(r"https?://[!#-;=?-\[\]-_a-z~]{1,1016}")  # nothing that could end a link in a chat message
+UNFINISHED = "had not finished"  # describes an upstream run that is still open
 ANY_CONTRACT = "*"  # of a summary; no contract can have this name
 
 

@@ -15,7 +15,7 @@ from finality.features.alerts import postman
 from finality.features.alerts.http_post import Post
 from finality.features.alerts.outbox.receipts import backlog_of
 from finality.features.alerts.outbox.records import Receipt, miss_of
-from finality.features.alerts.standing import BrokenJob, Standing, Told
+from finality.features.alerts.standing import UNFINISHED, BrokenJob, Standing, Told
 from finality.runtime.service_log import SERVICE_LOG
 from support.api.alert_case import HOUR, KINDS, MINUTE, AlertCase, problem
 from support.waiting import PATIENCE_S, until
@@ -296,7 +296,9 @@ def test_a_response_that_arrives_during_a_switchover_is_recorded(cases: list[Ale
     assert words(case, "slack") == ["opened"]
 
 
-@pytest.mark.parametrize(("root", "sequence", "wait"), [("known", 0, HOUR), ("new", 0, 20_000), ("known", 1, 20_000)])
+@pytest.mark.parametrize(
+    ("root", "sequence", "wait"), [("known", 0, HOUR), ("new", 0, 20_000), ("known", 1, 20_000), ("open", 0, 20_000)]
+)
 def test_only_a_dependant_of_a_root_that_the_receiver_knows_waits_for_the_hourly_update(root, sequence, wait):
     """No message has covered the sequence number 1."""
     now = 1_750_000_000_000
@@ -305,6 +307,8 @@ def test_only_a_dependant_of_a_root_that_the_receiver_knows_waits_for_the_hourly
         miss.upstream, miss.is_explained = BrokenJob(job, {}, {}, now, 0), True
         miss.incident, miss.joined, miss.receipts = "one", now, {"team": receipt}
     heard.sequence = sequence
+    if root == "open":
+        heard.upstream = BrokenJob(root, {}, {}, now, 0, what=UNFINISHED)
     alert = Standing(
         "acme", "nightly", "VIOLATED", turn=1, told={"team": Told(True, "taken", 1, 1, now, updates=(now,))}
     )

@@ -194,12 +194,18 @@ def test_a_failed_rerun_does_not_reopen_an_aged_alert_but_a_new_attempt_does(rer
         assert [word for word, _ in case.servers["webhook"].told] == ["opened", "resolved"] * openings
 
 
-@pytest.mark.parametrize(("trigger", "sent"), [("backfill", []), ("manual", ["recovered"])])
-def test_a_backfill_does_not_end_the_alert_of_a_missed_slot(watched, trigger, sent):
+@pytest.mark.parametrize("has_failed", [False, True])
+@pytest.mark.parametrize(
+    ("trigger", "days", "sent"), [("backfill", 9, []), ("backfill", 0, ["recovered"]), ("manual", 9, ["recovered"])]
+)
+def test_a_backfill_for_an_earlier_slot_is_no_recovery(watched, has_failed, trigger, days, sent):
     site = watched(load={"expect": {"cron": "0 2 * * *"}})
-    site.wait(3 * HOUR)
+    site.until(slot := MIDNIGHT + 2 * HOUR)
+    if has_failed:
+        site.run("load", "FAILED", slot=str(slot))
+    site.wait(HOUR)
     assert site.sent() == ["VIOLATED"]
-    site.run("load", labels={"trigger": trigger})
+    site.run("load", labels={"trigger": trigger}, slot=str(slot - days * DAY))
     assert site.sent() == sent
 
 

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from finality.features.alerts.audience import mismatch
 from finality.features.alerts.outbox.delivery import GATHER_MS, GIVEN_UP_MS, Backlog, update_at
 from finality.features.alerts.outbox.records import Miss, Receipt
-from finality.features.alerts.standing import Standing, Told
+from finality.features.alerts.standing import UNFINISHED, BrokenJob, Standing, Told
 from finality.options import ReceiverOptions
 
 __all__ = ["Receiver", "backlog_of", "receipts_of", "why_unmatched"]
@@ -105,7 +105,8 @@ def backlog_of(alert: Standing, misses: Sequence[Miss], name: str, silenced: Map
         heard = [miss for miss in covered if miss.receipts[name].reaches and miss.receipts[name].at]
         named = [miss for miss in heard if miss.upstream is None or miss.upstream.job]  # An absent root explains less.
         incidents = {miss.incident for miss in named}
-        roots = {run.job for miss in heard for run in (miss.run, miss.upstream) if run is not None}
+        roots = {_root(miss.upstream) for miss in heard if miss.upstream}
+        roots |= {(miss.run.job, is_open) for miss in heard for is_open in (True, False)}
         times = (update_at(told, miss.joined, miss.incident in incidents and _follows(miss, roots)) for miss in waiting)
         return Backlog(min(times), covers)
     first = min(
@@ -118,8 +119,13 @@ def backlog_of(alert: Standing, misses: Sequence[Miss], name: str, silenced: Map
     return Backlog(due, covers, labels=() if is_own else (first.contract, first.cause, first.series))
 
 
-def _follows(miss: Miss, roots: Container[str]) -> bool:
+def _follows(miss: Miss, roots: Container[tuple[str, bool]]) -> bool:
     """Whether a root that the receiver knows explains it. The root's own miss is news even if the incident is known."""
     if miss.cause == "BUDGET" or miss.upstream is None:
         return miss.cause == "BUDGET" or not miss.has_dependants
-    return miss.is_explained and miss.upstream.job in roots
+    return miss.is_explained and _root(miss.upstream) in roots
+
+
+def _root(upstream: BrokenJob) -> tuple[str, bool]:
+    """That a root has really missed is news to a receiver that has only heard that it had not finished."""
+    return upstream.job, upstream.what == UNFINISHED

@@ -49,6 +49,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     run: BrokenJob
     missed: int  # A run that starts after this time can be its recovery.
     started: int = 0
+    slot: int = 0
     series: str = ""
     member: str = ""
     route: tuple[str, ...] = ()

@@ -22,7 +22,7 @@ from finality.features.alerts.rules.managed import ManagedMisses
 from finality.features.alerts.rules.series_facts import SeriesFacts, arrival_bound, can_recover, recovery_time
 from finality.features.alerts.rules.upstream import Upstream, upstream_of
 from finality.features.alerts.service import Alerting
-from finality.features.alerts.standing import BrokenJob, short_name
+from finality.features.alerts.standing import UNFINISHED, BrokenJob, short_name
 from finality.features.alerts.wording import last_line, what_happened
 from finality.features.schedules.placeholders import missed_job
 from finality.features.series.labels import labels_of_run
@@ -172,7 +172,7 @@ class Problems:
         outbox.succeeded((tenant, "", said.contract[0]), "", arrival_bound(row, said, said.ended or 0) - 1, now)
         if outbox.misses.find("failing", scope := (tenant, said.group, "")):
             started = arrival_bound(row, said, recovery_time(said))
-            outbox.succeeded(scope, said.member.key, started, now, lambda miss: can_recover(said, miss.run.job))
+            outbox.succeeded(scope, said.member.key, started, now, lambda miss: can_recover(said, miss.slot))
         if failing := outbox.misses.find("failing", scope):
             aged = self._jobs.health(tenant, said.group).aged
             outbox.end([miss for miss in failing if miss.member in aged], "aged", now)
@@ -229,6 +229,7 @@ class Problems:
         miss = miss_of(self._alerting.routed(self.problem(said.miss, row, text)))
         slot = int(said.slot) if said.slot and said.reason == "NEVER_BEGAN" else 0
         miss.missed = arrival_bound(row, said, slot or miss.missed * 10**6)
+        miss.slot = int(said.slot or 0) // 10**6
         miss.started = min(said.began // 10**6, miss.missed) if said.group else 0
         miss.entry, miss.below = position_of(row.epoch or 0, row.number), needed if streak < needed else 0
         miss.why = "recovered" if self._facts.has_recovered(tenant, said, miss.missed) else ""
@@ -281,7 +282,7 @@ def _described(upstream: Upstream, since: int) -> BrokenJob:
     if upstream.row is None:
         return BrokenJob("", {}, {}, since, 0, series=upstream.series, what="had not run")
     said = upstream.row.said
-    what = what_happened(said) if said.miss or said.phase in ("FAILED", "SKIPPED", "CANCELLED") else "had not finished"
+    what = what_happened(said) if said.miss or said.phase in ("FAILED", "SKIPPED", "CANCELLED") else UNFINISHED
     return BrokenJob(said.job, {}, {}, since, 0, series=upstream.series, message=last_line(said.message), what=what)
 
 

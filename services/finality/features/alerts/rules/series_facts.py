@@ -30,9 +30,9 @@ def recovery_time(said: Said) -> int:
     return int((said.reruns and said.slot) or said.start or said.ended or 0)
 
 
-def can_recover(said: Said, missed_job: str) -> bool:
-    """A backfill is for another period, so it does not show that a schedule works again."""
-    return said.labels.get(TRIGGER) != "backfill" or said.job == missed_job or not is_placeholder_key(missed_job)
+def can_recover(said: Said, slot: int) -> bool:
+    """A backfill for an earlier period says nothing about the miss of this slot, which is in ms or 0."""
+    return said.labels.get(TRIGGER) != "backfill" or not said.slot or int(said.slot) // 10**6 >= slot
 
 
 class SeriesFacts:
@@ -45,7 +45,7 @@ class SeriesFacts:
     def has_recovered(self, tenant: str, said: Said, missed: int) -> bool:
         """Whether a run has succeeded that started after this time, in ms."""
         good = [(row, run) for row, run in self._runs(_peers(tenant, said, _MORE_RUNS)) if run.outcome == "SATISFIED"]
-        good = [(row, run) for row, run in good if can_recover(run, said.job)]
+        good = [(row, run) for row, run in good if can_recover(run, int(said.slot or 0) // 10**6)]
         return any(
             run.job == said.job
             or arrival_bound(row, run, recovery_time(run) if said.group else run.ended or 0) > missed
