@@ -109,6 +109,7 @@ THREADS = {
     "api/stream/server.py": "the server's own loop: streams wait for news there",
     "client/script_job.py": "the caller's event loop must not wait for a report",
     "tests/unit/features/scripts/test_exec.py": "reported coroutines need an event loop",
+    "tests/unit/features/scripts/test_stalled_pings.py": "an event stalls the loop of the server",
     "client/prefect_relay.py": "Prefect's event client is asynchronous",
     "client/airflow.py": "the loop of Airflow's triggerer, which must not wait for an answer",
     "features/placer/desk.py": "the lock that makes the placer a single writer",

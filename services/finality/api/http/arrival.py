@@ -5,7 +5,6 @@ A ping carries no time of its own. Without this, a stall would lengthen a run, o
 
 from __future__ import annotations
 
-import asyncio
 import socket
 import struct
 import sys
@@ -32,7 +31,7 @@ class TimedProtocol(AutoHTTPProtocol):  # type: ignore[misc, valid-type]
         scope = self.scope or {}
         path = scope.get("path", "")
         if _KEY not in scope and ("/ping/" in path or "/hc/" in path):
-            scope[_KEY] = time.time_ns() - _waited_ns(self.transport)
+            scope[_KEY] = time.time_ns() - _waited_ns(self.transport.get_extra_info("socket"))
 
 
 def arrival_of(scope: Mapping[str, Any]) -> int:
@@ -40,8 +39,7 @@ def arrival_of(scope: Mapping[str, Any]) -> int:
     return int(scope.get(_KEY) or time.time_ns())
 
 
-def _waited_ns(transport: asyncio.BaseTransport) -> int:
-    connection = transport.get_extra_info("socket")
+def _waited_ns(connection: socket.socket | None) -> int:
     if sys.platform == "linux" and connection is not None:
         with suppress(OSError, struct.error):
             info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _LAST_DATA_MS.size)
