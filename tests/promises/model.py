@@ -150,6 +150,8 @@ class Company:
             return next((run for run in self.runs for attempt in run.attempts if attempt.key == key), None)
         tenant, contract, slot, suffix = missed.groups()
         time = datetime.fromisoformat(slot).timestamp()
-        near = (run for run in self.runs if run.has_slot and abs(run.due - time) < self.period / 2)
+        slotted = [run for run in self.runs if run.has_slot]
+        near = [run for run in slotted if 0 <= run.due - time < 60]  # The key has no seconds.
+        near += [run for run in slotted if abs(run.due - time) < self.period / 2]  # An interval's slot can drift.
         owed = (run for run in near if not suffix or run.series.name == series)
         return next((run for run in owed if (run.series.tenant, run.series.terms.name) == (tenant, contract)), None)

@@ -11,7 +11,8 @@ import sys
 import pytest
 
 from promises.judge import Judge
-from promises.model import Fault
+from promises.model import Fault, iso
+from promises.plan import draw_company
 from support.tree import ROOT, imports, tree_of
 
 # In seed 12, a run reports its ending after its slot was missed. In seed 53, a run starts during an outage and hangs.
@@ -49,6 +50,14 @@ def test_a_past_month_keeps_its_first_outcomes_and_a_changed_count_fails_verific
 
 def test_a_seed_gives_the_same_result_twice(results, tmp_path):
     assert play(tmp_path, "--seed", 2) == [results[1]]
+
+
+def test_the_key_of_a_missed_slot_belongs_to_the_run_that_was_due_in_its_minute():
+    company = draw_company(19, 1_700_000_040, 60, 45)
+    runs = [run for run in company.runs if run.series.name == "analytics.report"]
+    keys = [f"acme/canonical/expected/run/analytics-report@{iso(run.due)[:16]}Z" for run in runs]
+    assert {run.due % 60 for run in runs} == {48}
+    assert [company.run_of(key) for key in keys] == runs
 
 
 def test_only_the_virtual_installation_imports_the_product():
