@@ -2,6 +2,8 @@
 
 from types import SimpleNamespace
 
+import pytest
+
 from finality.core.errors import Retry, UsageError
 from finality.core.hashing import encode
 from finality.core.interfaces import IntakeGaps
@@ -9,12 +11,12 @@ from finality.core.log.ticks import Completeness
 from finality.core.records import TICK
 from finality.kafka.intake_beats import IntakeWatch
 from finality.workers.reconciler.tick_contents import TickContents
-from support.histories.long_partition import DAY, SECOND, START, LongPartition
+from support.histories.long_partition import DAY, SECOND, START, LongPartition, key
 
 
 class Site:
-    def __init__(self, fold=4):
-        self.part, self.seen, self.now = LongPartition(fold=fold), Completeness(1), START
+    def __init__(self, fold=4, contract=None):
+        self.part, self.seen, self.now = LongPartition(contract, fold), Completeness(1), START
         self.beats, self.late, self.error, self.forced_at = [], [], None, 0
         self.new_leader()
 
@@ -119,3 +121,29 @@ def test_a_collector_in_a_tick_leaves_the_schedules_to_the_validator():
     seen.take(0, encode(tick))
     assert tick.behind == ("collector:acme/slurm",)
     assert seen.complete_until("acme", "slurm") == seen.complete_until("acme", None) == START
+
+
+@pytest.mark.parametrize("scope", ["*", "default/lake", "default/", "collector:default/slurm"])
+def test_a_run_waits_for_evidence_until_the_delayed_reports_have_settled(scope):
+    site = Site(contract={"settle": "none", "after": [{"series": "load"}], "evidenceWait": "1m", "deadline": "2m"})
+    site.part.event("SUCCEEDED", key("report"), start=START, at=START)
+    site.part.event("RUNNING", key("hung"), at=START)
+    site.late = [scope]
+    site.run(180)
+    site.late = []
+    site.run(40)
+    assert site.part.last(key("report"))["marks"] == ["AWAITING_EVIDENCE"]
+    assert site.part.last(key("hung"))["outcome"] == "EXPIRED"
+    assert site.seen.complete_until("default", None) == site.now
+    site.run(12)
+    assert site.part.last(key("report"))["outcome"] == "UNPROVEN"
+    assert site.part.state.behind == ()
+
+
+def test_a_source_of_another_tenant_does_not_prolong_the_wait_for_evidence():
+    site = Site(contract={"after": [{"series": "load"}]})
+    site.late = ["beta/lake"]
+    site.run(10)
+    site.late = []
+    site.run(1)
+    assert site.part.state.behind == ()

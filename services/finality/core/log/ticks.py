@@ -8,7 +8,18 @@ import msgspec
 
 from finality.core.event import is_time
 
-__all__ = ["COLLECTOR", "EVERY_SOURCE", "MAX_SCOPES", "VALIDATOR", "Completeness", "Gap", "Tick", "covers", "read_tick"]
+__all__ = [
+    "COLLECTOR",
+    "EVERY_SOURCE",
+    "MAX_SCOPES",
+    "VALIDATOR",
+    "Completeness",
+    "Gap",
+    "Tick",
+    "covers",
+    "evidence_scope",
+    "read_tick",
+]
 
 EVERY_SOURCE = "*"
 VALIDATOR = "validator"  # This scope includes no source, only what the validator sends.
@@ -23,8 +34,8 @@ Gap = tuple[int, int]  # the first and the last moment at which reports could no
 class Tick(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
     """Times are ns UTC.
 
-    Each scope in `behind` is `TENANT/SOURCE`, `TENANT/`, `*`, `validator`, `collector:TENANT/SOURCE` or
-    `collector:*/SOURCE`.
+    Each scope in `behind` is `TENANT/SOURCE`, `TENANT/`, `*`, `validator`, `collector:TENANT/SOURCE`,
+    `collector:*/SOURCE` or `collector:TENANT/*`.
     """
 
     at: str
@@ -61,6 +72,11 @@ def covers(scope: str, tenant: str, source: str | None) -> bool:
     if source is None:
         return scope == EVERY_SOURCE or scope.startswith(f"{tenant}/")
     return scope in (EVERY_SOURCE, f"{tenant}/", f"{tenant}/{source}")
+
+
+def evidence_scope(tenant: str) -> str:
+    """A scope that holds only the tenant's jobs that wait for evidence, because no source has this name."""
+    return f"{COLLECTOR}{tenant}/*"
 
 
 class Completeness:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 
 from finality.core.interfaces import IntakeGaps, ScopedLagWatch
 from finality.core.jobs.state import State
-from finality.core.log.ticks import COLLECTOR, EVERY_SOURCE, MAX_SCOPES, VALIDATOR, Gap, Tick
+from finality.core.log.ticks import COLLECTOR, EVERY_SOURCE, MAX_SCOPES, VALIDATOR, Gap, Tick, evidence_scope
 
 __all__ = ["TickContents"]
 
@@ -17,6 +17,7 @@ _IN_TRANSIT = 5 * _SECOND  # A report from this long before the last replicated 
 _LOOK_BACK = 60 * _SECOND
 _BEATS_KEPT = 86_400 * _SECOND
 _CATCHING_UP = 30 * _SECOND  # A validator that is back gets this long to send its evidence.
+_SETTLING = 45 * _SECOND  # A run whose reports were delayed gets this long to settle and to become evidence.
 _Beats = Callable[[int, int], IntakeGaps | None] | None
 
 
@@ -33,7 +34,8 @@ class TickContents:
     ) -> None:
         self._lag, self._intake, self._validator, self._is_stalled = lag, intake, validator, is_stalled
         self._collectors = collectors
-        self._contracts, self._has_terms, self._has_schedules = 0, False, False
+        self._contracts, self._has_schedules = 0, False
+        self._behind_at: dict[str, int] = {}  # for each tenant with terms across runs, when a source was last behind
         self._down_since = self._noticed_at = 0
 
     def tick(self, state: State, at: int, forced_at: int) -> Tick | None:
@@ -53,20 +55,31 @@ class TickContents:
             if self._awaits_senders(intake.down_since, max(until for _, until in (state.gap, *gaps)), at):
                 behind.add(EVERY_SOURCE)
         self._follow_contracts(state)
-        if self._has_terms:
+        if self._behind_at:
             gaps = gaps or [state.gap] * bool(state.gap[1])  # The sender of evidence reads only the latest ticks.
-        if (self._has_terms or self._has_schedules) and self._awaits_validator(state, at):
+        settling = self._settling(behind, at)
+        if (self._behind_at or self._has_schedules) and self._awaits_validator(state, at):
             behind.add(VALIDATOR)
         if len(behind) > MAX_SCOPES:
             behind = {one if one.startswith(COLLECTOR) else "".join(one.partition("/")[:2]) for one in behind}
-        scopes = tuple(sorted(behind)) if len(behind) <= MAX_SCOPES else (EVERY_SOURCE,)
+        scopes = (*sorted(behind), *settling)[:MAX_SCOPES] if len(behind) <= MAX_SCOPES else (EVERY_SOURCE,)
         return Tick(str(at), scopes, tuple((str(since), str(until)) for since, until in gaps))
 
     def _follow_contracts(self, state: State) -> None:
-        if not self._has_terms and len(state.contracts) > self._contracts:
+        if len(state.contracts) > self._contracts:
             self._contracts = len(state.contracts)
-            self._has_terms = any(contract.terms is not None for contract in state.contracts.values())
-            self._has_schedules |= any(contract.expect is not None for contract in state.contracts.values())
+            for contract in state.contracts.values():
+                self._has_schedules |= contract.expect is not None
+                if contract.terms is not None:
+                    self._behind_at.setdefault(contract.tenant, 0)
+
+    def _settling(self, behind: set[str], at: int) -> list[str]:
+        """The scopes that keep jobs waiting for evidence after a source of their tenant has caught up."""
+        tenants = {scope.removeprefix(COLLECTOR).partition("/")[0] for scope in behind if "/" in scope}
+        tenants = set(self._behind_at) if EVERY_SOURCE in behind else tenants & self._behind_at.keys()
+        self._behind_at |= dict.fromkeys(tenants, at)
+        recent = {tenant for tenant, last in self._behind_at.items() if at - last < _SETTLING}
+        return [evidence_scope(tenant) for tenant in sorted(recent - tenants)]
 
     def _awaits_validator(self, state: State, at: int) -> bool:
         if self._validator is None:
