@@ -78,6 +78,7 @@ def storm() -> list[Table]:
         assert sum(bool(miss.receipts["hook"].at) for miss in misses) == _FAILURES + 2
         peak_mb, cpu_s = _peak_mb(process.pid), cpu_s_of(process.pid) - cpu_s
     rows = [
+        Row("a single failure, until its notification", one_s, "s"),
         Row("first notification", first_s, "s", note=f"{first_s / one_s:.2f} times that of a single failure"),
         Row("the validator's peak memory", peak_mb, "MB", note=f"{peak_mb / idle_mb:.2f} times that before the storm"),
         Row("the validator's CPU time", cpu_s, "s"),

@@ -51,6 +51,7 @@ BENCHES = {
     "quorum": "bench_quorum:quorum",
     "voters": "bench_quorum:few_and_many",
     "backlog": "bench_backlog:backlog",
+    "failover": "bench_failover:failover",
     "distance": "bench_copy:distance",
     "quiet": "bench_quiet:quiet",
     "growth": "bench_growth:growth",
@@ -92,6 +93,11 @@ USUAL = (
     "release-serve",
     "release-paths",
     "release-line",
+)
+EVIDENCE = (  # The word `evidence` runs these, which are all that docs/reference/EVIDENCE.md reports.
+    *("failover", "storm", "copy", "distance", "line", "realistic", "voters", "sizes", "serve", "quiet", "recovery"),
+    *("parts", "sources", "names", "exec", "kubernetes", "workflows", "validator", "tenants", "causes", "agent"),
+    *("year", "api", "placement", "large", "postgres"),
 )
 LIMIT_S = 3_600.0  # of one bench: it ends what hangs, and leaves time for slow machines
 
@@ -152,21 +158,21 @@ def main(words: list[str]) -> int:
         return 0
     parser = argparse.ArgumentParser(prog="bench", description=(__doc__ or "").partition("\n")[0])
     parser.add_argument(
-        "benches", nargs="*", metavar="BENCH", help=f"some of {', '.join(BENCHES)}; else the usual ones"
+        "benches", nargs="*", metavar="BENCH", help=f"some of {', '.join(BENCHES)}, or evidence; else the usual ones"
     )
     parser.add_argument("--json", type=Path, metavar="FILE", help="also write the ratios to this file")
     chosen = parser.parse_args(words)
-    if unknown := set(chosen.benches) - set(BENCHES):
+    if unknown := set(chosen.benches) - {*BENCHES, "evidence"}:
         parser.error(f"{' '.join(sorted(unknown))}: use {', '.join(BENCHES)}")
     if chosen.json and not chosen.json.absolute().parent.is_dir():
         parser.error(f"{chosen.json}: there is no such folder")
     here = where()
-    tables = [table for name in chosen.benches or USUAL for table in run(name)]
-    ratios = [ratio for table in tables for ratio in table.ratios]
     print(", ".join(f"{name} {value}" for name, value in here.items()) + "\n")
-    print("\n".join(line for table in tables for line in table.lines()))
-    if ratios:
-        print("\n".join(ratio_lines(ratios)))
+    names, ratios = [name for word in chosen.benches for name in (EVIDENCE if word == "evidence" else [word])], []
+    for name in names or USUAL:  # Each result is printed at once, so that a later failure does not lose it.
+        for table in run(name):
+            print("\n".join([*table.lines(), *(ratio_lines(table.ratios) if table.ratios else ())]), flush=True)
+            ratios += table.ratios
     if chosen.json:
         chosen.json.write_text(json.dumps(document(ratios, here), indent=1, sort_keys=True, ensure_ascii=False) + "\n")
     return 0
