@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Any
@@ -72,6 +73,7 @@ class OpenRuns:
         self._reading = asyncio.Lock()
         self._opening: WeakValueDictionary[tuple[str, str], asyncio.Lock] = WeakValueDictionary()
         self._read_at = 0  # when the last complete read began
+        self._opened: OrderedDict[str, int] = OrderedDict()  # when this process stored each recent run, by its ID
 
     async def find(self, tenant: str, name: str) -> Started | None:
         """The latest run of this name, if it has not ended. It waits for starts that this process is still storing."""
@@ -117,13 +119,17 @@ class OpenRuns:
     async def open(self, tenant: str, name: str, run: Started, retry_ns: int) -> Started:
         """Record a start and return its run, which is the open one if that began at most `retry_ns` earlier.
 
-        Raises `UsageError` if the tenant has too many names.
+        After a stall, the retries of a start are read together, however far apart they arrived. A run that was only
+        just stored therefore counts as recent too. Raises `UsageError` if the tenant has too many names.
         """
         async with self._opening.setdefault((tenant, name), asyncio.Lock()):
             latest = await self._latest(tenant, name)
-            if latest is not None and int(run.start) - int(latest.start) <= retry_ns:
+            while self._opened and time.monotonic_ns() - next(iter(self._opened.values())) > retry_ns:
+                self._opened.popitem(last=False)
+            if latest is not None and (latest.id in self._opened or int(run.start) - int(latest.start) <= retry_ns):
                 return latest
             await self._write(STARTS, tenant, name, run)
+            self._opened[run.id] = time.monotonic_ns()
             return run
 
     async def close(self, tenant: str, name: str, run: Started) -> None:

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import re
 import secrets
-import time
 from collections.abc import Mapping
 from typing import Annotated, Any
 
@@ -143,9 +142,7 @@ async def _ping(
         if event == "log":  # It says nothing about the run's state. The body is read so that the client can finish.
             await _tail_of(request)
             return "OK"
-        # A start without `rid` gets the present time, so that its retries during a stall count as the same start.
-        moment = time.time_ns() if event == "start" and not rid else arrival_of(request.scope)
-        report = _report_of(name, event, rid or secrets.token_hex(8), moment)
+        report = _report_of(name, event, rid or secrets.token_hex(8), arrival_of(request.scope))
         report.message = scrub(await _tail_of(request)) or report.message
         report.order = order
         phases = [report.phase]

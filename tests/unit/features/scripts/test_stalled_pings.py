@@ -61,11 +61,12 @@ def is_within(moment, bounds):
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux reports when a request arrived")
-def test_a_stall_changes_neither_the_start_nor_the_end_of_a_run(case):
+@pytest.mark.parametrize("query", ["?rid=7", ""])
+def test_a_stall_changes_neither_the_start_nor_the_end_of_a_run(case, query):
     with stalled(case):
-        started = ping_and_leave(case, "backup/start?rid=7")
+        started = ping_and_leave(case, f"backup/start{query}")
         time.sleep(0.5)
-        ended = ping_and_leave(case, "backup/0?rid=7")
+        ended = ping_and_leave(case, f"backup/0{query}")
     until(lambda: len(case.events) == 2, "both pings")
     (job,) = folded(case.events, 4).values()
     assert is_within(job.start, started)
@@ -82,7 +83,10 @@ def test_a_stall_does_not_lengthen_a_run_without_a_rid(case):
     assert is_within(job.end, ended)
 
 
-def test_a_start_its_retry_and_its_ending_are_one_run_when_they_are_read_together(case):
+def test_a_start_its_retry_and_its_ending_are_one_run_when_they_are_read_together(case, monkeypatch):
+    """The retry arrived a minute after the start, which is too late for a retry unless the API was stalled."""
+    arrivals = iter([time.time_ns() - seconds * 10**9 for seconds in (120, 120, 60, 0)])
+    monkeypatch.setattr("finality.api.intake.script_routes.arrival_of", lambda scope: next(arrivals))
     with stalled(case):
         for path in ("backup/start", "backup/start", "backup/0"):
             ping_and_leave(case, path)
