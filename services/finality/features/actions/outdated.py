@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from datetime import UTC, datetime
 from itertools import pairwise
 
 from finality.core.errors import FinalityError
 from finality.core.event import DELAYED, ENDED, MAX_TIME, TRIGGER
-from finality.core.job_key import parse_job_key
+from finality.core.job_key import parse_job_key, slot_id
 from finality.core.notes import Notes
 from finality.features.actions.need import UNMARKED, Question
 from finality.features.actions.order import Order
@@ -109,17 +108,18 @@ def _slot_acted_on(jobs: IndexReader, run: Run, action: str, sent: Callable[[], 
     }
     for done in [one for one in sent() if EXPECTED in one.job] if slots or run.slot else ():
         is_own = done.job in slots and (run.slot or run.appeared // 10**6 <= done.begun)
-        if done.action == action and _was_sent(done) and (is_own or _is_named_after_slot(done.job, run)):
+        if done.action == action and _was_sent(done) and (is_own or _is_named_after_slot(jobs, done.job, run)):
             return done.job
     return ""
 
 
-def _is_named_after_slot(job: str, run: Run) -> bool:
+def _is_named_after_slot(jobs: IndexReader, job: str, run: Run) -> bool:
     """A failover can lose the job of a missed slot, but not the record of its action."""
     if not run.slot or not is_placeholder_key(job) or (key := parse_job_key(job)).tenant != run.tenant:
         return False
-    minute = datetime.fromtimestamp(int(run.slot) // 10**9, UTC).strftime("%Y-%m-%dT%H:%MZ")
-    return key.id.removeprefix(f"{EXPECTED}:") == f"{run.contract[0]}@{minute}"
+    if key.id.removeprefix(f"{EXPECTED}:") != slot_id(run.contract[0], int(run.slot)):
+        return False
+    return (row := jobs.job(job)) is None or row.said.series in ("", run.group)
 
 
 def _was_sent(done: Done) -> bool:

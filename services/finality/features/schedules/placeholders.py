@@ -7,7 +7,7 @@ from typing import Any
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.contracts.selectors import SelectorIndex
-from finality.core.job_key import job_key
+from finality.core.job_key import job_key, slot_id
 from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.expected_runs import moment
 from finality.features.schedules.timetable import Owner, Timetable
@@ -25,7 +25,7 @@ def missed_job(contract: Contract, slot: int, over: int) -> dict[str, Any]:
     assert example is not None, "admission refuses such a contract"
     source, kind, name, labels = example
     prefix = f"{EXPECTED}:" if contract.instance else ""
-    ident = f"{prefix}{contract.name}@{moment(slot)}"
+    ident = prefix + slot_id(contract.name, slot)
     return {
         "job": job_key(contract.tenant, source, contract.instance or EXPECTED, kind, ident),
         "name": name,

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 import pytest
 
 from finality.core.event import DELAYED
+from finality.core.job_key import slot_id
 from finality.features.actions.action import read_actions
 from finality.features.actions.need import UNMARKED, Answerer, NeedCheck, Question, ask_validator
 from finality.features.actions.order import Order
@@ -90,6 +91,13 @@ def test_a_slot_that_a_failover_has_lost_still_uses_its_runs_budget(tmp_path, co
     late = run_entry("late", 1, "", series="backup", phase="FAILED", slot=str(T0 + HOUR))
     sent = [Done(f"acme/airflow/expected/run/{contract}@{minute}", "again", 1, "done", 1, request="./backup")]
     assert (reason(tmp_path, late, sent=sent) == "") == is_needed
+
+
+def test_the_action_for_a_slot_of_another_series_leaves_a_runs_budget_alone(tmp_path):
+    key = f"acme/airflow/expected/run/{slot_id('nightly', T0 + HOUR)}"
+    missed = run_entry("", 1.4, job=key, series="export", slot=str(T0 + HOUR))
+    late = run_entry("late", 1, "", series="backup", phase="FAILED", slot=str(T0 + HOUR))
+    assert reason(tmp_path, late, missed, sent=[Done(key, "again", 1, "done", 1, request="./export")]) == ""
 
 
 @pytest.mark.parametrize(
