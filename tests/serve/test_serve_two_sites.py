@@ -7,7 +7,7 @@ import shlex
 import pytest
 
 from finality.core.event import encode_event
-from finality.core.records import Coordinate
+from finality.core.records import GENESIS, KIND, Coordinate
 from finality.kafka.client.read_to_end import describe, read_to_end
 from finality.settings import load_context
 from finality.site.open_site import open_site
@@ -49,6 +49,7 @@ def case(stack1, tmp_path, serve):
 
 def start_both(case, serve):
     """Both sites, with a third of the load sent and replicated."""
+    case.write_input(0, case.site.genesis_value, ((KIND, GENESIS),))  # It is ignored, so the sites' offsets differ.
     primary, dr = serve(case.config), serve(case.config, site="dr")
     work = Workload(borg_rows(600))
     load = case.raw_load(work, each=2)

@@ -6,6 +6,9 @@ topic that was made anew, or lost its end, is named before anything is written.
 
 A target that led since then ends in a record of its own, of which the source has a copy. The copy goes on behind that
 one, and not behind the last that went this way: what a site writes behind its end counts for nobody, and stands there.
+
+The offset in a copy header belongs to the topic from which the record was copied. The source may since have got a new
+generation, or be another site, and only places are the same there. An offset is therefore checked before it is used.
 """
 
 from __future__ import annotations
@@ -45,11 +48,15 @@ def resume_copy(
     mark = _mark_of(copied)
     if last is None:
         return Resume(0, end)
-    if mark is None or last is not copied:
-        return Resume(_behind_copy_of(source, names[0], partition, tail, mark), end)
-    assert copied is not None
+    if mark is None or copied is None:
+        return Resume(_behind_copy_of(source, names[0], partition, tail, None), end)
     there = _record_at(source, names[0], partition, mark.offset)
-    if there is not None and _content(there) != _content(copied):
+    is_held = there is not None and _is_same(there, copied)
+    if last is not copied:
+        return Resume(_behind_copy_of(source, names[0], partition, tail, mark if is_held else None), end)
+    if not is_held and (moved := _moved(source, names[0], partition, copied, there)) is not None:
+        return Resume(moved.offset + 1, end)
+    if there is not None and not is_held:
         raise IntegrityFault(
             "SOURCE_DIFFERS",
             f"topic {names[0]} at {source.servers}, partition {partition}, offset {mark.offset} differs from the "
@@ -83,6 +90,19 @@ def _behind_copy_of(source: KafkaSettings, topic: str, partition: int, tail: Tai
     )
 
 
+def _moved(source: KafkaSettings, topic: str, partition: int, copied: Record, there: Record | None) -> Record | None:
+    """The source's own copy of a record, if both sites got it from a third one. there: what is at its old offset."""
+    first, wanted = start_offsets(source, topic, (partition,))[partition], _mark_of(copied)
+    since = _first_copy(source, topic, partition, first)
+    if wanted is None or (since is None and _mark_of(there) is None):
+        return None
+    start = first if since is None else max(first, since.offset + wanted.position - since.position)
+    for record in read_to_end(source, topic, partition, start):
+        if (mark := _mark_of(record)) is not None and mark.position >= wanted.position:
+            return record if _is_same(record, copied) else None
+    return None
+
+
 def _first_copy(source: KafkaSettings, topic: str, partition: int, first: int) -> CopyMark | None:
     """The place and offset of the source's first record, if that is a copy. A seeded site starts at a later place."""
     for record in read_to_end(source, topic, partition, first):
@@ -103,6 +123,12 @@ def _record_at(settings: KafkaSettings, topic: str, partition: int, offset: int)
     if not first <= offset < end:
         return None
     return next(iter(read_to_end(settings, topic, partition, offset, upto=offset + 1)), None)
+
+
+def _is_same(there: Record, copied: Record) -> bool:
+    """Equal records can follow each other, so a record that states its place must also have the same one."""
+    places = {mark.position for mark in map(_mark_of, (there, copied)) if mark is not None}
+    return len(places) == 1 and _content(there) == _content(copied)
 
 
 def _content(record: Record) -> tuple[object, ...]:
