@@ -101,7 +101,7 @@ def status_of(context: Context, name: str) -> dict[str, Any]:
 def idle_line(document: dict[str, Any]) -> str:
     """What to do where no voter is left that could tell an alert; "" elsewhere."""
     voters, partitions = document["voters"], document["partitions"]
-    if not document["active"] or any(row["lives"] is not False for row in voters):
+    if not document["active"] or document.get("role") == "archive" or any(row["lives"] is not False for row in voters):
         return ""
     if any(row["leader"] is not None for row in partitions):  # it stopped a moment ago, or is only slow
         return ""

@@ -28,8 +28,9 @@ def test_no_voter_runs():
         document((False, False), leader="r2"),
         document((False, False), active=False),
         document((), active=None),
+        {**document((False, False)), "role": "archive"},
     ],
-    ids=["one runs", "not known", "a lease lasts", "a standby", "not reached"],
+    ids=["one runs", "not known", "a lease lasts", "a standby", "not reached", "replaced in a failover"],
 )
 def test_nothing_is_said_of_others(other):
     assert idle_line(other) == ""

@@ -109,7 +109,7 @@ def _is_unpublished(here: Cluster, partition: int) -> bool:
 
 
 class RetentionWatch:
-    """Runs `look` on a thread every ten minutes, but only while somebody asks for its result."""
+    """Runs `look` on a thread while somebody asks for its result: every ten minutes, or each minute after a warning."""
 
     def __init__(self, look: Callable[[], Sequence[str]], first_s: float = _FIRST_S) -> None:
         self._look = look
@@ -126,3 +126,5 @@ class RetentionWatch:
     def _run(self) -> None:
         with suppress(FinalityError):  # Other alerts report an unreachable cluster, and the last answer stays.
             self._lines = self._look()
+        if self._lines:
+            self._due = time.monotonic() + _FIRST_S
