@@ -16,7 +16,8 @@ from promises.plan import draw_company
 from support.tree import ROOT, imports, tree_of
 
 # In seed 12, a run reports its ending after its slot was missed. In seed 53, a run starts during an outage and hangs.
-SEEDS = [*range(1, 11), 12, 53]
+# In the last two, a dependant's wait for evidence ends in an outage, and a failover loses the job of a missed slot.
+SEEDS = [*range(1, 11), 12, 53, 100_000_125, 100_000_176]
 
 
 def python(*words):
