@@ -30,6 +30,7 @@ from support.histories.borg_history import (
     sample_events,
     tell,
 )
+from support.histories.timed_runs import timed_history
 from support.histories.varied_history import varied_records
 from support.tree import ROOT
 
@@ -38,6 +39,8 @@ VARIED = {"log_time": "ticks", "digest_every": 500, "memory": str(3600 * 10**9),
 CONTRACTS = {"borg-contract": CONTRACT, "borg-default": None}
 VERSION_2 = ("varied-2", "borg-packs-2")
 VERSION_3 = ("varied-3", "borg-packs-3", "described-3")
+VERSION_4 = ("borg-packs-4", "described-4", "timed-4", "common-4", "switched-4")
+TIMED_SEEDS = {"timed-4": 1, "common-4": 3, "switched-4": 4}
 
 
 def fold(first: bytes, records: list[Record]) -> Told:
@@ -80,6 +83,15 @@ def of_version_3(name: str) -> Told:
     if name == "varied-3":
         return fold(first, head(first) + varied_records(7, 6_000))
     return fold(first, head(first, CONTRACT) + pack_records(sample_events(limit=20_000)))
+
+
+def of_version_4(name: str) -> Told:
+    """The timed histories have limits, imports and gaps. One has only common features, and one starts on version 3."""
+    if name == "borg-packs-4":
+        first = encode(msgspec.json.decode(genesis(**VARIED)) | {"fold_version": 4})
+        return fold(first, head(first, CONTRACT) + pack_records(sample_events(limit=10_000)))
+    history = plain_history(4, 2_000, 4) if name == "described-4" else timed_history(TIMED_SEEDS[name], 3_000)[0]
+    return fold(history.genesis, list(history.all))
 
 
 def lines(name: str, told: Told) -> Iterator[str]:
@@ -147,6 +159,12 @@ def test_fold_version_3_gives_the_chains_that_were_written_down(name: str) -> No
 
 
 @pytest.mark.slow(also_in_python=True)
+@pytest.mark.parametrize("name", VERSION_4)
+def test_fold_version_4_gives_the_chains_that_were_written_down(name: str) -> None:
+    assert list(lines(name, of_version_4(name))) == expected(name)
+
+
+@pytest.mark.slow(also_in_python=True)
 def test_records_handed_out_twice_give_the_entries_of_one() -> None:
     first = genesis(digest_every=10**9)
     records = event_records(sample_events(revisions=False, limit=20_000))
@@ -169,6 +187,8 @@ def write() -> None:
         made += lines(name, of_version_2(name))
     for name in VERSION_3:
         made += lines(name, of_version_3(name))
+    for name in VERSION_4:
+        made += lines(name, of_version_4(name))
     GOLDEN.write_text("\n".join(sorted(made)) + "\n")
 
 
