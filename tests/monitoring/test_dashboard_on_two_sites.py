@@ -18,6 +18,7 @@ from support.command import finality
 from support.waiting import until
 from support.web.visits import visited
 
+VIOLATED = 1_619 + 1_657  # The trace's violated jobs, and those that were killed after more than their hour.
 MORE = """
 [sites.dr]
 kafka = {{"bootstrap.servers" = "{kafka}"}}
@@ -50,8 +51,9 @@ def test_every_page_shows_what_the_sites_hold(stack1: Stack, tmp_path: Path) -> 
         def alerted() -> dict[str, int]:
             return {row["cause"]: row["jobs"] for row in site.ask("job-alerts") if row["contract"] == "borg"}
 
-        until(lambda: figures() == (4_009, 1_624), lambda: f"all jobs; open and broken: {figures()}", patience_s=300)
-        until(lambda: alerted() == {"VIOLATED": 1_619, "UNPROVEN": 75}, lambda: f"all in alerts, not {alerted()}")
+        wanted = (4_009, VIOLATED + 5)  # The last five belong to the contract of the models.
+        until(lambda: figures() == wanted, lambda: f"all jobs; open and broken: {figures()}", patience_s=300)
+        until(lambda: alerted() == {"VIOLATED": VIOLATED, "UNPROVEN": 75}, lambda: f"all in alerts, not {alerted()}")
         for path in ("fleets", "dead-letters"):
             until(lambda path=path: site.ask(path), path)
         listed = json.loads(site.command("series", "list", "--json"))["series"]

@@ -77,7 +77,7 @@ def crowd(browser: Browser, base: str) -> list[str]:
 def whole(browser: Browser, base: str) -> list[str]:
     """Each page of two real sites with those jobs; a picture of each goes to the current folder."""
     shown = {
-        "overview": ("/", "1,619 runs of contract borg"),
+        "overview": ("/", "3,276 runs of contract borg"),
         "jobs": ("/jobs", "borg"),
         "job": (RANKING, "0.907"),
         "causes": ("/causes", "Analyse"),
@@ -85,7 +85,7 @@ def whole(browser: Browser, base: str) -> list[str]:
         "fleets": ("/fleets", "trainers"),
         "drills": ("/drills", "quick"),
         "contracts": ("/contracts", "runTime at most 1h"),
-        "alerts": ("/alerts", "1,619 runs of contract borg"),
+        "alerts": ("/alerts", "3,276 runs of contract borg"),
         "contract": ("/contract?tenant=acme&name=nightly-models", "ranking"),
         "settings": ("/settings", "Receivers"),
     }
