@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 import struct
-from datetime import UTC, datetime
 from functools import lru_cache
 from hashlib import sha256
 from typing import NamedTuple
@@ -23,7 +22,6 @@ __all__ = [
     "job_key",
     "parse_job_key",
     "partition_of",
-    "slot_id",
     "source_and_kind",
     "tenant_fault",
 ]
@@ -97,11 +95,6 @@ def is_job_key(key: str) -> bool:
         and key[0] != "/"
         and key[-1] != "/"
     )
-
-
-def slot_id(contract: str, slot: int) -> str:
-    """The ID of the job that stands for a missed slot. It names the contract and the slot's minute in UTC."""
-    return f"{contract}@{datetime.fromtimestamp(slot // 10**9, UTC):%Y-%m-%dT%H:%MZ}"
 
 
 def partition_of(key: bytes, partitions: int) -> int:

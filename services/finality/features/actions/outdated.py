@@ -7,12 +7,13 @@ from itertools import pairwise
 
 from finality.core.errors import FinalityError
 from finality.core.event import DELAYED, ENDED, MAX_TIME, TRIGGER
-from finality.core.job_key import parse_job_key, slot_id
+from finality.core.job_key import parse_job_key
 from finality.core.notes import Notes
 from finality.features.actions.need import UNMARKED, Question
 from finality.features.actions.order import Order
 from finality.features.actions.orders import ORDERS, Done
 from finality.features.series.registry import Registry
+from finality.features.series.slot_ids import slot_id
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns, run_of
 from finality.index.members import EXPECTED, is_placeholder_key

@@ -7,10 +7,11 @@ from typing import Any
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.contracts.selectors import SelectorIndex
-from finality.core.job_key import job_key, slot_id
+from finality.core.job_key import job_key
 from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.expected_runs import moment
 from finality.features.schedules.timetable import Owner, Timetable
+from finality.features.series.slot_ids import slot_id
 from finality.index.members import EXPECTED
 
 __all__ = ["NO_START_ADVICE", "is_selected", "missed_job", "missed_run", "needs_start"]

@@ -8,12 +8,12 @@ from datetime import UTC, datetime
 import pytest
 
 from finality.core.event import DELAYED
-from finality.core.job_key import slot_id
 from finality.features.actions.action import read_actions
 from finality.features.actions.need import UNMARKED, Answerer, NeedCheck, Question, ask_validator
 from finality.features.actions.order import Order
 from finality.features.actions.orders import Done, orders_in
 from finality.features.actions.outdated import later_run, reason_to_withdraw
+from finality.features.series.slot_ids import slot_id
 from finality.index.read_index import IndexReader
 from finality.runtime.failures import FAILURES
 from support.api.order_case import OrderCase, action_of, order_of
