@@ -104,15 +104,23 @@ def test_opening_and_end_come_in_turn_and_the_last_state_is_known(seed: int, ste
 
 
 def check(told: Told, wanted: set[str]) -> None:
-    """Every receiver knows exactly which alerts are open, and was never told the same twice in a row."""
+    """Every receiver knows exactly which alerts are open, and got their openings and endings in turn.
+
+    Updates come only in between. A budget that follows from a miss is announced with that miss's incident.
+    """
     alerts = told.case.alerting.outbox.alerts.values()
     assert {alert.cause for alert in alerts if alert.is_open} - set(ENDINGS) == wanted - set(ENDINGS)
-    open_ids = {alert.id for alert in alerts if alert.is_open}
     for kind, server in told.case.servers.items():
         words = defaultdict(list)
         for word, ident in server.told:
-            words[ident].append(word)
+            if word == "reminder":
+                assert words[ident][-1:] == ["opened"], (kind, ident, "an update of an alert that is not open")
+            else:
+                words[ident].append(word)
         for ident, row in words.items():
             assert all(one != other for one, other in pairwise(row)), (kind, ident, row)
         if kind != "alertmanager":
+            merged = [alert for alert in alerts if alert.is_open and kind in alert.covered]
+            assert all(alert.cause == "BUDGET" and words.get(alert.incident) for alert in merged), (kind, merged)
+            open_ids = {alert.id for alert in alerts if alert.is_open and alert not in merged}
             assert {ident for ident, row in words.items() if row[-1] == "opened"} == open_ids, kind
