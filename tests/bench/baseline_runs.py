@@ -67,6 +67,9 @@ class BaselineRuns:
     def monotonic_ns(self) -> int:
         return self._site.now
 
+    def log_time(self) -> int:
+        return self._site.now
+
     def failures(self) -> dict[str, str]:
         return {}
 

@@ -20,7 +20,7 @@ _SCENARIOS = {"primary-killed": "A failover after the active site was killed", "
 _FIGURES = {
     "fault_ms": ("from the failure to the command", "ms"),
     "led_ms": ("from the command until every partition has a leader", "ms"),
-    "certified_ms": ("from the command until every partition has certified a result (RTO)", "ms"),
+    "certified_ms": ("from the command until every partition has certified a result", "ms"),
     "missed_ms": ("input that had not been replicated (RPO)", "ms"),
     "missed": ("input records that had not been replicated", "records"),
     "unread": ("source records that had not been ingested", "records"),
@@ -49,6 +49,8 @@ def _table(scenario: str) -> Table:
     for figure, (name, unit) in _FIGURES.items():
         if values := [takeover[figure] for takeover in takeovers if takeover[figure] is not None]:
             rows.append(_row(name, unit, values))
+    if times := [one["fault_ms"] + one["certified_ms"] for one in takeovers if one["fault_ms"]]:
+        rows.append(_row("from the failure until every partition has certified a result (RTO)", "ms", times))
     notified = [goal["found"] for report in reports for goal in report["goals"] if goal["figure"] == "notified_ms"]
     assert None not in notified, "a job that failed during the drill was not notified"
     return Table(_SCENARIOS[scenario], [*rows, _row("until a job that failed meanwhile was notified", "ms", notified)])

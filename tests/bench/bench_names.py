@@ -1,4 +1,4 @@
-"""What it costs that entries describe their jobs: the same events under fold versions 2 and 3, without any server."""
+"""The size of a job in the log and in memory, with and without a description. It needs no servers."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import msgspec
 from bench.bench_rows import Row, Table, cpu_us
 from finality.core.event import Event, encode_event
 from finality.core.jobs.fold import Fold
-from finality.core.log.genesis import Genesis, Parameters, Voters
+from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
 from finality.core.records import EVENT
 
 __all__ = ["names"]
@@ -20,7 +20,7 @@ _START = 1_800_000_000 * 10**9
 _ERROR = "psycopg.OperationalError: connection to server at db-{}.internal, port 5432 failed: timeout expired"
 
 
-def _events(is_named: bool, fold: int) -> list[bytes]:
+def _events(is_named: bool) -> list[bytes]:
     """Three events for each run of a scheduler's tasks, of which one in twenty fails, as ingest writes them."""
     dice, found = Random(1), []
     for number in range(_JOBS):
@@ -29,16 +29,12 @@ def _events(is_named: bool, fold: int) -> list[bytes]:
         has_failed = dice.random() < 0.05
         event = Event(job=f"default/openlineage/prod/task/{run}%2Fload_orders", attempt=1)
         if is_named:
-            labels = {"integration": "AIRFLOW", "type": "TASK", "team": "data"}
-            event = msgspec.structs.replace(
-                event, name=series, labels=labels, parent=f"default/openlineage/prod/run/{run}"
-            )
-        if is_named and fold >= 3:
-            url = f"https://airflow.example.com/dags/{series}/runs/{run}"
-            event = msgspec.structs.replace(event, series=series, url=url, labels=labels | {"trigger": "scheduled"})
+            labels = {"integration": "AIRFLOW", "type": "TASK", "team": "data", "trigger": "scheduled"}
+            parent, url = f"default/openlineage/prod/run/{run}", f"https://airflow.example.com/dags/{series}/runs/{run}"
+            event = msgspec.structs.replace(event, name=series, series=series, labels=labels, parent=parent, url=url)
         for step, phase in enumerate(("PENDING", "RUNNING", "FAILED" if has_failed else "SUCCEEDED")):
             time = str(at + step * 10**6)
-            message = _ERROR.format(number) if phase == "FAILED" and is_named and fold >= 3 else ""
+            message = _ERROR.format(number) if phase == "FAILED" and is_named else ""
             start = time if phase == "RUNNING" else ""
             found.append(
                 encode_event(msgspec.structs.replace(event, at=time, phase=phase, start=start, message=message))
@@ -46,9 +42,9 @@ def _events(is_named: bool, fold: int) -> list[bytes]:
     return found
 
 
-def _folded(events: list[bytes], version: int, sizes: dict[str, int] | None = None) -> Fold:
+def _folded(events: list[bytes], sizes: dict[str, int] | None = None) -> Fold:
     voters = (Voters(1, "primary", ("r1",)),)
-    fold = Fold(Genesis(1, str(_START), "n", Parameters(settle="0"), 1, "primary", voters, version))
+    fold = Fold(Genesis(1, str(_START), "n", Parameters(settle="0"), 1, "primary", voters, FOLD_VERSION))
     for position, value in enumerate(events, 2):
         for made in fold.step(position, EVENT, None, value, ()):
             if sizes is not None:
@@ -56,12 +52,12 @@ def _folded(events: list[bytes], version: int, sizes: dict[str, int] | None = No
     return fold
 
 
-def _rows(is_named: bool, version: int) -> list[Row]:
-    events, sizes = _events(is_named, version), dict[str, int]()
-    label = f"{'named' if is_named else 'plain'} events, version {version}"
-    cost = cpu_us(lambda: _folded(events, version).state.position - 1)
+def _rows(is_named: bool) -> list[Row]:
+    events, sizes = _events(is_named), dict[str, int]()
+    label = "named events" if is_named else "plain events"
+    cost = cpu_us(lambda: _folded(events).state.position - 1)
     tracemalloc.start()
-    fold = _folded(events, version, sizes)
+    fold = _folded(events, sizes)
     fold.state.digest()
     memory = tracemalloc.get_traced_memory()[0]
     tracemalloc.stop()
@@ -75,6 +71,5 @@ def _rows(is_named: bool, version: int) -> list[Row]:
 
 
 def names() -> list[Table]:
-    """Bytes per outcome, memory and CPU time, before and after."""
-    rows = [row for is_named in (True, False) for version in (2, 3) for row in _rows(is_named, version)]
-    return [Table("Descriptions of jobs: fold version 2 against version 3", rows)]
+    """Bytes per outcome, memory and CPU time."""
+    return [Table("The size of a job", [*_rows(is_named=True), *_rows(is_named=False)])]

@@ -96,7 +96,7 @@ USUAL = (
 )
 EVIDENCE = (  # The word `evidence` runs these, which are all that docs/reference/EVIDENCE.md reports.
     *("failover", "storm", "copy", "distance", "line", "realistic", "voters", "sizes", "serve", "quiet", "recovery"),
-    *("parts", "sources", "names", "exec", "kubernetes", "workflows", "validator", "tenants", "causes", "agent"),
+    *("sources", "names", "exec", "kubernetes", "workflows", "validator", "tenants", "causes", "agent"),
     *("year", "api", "placement", "large", "postgres"),
 )
 LIMIT_S = 3_600.0  # of one bench: it ends what hangs, and leaves time for slow machines
