@@ -132,8 +132,10 @@ def test_prepared_it_follows_and_nobody_moves() -> None:
 def test_a_dry_run_changes_nothing() -> None:
     world = World(forced=True)
     before = dict(world.there)
-    view, created = fail_back(world, lambda line: None, dry_run=True)
+    lines: list[str] = []
+    view, created = fail_back(world, lines.append, dry_run=True)
     assert (step_of(view), created, world.there) == (Step.CREATE, [], before)
+    assert lines == ["primary was replaced by a failover, so it continues with new topics of generation 2"]
 
 
 def test_services_on_the_old_topics_must_end_before_there_are_new_ones() -> None:

@@ -137,10 +137,8 @@ def told(view: View) -> str:
     if step is Step.STOP:
         return f"the old topics of {new} are still used by {', '.join(view.running)}; stop all services there first"
     if step is Step.CREATE:
-        return (
-            f"{new} has records that were not replicated to {old}, so it continues with new topics of generation "
-            f"{view.target.generation}"
-        )
+        generation = view.target.generation
+        return f"{new} was replaced by a failover, so it continues with new topics of generation {generation}"
     if step is Step.FOLLOW:
         copy = (
             "has no replicated data yet"
