@@ -213,6 +213,21 @@ def test_a_clock_counts_while_it_is_seen_to_move() -> None:
     assert clocks.moving(5 * SECOND) == {}
 
 
+def test_an_old_row_from_a_rewound_redis_is_not_a_clock_reading() -> None:
+    clocks = Clocks()
+    for second, clock in enumerate((119, 120, 109, 109)):
+        clocks.look({"p1": VoterState("p1", "b", clock)}, second * SECOND)
+    assert clocks.moving(3 * SECOND) == {"p1": 120}
+    assert clocks.moving(5 * SECOND) == {}
+
+
+def test_a_clock_that_was_set_back_counts_from_its_next_row() -> None:
+    clocks = Clocks()
+    for second, clock in enumerate((119, 120, 50, 51)):
+        clocks.look({"p1": VoterState("p1", "b", clock)}, second * SECOND)
+    assert clocks.moving(3 * SECOND) == {"p1": 51}
+
+
 @pytest.mark.parametrize(
     ("cause", "living", "votes"),
     [
