@@ -69,6 +69,12 @@ class AlertCase:
         self.kept = self.kept.read_again(self.wall_ns())
         self.alerting = self.begin()
 
+    def lose_responses(self) -> None:
+        """Let outstanding requests arrive, and drop their responses. Otherwise the threads of a "killed" process could
+        deliver them hours later by this clock."""
+        for line in self.alerting._lines:
+            line.take({}, self.now, 30 if line.is_sending else 0)
+
     def settle(self) -> None:
         """All that is due at this moment is sent and answered."""
 

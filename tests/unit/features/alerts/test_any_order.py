@@ -73,6 +73,7 @@ class Told:
         """At any moment; the last seconds of the log are read again."""
         if self.draw.random() < 0.5:
             self.case.alerting.step()
+            self.case.lose_responses()
         self.case.restart()
         for at, row in self.log:
             if at > self.case.now - 10_000:
