@@ -4,8 +4,8 @@ Each voter writes its clock into its row every second. A clock counts while it w
 `WINDOW_NS` by the watcher's own monotonic time: so neither a row that a dead process left behind counts, whatever time
 stands in it, nor does it matter what the watcher's own wall clock says.
 
-Only a step forwards is movement. A Redis server that has lost its latest writes shows older rows, whose clocks are wrong.
-A voter whose clock was really set back moves forwards again with its next row.
+Only a step forwards is movement. A Redis server that has lost its latest writes shows older rows, whose clocks are
+wrong. A voter whose clock was really set back moves forwards again with its next row.
 """
 
 from __future__ import annotations
