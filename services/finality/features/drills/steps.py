@@ -134,6 +134,8 @@ class Operator:
         if step.kind == "forced":
             words += ["--fenced", "killed by the drill"] if self._services.is_down(old) else ["--accept-fork"]
         else:
+            if old in self._fed:  # As the runbook says, this ingest starts first and waits until its site is active.
+                self._services.run(to, "ingest", "--from", old)
             self._await_ready(to)
         self._journal.note("takeover", to=to, kind=step.kind)
         self._trial = (to, self._fault_at if step.kind == "forced" else 0)
