@@ -1,7 +1,7 @@
 """What programs and people can rely on, as one document: commands, JSON, routes, settings, Python names and so on.
 
 `tests/unit/released/` holds such a document for each release, and tests compare the present with them. To record one,
-run this in a checkout of the release: PYTHONPATH=services:tests python -m support.visible > COMMIT.json
+run this in a checkout of the release: PYTHONPATH=services:tests python -m support.visible > VERSION.json
 """
 
 from __future__ import annotations
