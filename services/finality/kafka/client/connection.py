@@ -17,14 +17,16 @@ import difflib
 import logging
 from collections import Counter
 from collections.abc import Mapping
+from concurrent.futures import Future
 from functools import partial
 from typing import Any
 
 import msgspec
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicCollection
 from confluent_kafka.admin import AdminClient
 
 from finality.core.errors import UsageError
+from finality.kafka.client.description_leak import without_leak
 from finality.kafka.client.errors import translate
 from finality.kafka.client.msk_login import with_msk_login
 from finality.kafka.client.offset_lookup import OffsetLookup
@@ -190,6 +192,10 @@ class Admin(AdminClient):
     """An admin client with the lookup that replaces its `list_offsets`."""
 
     offsets: OffsetLookup
+
+    def describe_topics(self, topics: TopicCollection, **options: Any) -> dict[str, Future[Any]]:  # type: ignore[override]
+        """Describe topics without the library's memory leak."""
+        return {name: without_leak(answer) for name, answer in super().describe_topics(topics, **options).items()}
 
 
 def open_admin(settings: KafkaSettings, client: str, *, keep_metadata: bool = False) -> AdminClient:
