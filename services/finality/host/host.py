@@ -16,6 +16,7 @@ from finality.core.figures import Figure
 from finality.host.health import HostPulse
 from finality.host.runner import Runner
 from finality.host.watchdog import TIMEOUT_S, Watchdog
+from finality.runtime.free_memory import limit_arenas
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.telemetry.collect import MergedMetrics, registry_of
 from finality.runtime.telemetry.serve_pages import address_of, serve_pages
@@ -82,6 +83,7 @@ class Host:
 
         Returns after a signal, and raises the error of the first component that fails. Both drain the others first.
         """
+        limit_arenas()
         main.metrics.more = lambda: [*self._watchdog.figures(), *self.figures()]
         signal.signal(signal.SIGHUP, self._on_hangup)
         if http:
