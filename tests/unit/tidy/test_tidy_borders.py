@@ -45,6 +45,8 @@ THREADS = {
     "features/rollouts/controller.py": "replaying runs takes time, and the validator's loop must not wait",
     "api/rollouts/signed_bundles.py": "a lock: a bundle is signed once for all who ask",
     "api/rollouts/opa_routes.py": "a long poll waits without holding a thread",
+    "kafka/client/connection.py": "the type of the admin client's answers; nothing is started",
+    "kafka/client/description_leak.py": "the admin client answers with futures",
     "kafka/client/idle_consumers.py": "a service that reads nothing more must still close them",
     "kafka/client/group.py": "a lock only: the metrics thread must not call the client during a poll",
     "kafka/client/offset_lookup.py": "a consumer's lookup blocks, and one dead leader must not delay the others",
