@@ -12,8 +12,8 @@ A batch that no reader can unpack (more than 100 MB, from a few kilobytes) would
 handed out as unreadable records, one for each offset. One whose checksum is wrong is damaged, and a named fault.
 
 Rebalance callbacks run inside `poll` and must not raise (the fetched batch would vanish while the position moved on):
-they take notes, and `poll` acts on them before it hands out a record. Commits are synchronous; one that the group
-refuses because it moved on is harmless.
+they take notes, and `poll` acts on them before it hands out a record. Commits are synchronous. The caller must
+repeat one that the group refuses, as long as it holds the partition.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ Two sets take turns, one that waits for such an end and one that gathers, so tha
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from finality.core.interfaces import RecordReader, SourcePartition
 
@@ -26,6 +26,7 @@ class Commits:
         self._control = control
         self._gathering: _Offsets = {}
         self._waiting: _Offsets = {}
+        self._refused: _Offsets = {}
         self._since = self._acknowledged_at = 0
 
     def add(self, offsets: Mapping[SourcePartition, int], now: int) -> None:
@@ -33,15 +34,24 @@ class Commits:
         self._gathering.update(offsets)
         self._acknowledged_at = now
 
+    def put_back(self, offsets: Iterable[tuple[SourcePartition, int]]) -> None:
+        """Offer these again, because the group has refused them.
+
+        The lag watch reads the committed offsets. In a partition that gets no further record, it would otherwise hold
+        log time for ever.
+        """
+        self._refused.update(offsets)
+
     def drop(self, place: SourcePartition) -> None:
         """Another process reads this partition."""
         self._gathering.pop(place, None)
         self._waiting.pop(place, None)
+        self._refused.pop(place, None)
 
     @property
     def is_empty(self) -> bool:
         """Whether all offsets have been stored."""
-        return not self._gathering and not self._waiting
+        return not (self._gathering or self._waiting or self._refused)
 
     def take(self) -> list[tuple[SourcePartition, int]]:
         """What may be stored now."""
@@ -54,6 +64,7 @@ class Commits:
                 ready, self._waiting = self._waiting, {}
         if self._waiting and self._control is not None:
             self._control.hurry()
+        ready, self._refused = self._refused | ready, {}
         return sorted(ready.items())
 
     def _has_looked_since(self, since: int) -> bool:

@@ -309,7 +309,8 @@ class Ingest:
         try:
             self._reader.commit(ready)
         except Retry:
-            self.counts["commit_retry"] += 1  # a hint only: the next session begins lower and is dropped as repeats
+            self.counts["commit_retry"] += 1
+            self._commits.put_back(ready)
         self._probe.at("ingest.committed", -1)
 
 
