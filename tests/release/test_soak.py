@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import time
 from itertools import chain, cycle
 from math import ceil
@@ -23,6 +24,7 @@ from promises.stories import story_of
 from release.levels import levels
 from release.measured_installation import MeasuredInstallation
 from serve.conftest import serve
+from support.tree import ROOT
 
 __all__ = ["serve"]
 pytestmark = pytest.mark.chaos
@@ -80,6 +82,16 @@ def play(installation, folder, seed, minutes):
     return Judge(company, day.seen)
 
 
+def save_records(installation, folder):
+    """Other runs of pytest delete the temporary folder as soon as this one has ended."""
+    kept = ROOT / "build" / "soak" / time.strftime("%Y%m%d-%H%M%S")
+    kept.mkdir(parents=True, exist_ok=True)
+    (kept / "samples.json").write_text(json.dumps([sample._asdict() for sample in installation.samples]))
+    for log in folder.glob("*.log"):
+        shutil.copy(log, kept)
+    return kept
+
+
 def test_a_soak_breaks_no_promise_and_its_resources_level_off(serve, stack1, tmp_path):
     minutes, seed = int(os.environ.get("FINALITY_SOAK_MINUTES", "45")), int(os.environ.get("FINALITY_SOAK_SEED", "19"))
     assert minutes >= FEWEST_MINUTES, f"FINALITY_SOAK_MINUTES must be at least {FEWEST_MINUTES}"
@@ -89,8 +101,7 @@ def test_a_soak_breaks_no_promise_and_its_resources_level_off(serve, stack1, tmp
     finally:
         installation.close()
 
-    (tmp_path / "samples.json").write_text(json.dumps([sample._asdict() for sample in installation.samples]))
-    print(f"The samples and the logs of the sites are in {tmp_path}.")
+    print(f"The samples and the logs of the sites are in {save_records(installation, tmp_path)}.")
     company, stories = judge.company, [story_of(judge, one) for one in judge.violations()]
     causes = [*(truth.at for truth in judge.misses.values()), *(fault.begin for fault in company.faults)]
     found = levels(installation.samples, causes)
