@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from unittest.mock import Mock
 
-from finality.core.errors import Retry
+import pytest
+
+from finality.core.errors import DependencyError, Retry
 from finality.core.interfaces import Delivery, NoStepHook, RawRecord, SourcePartition
 from finality.core.records import Record
 from finality.workers.ingest.loop import Ingest
@@ -64,3 +66,14 @@ def test_a_refused_commit_is_forgotten_when_another_member_gets_the_partition():
     group.is_rebalancing = False
     ingest.step()
     assert group.offsets == []
+
+
+def test_a_commit_is_also_repeated_after_an_error_that_ends_the_step(monkeypatch):
+    group, ingest = after_refused_commits(1)
+    with monkeypatch.context() as outage:
+        outage.setattr(group, "commit", Mock(side_effect=DependencyError("no broker responds")))
+        with pytest.raises(DependencyError):
+            ingest.step()
+    group.is_rebalancing = False
+    ingest.step()
+    assert group.offsets == [(PLACE, 1)]

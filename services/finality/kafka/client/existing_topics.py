@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from time import sleep
 
 from confluent_kafka import Consumer, KafkaException, TopicPartition
 
-from finality.core.errors import IntegrityFault, Retry
+from finality.core.errors import DependencyError, IntegrityFault
 from finality.core.interfaces import RawRecord, SourcePartition
 from finality.core.plurals import counted
 from finality.kafka.client.connection import KafkaSettings
@@ -54,6 +54,7 @@ class ExistingTopicReader(KafkaGroupReader):
         super().__init__(settings, group, "", (), over_gaps, session_ms, stood)
         self._floor = floor
         self._wanted = []
+        self._uncommitted: dict[SourcePartition, int] = {}  # the starting offsets that the group has not stored yet
 
     def want(self, topics: Collection[str]) -> None:
         """Read these topics from now on."""
@@ -68,9 +69,17 @@ class ExistingTopicReader(KafkaGroupReader):
             return []
         known = len(self._opened)
         records = super().poll(limit, timeout_s)
-        with suppress(Retry):  # The lag watch needs an offset even for a partition that gets no new record.
-            self.commit(self._opened[known:])
+        starts = self._uncommitted | dict(self._opened[known:])
+        self._uncommitted = {place: at for place, at in starts.items() if place in self._held.values()}
+        with suppress(DependencyError):  # The lag watch needs an offset even for a partition that gets no new record.
+            self.commit(list(self._uncommitted.items()))
         return records
+
+    def commit(self, offsets: Sequence[tuple[SourcePartition, int]]) -> None:
+        """See `GroupReader`."""
+        super().commit(offsets)
+        for place, _ in offsets:
+            self._uncommitted.pop(place, None)
 
     def hold(self, place: SourcePartition, offset: int) -> None:
         """Pause a partition. After `release`, it continues at this offset."""

@@ -308,9 +308,11 @@ class Ingest:
         self._probe.at("ingest.commit", -1)
         try:
             self._reader.commit(ready)
-        except Retry:
+        except DependencyError as error:
             self.counts["commit_retry"] += 1
             self._commits.put_back(ready)
+            if not isinstance(error, Retry):
+                raise
         self._probe.at("ingest.committed", -1)
 
 
