@@ -17,6 +17,7 @@ from finality.core.plurals import counted
 from finality.core.records import Record
 from finality.runtime.notes import note
 from finality.site.fork import Orphan, fork_of
+from finality.site.fork.progress import ProgressLines
 
 __all__ = ["fork"]
 
@@ -46,7 +47,7 @@ def fork(
             if file is not None:
                 file.write(_line_of(record))
 
-        report, trouble = fork_of(context, epoch, keep)
+        report, trouble = fork_of(context, epoch, keep, ProgressLines(note))
     if json:
         show_json(report)
     else:

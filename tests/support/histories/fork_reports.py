@@ -8,7 +8,7 @@ from typing import Any
 from finality.core.log.accept_input import Home
 from finality.core.log.control_topic import Numbered
 from finality.kafka.unread_sources import UnreadSource
-from finality.site.fork.report import Histories, Keep, report_of, takeover_of
+from finality.site.fork.report import Histories, Keep, Progress, report_of, takeover_of
 from support.command import faults_of
 from support.histories.logs import two_sites
 from support.histories.parted import Stretch, TwoSites
@@ -42,6 +42,7 @@ def report(
     words: str = "",
     keep: Keep = lambda orphan, record: None,
     starts: Mapping[Home, int] | None = None,
+    progress: Progress = lambda done, total: None,
 ) -> dict[str, Any]:
     """The report, which fits its schema. starts: of inputs that lost their beginning."""
     stretches = {
@@ -59,7 +60,7 @@ def report(
         sites.order,
         before,
     )
-    found = report_of(takeover, histories, keep)
+    found = report_of(takeover, histories, keep, progress)
     assert faults_of("site-fork", found) == []
     return found
 

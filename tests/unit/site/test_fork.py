@@ -10,6 +10,7 @@ from finality.core.errors import Failed, IntegrityFault, UsageError
 from finality.core.log.accept_input import Home
 from finality.core.records import COMMAND, COPY, EVENT, KIND, Out
 from finality.kafka.unread_sources import UnreadSource
+from finality.site.fork.progress import ProgressLines
 from finality.site.fork.report import Histories, report_of, takeover_of
 from support.histories.fork_reports import GENESIS_VALUE, fates, forked, report
 from support.histories.logs import DR, PRIMARY
@@ -244,3 +245,20 @@ def test_a_long_history_is_not_read() -> None:
     )
     assert [row["job"] for row in report_of(takeover, histories)["orphans"]] == ["t/s/i/run/3000"]
     assert stretches[0].read_records + stretches[2].read_records < 100
+
+
+@pytest.mark.parametrize(
+    ("seconds", "expected"), [(4.9, []), (5.0, ["comparing the logs of both sites: 1 of 1 partition"])]
+)
+def test_only_a_slow_report_shows_its_progress(seconds, expected) -> None:
+    lines = []
+    report(forked(), progress=ProgressLines(lines.append, iter([0.0, seconds]).__next__))
+    assert lines == expected
+
+
+def test_progress_lines_are_five_seconds_apart() -> None:
+    lines = []
+    progress = ProgressLines(lines.append, iter(range(0, 18, 2)).__next__)
+    for done in range(1, 9):
+        progress(done, 8)
+    assert [line.partition(": ")[2] for line in lines] == ["3 of 8 partitions", "6 of 8 partitions"]

@@ -16,14 +16,19 @@ from finality.kafka.send_command import read_control
 from finality.kafka.unread_sources import UnreadSource, unread_sources
 from finality.settings import Context
 from finality.site.fork.partition import KafkaPartition
-from finality.site.fork.report import Histories, Keep, Takeover, opening_of, report_of, takeover_of
+from finality.site.fork.report import Histories, Keep, Progress, Takeover, opening_of, report_of, takeover_of
 from finality.site.jobs import history_of
 from finality.site.open_site import OpenSite, open_site
 
 __all__ = ["fork_of", "newest_control", "was_planned"]
 
 
-def fork_of(context: Context, epoch: int = 0, keep: Keep = lambda orphan, record: None) -> tuple[dict[str, Any], str]:
+def fork_of(
+    context: Context,
+    epoch: int = 0,
+    keep: Keep = lambda orphan, record: None,
+    progress: Progress = lambda done, total: None,
+) -> tuple[dict[str, Any], str]:
     """The report of an epoch's takeover, 0 = the last one, and why the old site was not asked, "" where it was.
 
     Raises as `report_of` and `takeover_of` do; `DependencyError` when the new site does not answer.
@@ -66,6 +71,7 @@ def fork_of(context: Context, epoch: int = 0, keep: Keep = lambda orphan, record
                 read_control(old.kafka, old.names).commands if old is not None else (),
             ),
             keep,
+            progress,
         )
     if old is not None:
         names = source_topics(old.kafka, old.names.raw(""))

@@ -27,9 +27,10 @@ from finality.site.fork.parting import Sides, follow_new, follow_old
 from finality.site.fork.partition import Partition
 from finality.site.fork.told import Told, outcomes_behind, shared_log
 
-__all__ = ["Histories", "Keep", "Takeover", "opening_of", "report_of", "takeover_of"]
+__all__ = ["Histories", "Keep", "Progress", "Takeover", "opening_of", "report_of", "takeover_of"]
 
 Keep = Callable[[Orphan, Record], None]
+Progress = Callable[[int, int], None]  # It receives the number of compared partitions and their total.
 
 
 class Takeover(NamedTuple):
@@ -85,13 +86,21 @@ def takeover_of(genesis: bytes, commands: Sequence[Numbered], epoch: int = 0) ->
     return found
 
 
-def report_of(takeover: Takeover, histories: Histories, keep: Keep = lambda orphan, record: None) -> dict[str, Any]:
+def report_of(
+    takeover: Takeover,
+    histories: Histories,
+    keep: Keep = lambda orphan, record: None,
+    progress: Progress = lambda done, total: None,
+) -> dict[str, Any]:
     """The document, see `schemas/cli/site-fork.json`. keep: sees each record that only the old site holds.
 
     Raises `Failed` while a partition is not led in that epoch yet, `IntegrityFault` where sites or logs disagree.
     """
-    partitions = range(decode_genesis(histories.genesis).partitions)
-    parts = [_part_of(takeover, histories, partition, keep) for partition in partitions]
+    total = decode_genesis(histories.genesis).partitions
+    parts: list[_Part] = []
+    for partition in range(total):
+        parts.append(_part_of(takeover, histories, partition, keep))
+        progress(len(parts), total)
     beyond = [part.beyond for part in parts if part.beyond is not None]
     unread = histories.unread() if histories.old is not None else []
     old, new = takeover.sides.old, takeover.sides.new

@@ -15,7 +15,7 @@ from finality.kafka.setup.cluster_topics import KafkaSite
 from finality.kafka.setup.generations import create_generation
 from finality.settings import Context
 from finality.site.fork.ask import fork_of, newest_control, was_planned
-from finality.site.fork.report import Takeover
+from finality.site.fork.report import Progress, Takeover
 from finality.site.lag import lag_of
 from finality.site.open_site import OpenSite, open_site
 from finality.site.status import rows_of, tips_of
@@ -33,12 +33,20 @@ class WayBack:
     """
 
     def __init__(
-        self, context: Context, site: str, wait_s: float, take_over: Callable[[Home], None], *, creates: bool = True
+        self,
+        context: Context,
+        site: str,
+        wait_s: float,
+        take_over: Callable[[Home], None],
+        *,
+        creates: bool = True,
+        progress: Progress = lambda done, total: None,
     ) -> None:
         self._context = context
         self._deadline = monotonic() + wait_s
         self._take_over = take_over
         self._creates = creates
+        self._progress = progress
         first, _ = newest_control(context)
         self._site = site or first.genesis.site
         self._partitions = first.genesis.partitions
@@ -98,7 +106,7 @@ class WayBack:
         if self._owed in (0, None):
             return
         try:
-            report, trouble = fork_of(self._context, left.epoch)
+            report, trouble = fork_of(self._context, left.epoch, progress=self._progress)
         except IntegrityFault as error:
             if error.name != "RETENTION_OVERTOOK":
                 raise

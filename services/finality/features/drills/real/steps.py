@@ -14,6 +14,7 @@ from finality.core.log.accept_input import Home
 from finality.features.drills.journal import Journal
 from finality.features.drills.real.plan import PATIENCE_S, Move, Plan
 from finality.features.drills.real.sources import Places, ends_of, unread_before
+from finality.site.fork.progress import ProgressLines
 from finality.site.open_site import open_site
 from finality.site.takeover import Wanted, take_over
 from finality.site.takeover.failback import fail_back
@@ -64,7 +65,9 @@ class Steps:
         self._journal.note("failback" if move.is_return else "takeover", to=move.to, kind="planned")
         self._journal.tell(f"asking {move.to} to take over from {old}")
         if move.is_return:
-            fail_back(WayBack(self._context, move.to, PATIENCE_S, self._lead, creates=False), self._say)
+            progress = ProgressLines(self._journal.tell)
+            way = WayBack(self._context, move.to, PATIENCE_S, self._lead, creates=False, progress=progress)
+            fail_back(way, self._say)
         else:
             trouble = self._wait(lambda: self._refusal(move.to))
             if trouble:
