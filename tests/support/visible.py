@@ -1,7 +1,7 @@
 """What programs and people can rely on, as one document: commands, JSON, routes, settings, Python names and so on.
 
 `tests/unit/released/` holds such a document for each release, and tests compare the present with them. To record one,
-run this in a checkout of the release: PYTHONPATH=services:tests python -m support.visible > VERSION.json
+run this in a checkout of the release: PYTHONPATH=services:tests python -m support.visible > COMMIT.json
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ import msgspec
 import typer
 import yaml
 
-from finality import settings
+from finality import options, settings
 from finality.cli.main import command_line
 from finality.core.names import PLAIN_TOPICS, Names
 from finality.kafka.setup.topic_plan import topics
@@ -142,7 +142,7 @@ def _settings() -> dict[str, dict[str, str | None]]:
     return {
         name: dict.fromkeys(kind.__struct_fields__)
         | dict(zip(kind.__struct_fields__[::-1], map(shown, kind.__struct_defaults__[::-1]), strict=False))
-        for name, kind in vars(settings).items()
+        for name, kind in (vars(settings) | vars(options)).items()
         if hasattr(kind, "__struct_fields__")
     }
 
@@ -188,13 +188,14 @@ def _chart_values() -> list[str]:
 
 
 def _signatures() -> dict[str, Parameters]:
-    """Every public function, constructor and method of the supported Python interface."""
+    """Every public function, constructor and method of the supported Python interface, including inherited ones."""
     places = []
     for module, names in _modules():
         for name in names:
             value = getattr(importlib.import_module(module), name)
             if inspect.isclass(value):
-                methods = [inner for inner, _ in inspect.getmembers(value, inspect.isfunction) if inner in vars(value)]
+                members = inspect.getmembers(value, inspect.isfunction)
+                methods = [inner for inner, method in members if method.__module__.startswith("finality")]
                 places += [f"{module}:{name}.{inner}" for inner in methods if _is_public(inner)]
             elif inspect.isfunction(value):
                 places.append(f"{module}:{name}")
@@ -228,11 +229,11 @@ def _is_public(name: str) -> bool:
 
 def _commands(command: Any, words: tuple[str, ...] = ()) -> Iterator[tuple[str, list[str], int]]:
     shown = [option for option in command.params if not getattr(option, "hidden", False)]
-    options = sorted(word for option in shown for word in option.opts if word.startswith("--"))
+    flags = sorted(word for option in shown for word in option.opts if word.startswith("--"))
     arguments = [option for option in shown if option.param_type_name == "argument"]
     count = Arguments(len(arguments))
     count.least = sum(option.required for option in arguments)
-    yield " ".join(words), options, count
+    yield " ".join(words), flags, count
     for name, inner in getattr(command, "commands", {}).items():
         yield from _commands(inner, (*words, name))
 
