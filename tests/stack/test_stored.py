@@ -37,6 +37,10 @@ SERVICES = (
 RUNS = "acme/canonical/later/run"
 NEW, LAST = f"{RUNS}/new", f"{RUNS}/last"
 PAYMENT = "acme/payments/default/job/20"  # The sample's topic holds the jobs 0 to 19.
+EXCUSED = "acme/canonical/etl/other/11"
+REDACTED = "acme/canonical/etl/mail/11"
+PAUSE_END = "2027-12-31T04:26:33Z"  # The series `mail` of sample 53d7e4ed is paused until then.
+DAY_S = 86_400
 SETTINGS = '\n[topics.allow]\nacme = ["payments.*"]\n[index]\nretention_days = 36500\n'
 LISTS = {  # file of the sample: the key of its records, and the command that printed it
     "jobs.json": ("jobs", "jobs list --limit 0"),
@@ -46,6 +50,9 @@ LISTS = {  # file of the sample: the key of its records, and the command that pr
     "tokens.json": ("tokens", "api token list"),
     "sources.json": ("sources", "sources show"),
     "audit.json": ("changes", "audit"),
+    "alerts.json": ("alerts", "alerts list"),
+    "receipts.json": ("notifications", "alerts why acme/canonical/etl/report/11"),
+    "report.json": ("contracts", "report --since 2026-11-30T04:27:32Z --until 2026-12-30T04:27:32Z"),
 }
 
 
@@ -88,7 +95,15 @@ SAMPLES = {
     ),
     "5c6b0b2b": Sample(
         3,
-        tuple(LISTS),
+        (
+            "jobs.json",
+            "dead-letters.json",
+            "contracts.json",
+            "silences.json",
+            "tokens.json",
+            "sources.json",
+            "audit.json",
+        ),
         [
             {"job": NEW, "phase": "RUNNING", "at": "2026-12-27T19:00:00Z"},
             {"job": NEW, "phase": "SUCCEEDED", "at": "2026-12-27T19:00:10Z"},
@@ -101,6 +116,25 @@ SAMPLES = {
             f"{RUNS}/open-1": ("default", "SATISFIED"),
             f"{RUNS}/mail": ("mail", "SATISFIED"),  # A failed run would stay open for five minutes.
             f"{RUNS}/minute": ("default", "SATISFIED"),
+        },
+    ),
+    "53d7e4ed": Sample(
+        4,
+        tuple(LISTS),
+        [
+            {"job": NEW, "phase": "RUNNING", "at": "2026-12-30T04:30:00Z"},
+            {"job": NEW, "phase": "SUCCEEDED", "at": "2026-12-30T04:30:10Z"},
+            {"job": f"{RUNS}/open-1", "phase": "SUCCEEDED", "at": "2026-12-30T04:30:20Z"},
+            {"job": f"{RUNS}/mail", "series": "mail", "phase": "SUCCEEDED", "at": "2026-12-30T04:30:20Z"},
+            {"job": f"{RUNS}/report", "series": "report", "phase": "FAILED", "at": "2026-12-30T04:30:20Z"},
+            {"job": f"{RUNS}/minute", "series": "minutely", "phase": "SUCCEEDED", "at": "2026-12-30T04:30:20Z"},
+        ],
+        {
+            NEW: ("default", "SATISFIED"),
+            f"{RUNS}/open-1": ("default", "SATISFIED"),  # This job is open in the sample.
+            f"{RUNS}/mail": ("mail", "SATISFIED"),  # The contract of a paused series still applies.
+            f"{RUNS}/report": ("report", "VIOLATED"),  # This contract has a running rollout.
+            f"{RUNS}/minute": ("default", "SATISFIED"),  # The contract of this series was removed.
         },
     ),
 }
@@ -144,13 +178,36 @@ def copied(folder: Path) -> bool:
     return not any(row["behind"] for row in found["partitions"])
 
 
+def seconds_until(moment: str) -> float:
+    return datetime.fromisoformat(moment).timestamp() - time.time()
+
+
+def is_retained(moment: str) -> bool:
+    """Whether a note that expires 400 days after this moment has at least one day left."""
+    return seconds_until(moment) + FORGOTTEN_NS / 1e9 > DAY_S
+
+
 def without_expired(changes: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Changes that are stored as notes expire. They are compared until the day before."""
-    since = time.time() - FORGOTTEN_NS / 1e9 + 86_400
-    is_note = {"token", "silence", "source", "setting", "policy"}
-    return [
-        row for row in changes if row["kind"] not in is_note or datetime.fromisoformat(row["at"]).timestamp() > since
-    ]
+    is_note = {"token", "silence", "source", "setting", "policy", "series", "excuse", "redaction"}
+    return [row for row in changes if row["kind"] not in is_note or is_retained(row["at"])]
+
+
+def comparable(name: str, document: dict[str, Any]) -> dict[str, Any]:
+    """Remove the parts of a command's output that depend on when the command runs, and return the rest."""
+    if name == "audit.json":
+        document["changes"] = without_expired(document["changes"])
+    elif name == "alerts.json":
+        for alert in document["alerts"]:
+            del alert["silence"]  # The sample's silence covers every alert on Saturday nights.
+    elif name == "report.json":
+        # A new report has its own time and a later position in the log. `verify --report` checks the stored ones.
+        for key in ("made", "positions", "checksum"):
+            del document[key]
+        if not is_retained(PAUSE_END):
+            for contract in document["contracts"]:
+                del contract["pauses"]
+    return document
 
 
 def check_index_and_source(folder: Path, stored: Path) -> None:
@@ -185,15 +242,55 @@ def check_stored_answers(folder: Path, stored: Path, sample: Sample) -> None:
     assert {path.name for path in stored.glob("*.json")} == set(sample.lists)
     for name in sample.lists:
         rows, command = LISTS[name]
-        old, new = json.loads((stored / name).read_text()), ask(folder, *command.split(), "--json").document
-        if name == "audit.json":
-            old[rows], new[rows] = without_expired(old[rows]), without_expired(new[rows])
+        old = comparable(name, json.loads((stored / name).read_text()))
+        new = comparable(name, ask(folder, *command.split(), "--json").document)
         assert old[rows], name
         assert len(new[rows]) == len(old[rows]), name
         assert lacking(old[rows], new[rows]) == [], f"{name}: {new[rows][:3]}"
-        assert "total" not in old or new["total"] == old["total"], name
+        other_fields = {key: value for key, value in old.items() if key != rows}
+        assert {key: new[key] for key in other_fields} == other_fields, name
     assert ask(folder, "verify", "--json").document["ok"]
     assert ask(folder, "verify", "--against", "dr", "--json").document["ok"]
+
+
+def check_stored_report(folder: Path, stored: Path) -> None:
+    """The stored report agrees with the certified log, and with the notes that its other parts come from."""
+    found = ask(folder, "verify", "--report", str(stored / "report.json"), "--json").document
+    assert found["ok"], found
+    assert found["runs"] == 75
+    changed = {part["part"] for part in found["uncertified"] if part["changed"]}
+    if not is_retained(PAUSE_END):
+        changed.discard("pauses")
+    assert changed == set()
+
+
+def check_stored_series(folder: Path) -> None:
+    """The series keep their details, sharing, retirement and pause. The sample's files only list these as changes."""
+    load = ask(folder, "series", "show", "load", "--json").document
+    assert load["owner"] == "données"
+    assert load["runbook"] == "https://wiki.example.com/load"
+    assert load["severity"] == "warning"
+    assert load["shared_with"] == ["globex"]
+
+    settle = ask(folder, "series", "show", "settle", "--json").document
+    retirement = {"at": "2026-12-30T04:26:36Z", "by": "operator", "reason": "replaced", "until": ""}
+    assert settle["retired"].items() >= retirement.items()
+
+    if seconds_until(PAUSE_END) > DAY_S:
+        mail = ask(folder, "series", "show", "mail", "--json").document
+        pause = {"at": "2026-12-30T04:26:33Z", "by": "operator", "reason": "migration", "until": PAUSE_END}
+        assert mail["paused"].items() >= pause.items()
+
+
+def check_stored_excuse_and_redaction(folder: Path) -> None:
+    excused = ask(folder, "jobs", "show", EXCUSED, "--json").document
+    excuse = {"at": "2026-12-30T04:26:40Z", "by": "operator", "job": EXCUSED, "reason": "planned work"}
+    assert excused["excuse"].items() >= excuse.items()
+
+    redacted = ask(folder, "jobs", "show", REDACTED, "--json").document
+    assert redacted["message"] == "[redacted]"
+    assert redacted["labels"] == {"team": "[redacted]"}
+    assert redacted["proof"]["entry"] == ""
 
 
 def check_open_job_commands(folder: Path) -> None:
@@ -219,6 +316,10 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
     try:
         stack.run("up", "--timeout", str(SECONDS))
         check_stored_answers(tmp_path, stored, sample)
+        if version == "53d7e4ed":
+            check_stored_report(tmp_path, stored)
+            check_stored_series(tmp_path)
+            check_stored_excuse_and_redaction(tmp_path)
         if has_source := "sources.json" in sample.lists:
             with (stack.stacks / "current.toml").open("a") as config:
                 config.write(SETTINGS)
@@ -264,8 +365,9 @@ def test_a_released_store_opens_whole_and_goes_on(version: str, outside_data: Pa
         stack.run("down", "--delete")
 
 
-def test_a_released_archive_verifies(outside_data: Path, tmp_path: Path) -> None:
-    with tarfile.open(outside_data / "stored" / "5c6b0b2b" / "archive.tgz") as packed:
+@pytest.mark.parametrize("version", ["5c6b0b2b", "53d7e4ed"])
+def test_a_released_archive_verifies(version: str, outside_data: Path, tmp_path: Path) -> None:
+    with tarfile.open(outside_data / "stored" / version / "archive.tgz") as packed:
         packed.extractall(tmp_path, filter="data")
     found = ask(tmp_path, "verify", "--archive", "archive", "--json").document
     assert found["ok"]
