@@ -39,7 +39,7 @@ VARIED = {"log_time": "ticks", "digest_every": 500, "memory": str(3600 * 10**9),
 CONTRACTS = {"borg-contract": CONTRACT, "borg-default": None}
 VERSION_2 = ("varied-2", "borg-packs-2")
 VERSION_3 = ("varied-3", "borg-packs-3", "described-3")
-VERSION_4 = ("borg-packs-4", "described-4", "timed-4", "common-4", "switched-4")
+VERSION_4 = ("varied-4", "borg-packs-4", "described-4", "timed-4", "common-4", "switched-4")
 TIMED_SEEDS = {"timed-4": 1, "common-4": 3, "switched-4": 4}
 
 
@@ -87,8 +87,10 @@ def of_version_3(name: str) -> Told:
 
 def of_version_4(name: str) -> Told:
     """The timed histories have limits, imports and gaps. One has only common features, and one starts on version 3."""
+    first = encode(msgspec.json.decode(genesis(**VARIED)) | {"fold_version": 4})
+    if name == "varied-4":
+        return fold(first, head(first) + varied_records(7, 6_000))
     if name == "borg-packs-4":
-        first = encode(msgspec.json.decode(genesis(**VARIED)) | {"fold_version": 4})
         return fold(first, head(first, CONTRACT) + pack_records(sample_events(limit=10_000)))
     history = plain_history(4, 2_000, 4) if name == "described-4" else timed_history(TIMED_SEEDS[name], 3_000)[0]
     return fold(history.genesis, list(history.all))
