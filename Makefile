@@ -52,7 +52,7 @@ lint: $(READY)
 
 promises: $(READY)
 	@PYTHONPATH=tests $(BIN)/python -m promises.run $(if $(SEED),--seed $(SEED)) $(if $(SEEDS),--seeds $(SEEDS)) \
-		$(if $(PROFILE),--profile $(PROFILE)) $(if $(JSON),--json "$(JSON)")
+		$(if $(STORY),--story "$(STORY)") $(if $(PROFILE),--profile $(PROFILE)) $(if $(JSON),--json "$(JSON)")
 
 bench: $(READY)
 	@$(BIN)/python tests/bench/run.py $(if $(JSON),--json "$(JSON)")

@@ -7,16 +7,16 @@ these generators from a queue, and the real one gives each a thread.
 from __future__ import annotations
 
 import json
-import sys
-from pathlib import Path
+from math import inf
 from typing import Protocol
 from urllib.parse import urlsplit
 
 from promises import faults, operators, reporters
-from promises.model import RECEIVERS, TENANTS
-from promises.observer import Notification, Observer, Seen
+from promises.model import Attempt
+from promises.observer import Observer, Seen
+from promises.plan import GOOD, fail_with_error
+from promises.receivers import Notification, read_message
 
-_KEY = "whsec_" + "A" * 32
 _RETRY_S = 5
 _PATIENCE_S = 900
 
@@ -54,33 +54,19 @@ class Installation(Protocol):
         """Direct all traffic to the site that has just taken over."""
 
 
-def write_configuration(folder, sites, url, quiet):
-    """`sites` is the configuration of the servers, and `url` the address at which `Day.serve` answers."""
-    text = sites + f'[sources.openlineage]\ntenant = "acme"\n[topics.allow]\nbeta = ["{reporters.TOPIC}"]\n'
-    text += f'[topics.registries.default]\nurl = "{url}/registry"\n[actions]\ncommands = ["{sys.executable}"]\n'
-    text += f'[alerts]\nheartbeat_url = "{url}/heartbeat"\n' + (f'quiet = "{quiet}"\n' if quiet else "")
-    for name, (tenant, team) in RECEIVERS.items():
-        text += f'[alerts.receivers.{name}]\nkind = "webhook"\nurl = "{url}/receivers/{name}"\nkey = "{_KEY}"\n'
-        text += f'tenants = ["{tenant}"]\n' + (f'contracts = ["{team}-*"]\n' if team else "")
-    (folder / "actions").mkdir()
-    for tenant, name in ((tenant, name) for tenant in TENANTS for name in ("rerun", "ticket")):
-        command = {"run": [sys.executable, str(Path(__file__).with_name("action_command.py")), f"{url}/actions/{name}"]}
-        action = {"apiVersion": "finality.dev/v1alpha1", "kind": "Action", "metadata": {"name": name, "tenant": tenant}}
-        action["spec"] = {"command": command, "rerun": name == "rerun"}
-        (folder / "actions" / f"{tenant}-{name}.yaml").write_text(json.dumps(action))
-    (folder / "finality.toml").write_text(text)
-    return folder / "finality.toml"
-
-
 class Day:
     """`play` fills `seen`, and adds to `company` what Finality made happen there."""
 
     def __init__(self, company, finality: Installation, folder):
-        self.company, self.finality, self._folder = company, finality, folder
+        self.company = company
+        self.finality = finality
+        self._folder = folder
         self.seen = Seen()
         self.observer = Observer(self)
         self.tokens = {}
         self.current_fault = None
+        self.requests = set()  # the method and path of each write that the API accepted
+        self.phases = set()  # those of the canonical events
 
     def connect(self):
         """The first step, which does not need the company yet."""
@@ -107,8 +93,10 @@ class Day:
 
     def request(self, method, path, tenant, document=None):
         """The response's body, or None while the API is unavailable."""
-        body = b"" if document is None else json.dumps(document).encode()
+        body = document if isinstance(document, bytes) else b"" if document is None else json.dumps(document).encode()
         status, answer = self.finality.request(method, f"/api/v1/{path}", self.tokens[tenant], body)
+        if method != "GET" and 200 <= status < 300:
+            self.requests.add((method, f"/api/v1/{path.partition('?')[0]}"))
         is_moving = self.current_fault is not None and self.current_fault.kind in faults.TAKEOVERS
         assert status < 300 or status in (429, 503) or is_moving, f"{method} {path} returned {status}: {answer}"
         return answer if 200 <= status < 300 else None
@@ -125,29 +113,40 @@ class Day:
         """Repeat a command until it succeeds. Routine work waits until an outage is over."""
         for _ in range(_PATIENCE_S // _RETRY_S):
             if words[0] == "site" or not (self.current_fault and self.current_fault.stops_site):
-                code, output = self.finality.command(*words)
+                code, output = self.try_command(*words)
                 if code == 0 or (may_refuse and self.company.faults):
                     return output
                 assert code != 2, f"finality {' '.join(words)}: {output}"
             yield self.finality.now() + _RETRY_S
         raise AssertionError(f"finality {' '.join(words)} never succeeded: {output}")
 
+    def try_command(self, *words):
+        """A command calls the same operation as the route with its name does."""
+        code, output = self.finality.command(*words)
+        if code == 0:
+            self.requests.add(("POST", f"/api/v1/operations/{words[0]}/{words[1]}"))
+        return code, output
+
     def write(self, name, document):
         (self._folder / name).write_text(json.dumps(document))
         return str(self._folder / name)
 
+    def plan_rerun(self, run, started_by, ending):
+        """The attempt that an action starts."""
+        attempt = Attempt(self.finality.now() + 1, 5 * self.company.unit, ending, {}, started_by)
+        if ending == "succeeded":
+            attempt.metrics = GOOD
+        fail_with_error(self.company, run, attempt)
+        return attempt
+
     def serve(self, url, headers, body):
-        """The company's own HTTP endpoints. Return the status, or 0 to drop the connection, and the body."""
-        path, fault = urlsplit(url).path, self.current_fault
+        """The company's own endpoints. Return the status, or 0 to drop the connection, and the body."""
+        path = urlsplit(url).path
+        fault = self.current_fault
         _, endpoint, *rest = path.split("/")
         headers = {name.lower(): value for name, value in headers.items()}
         if endpoint == "receivers":
-            trouble = fault.kind if fault and fault.target == rest[0] else ""
-            if trouble != "receiver-503":
-                sent = json.loads(body)
-                about = (headers["webhook-id"], sent["type"].rpartition(".")[2], sent["data"])
-                self.seen.notifications.append(Notification(self.finality.now(), rest[0], *about))
-            return {"receiver-503": 503, "lost-response": 0}.get(trouble, 200), b""
+            return self._receive(rest[0], headers, body), b""
         if endpoint == "registry":
             schema = json.dumps({"schema": json.dumps(reporters.SCHEMA)}).encode()
             return (503, b"") if fault and fault.kind == "source" else (200, schema)
@@ -156,9 +155,26 @@ class Day:
             status, answer = self.finality.request("POST", url[url.index(path) :], token, body)
             tenant = next(tenant for tenant, known in self.tokens.items() if known == token)
             reporters.note_script_reports(self, tenant, json.loads(body), status == 202)
+            self.requests.add(("POST", path))
             return status, answer
         if endpoint == "actions":
             reporters.act(self, rest[0], json.loads(body))
         elif endpoint == "heartbeat":
             self.seen.heartbeats.append(self.finality.now())
         return 200, b""
+
+    def _receive(self, name, headers, body):
+        now = self.finality.now()
+        fault = self.current_fault
+        trouble = fault.kind if fault and fault.target == name else ""
+        if trouble == "receiver-503":
+            self.seen.refusals.append((now, name))
+            return 503
+        if "webhook-id" in headers:
+            sent = json.loads(body)
+            kind = sent["type"].rpartition(".")[2]
+            self.seen.notifications.append(Notification(now, name, headers["webhook-id"], kind, sent["data"]))
+        else:
+            (receiver,) = [one for one in self.company.receivers if one.name == name and one.until == inf]
+            self.seen.messages.append(read_message(receiver, body, now))
+        return 0 if trouble == "lost-response" else 200

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from random import Random
 
-from promises.model import RECEIVERS, Fault
+from promises.model import Fault
+from promises.receivers import RECEIVERS
 from promises.reporters import repeat_topic_report
 
 KINDS = ("stop", "pause", "second-validator", "kafka", "redis", "receiver-503", "lost-response", "source")

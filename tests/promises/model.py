@@ -5,12 +5,14 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from math import inf
+from typing import NamedTuple
 
+from promises.receivers import Receiver, usual_receivers
 from promises.terms import Terms
 
 TENANTS = ("acme", "beta")
-# For each receiver: its tenant, and the team whose contracts it wants, or "" for all of them.
-RECEIVERS = {"acme": ("acme", ""), "analytics": ("acme", "analytics"), "beta": ("beta", "")}
+OPEN_PHASES = ("PENDING", "RUNNING", "PAUSED", "RETRYING", "CANCELLING", "UNKNOWN")
 
 
 def iso(time):
@@ -26,11 +28,20 @@ class Series:
     channel: str
     terms: Terms
     is_recurring: bool = True
+    is_named: bool = True  # Otherwise its events have neither a series nor a name.
+    owners: list[tuple[float, str]] = field(default_factory=list)  # each change of its owner, with the time
+    pauses: list[list[float]] = field(default_factory=list)  # the start and the end of each
+
+    def owners_between(self, since, until):
+        """Everyone who was its owner at some time in this period. "" stands for no owner."""
+        earlier = [owner for at, owner in self.owners if at <= since]
+        first = earlier[-1] if earlier else "" if self.owners else self.terms.owner
+        return {first, *(owner for at, owner in self.owners if since < at <= until)}
 
 
 @dataclass(eq=False)
 class Report:
-    """One message about an attempt. kind: start or end. delay: how long the job's own system holds it back."""
+    """One message about an attempt. kind: start, end, or a phase. delay: how long the job's system holds it back."""
 
     kind: str
     at: float
@@ -39,10 +50,26 @@ class Report:
     delivered: float | None = None  # when Finality first acknowledged it
     is_lost: bool = False  # It was acknowledged by a cluster that was lost before it had been replicated.
 
+    @property
+    def arrived(self):
+        """When Finality got it, or infinity if it does not have it."""
+        return inf if self.delivered is None or self.is_lost else self.delivered
+
+
+class Intent(NamedTuple):
+    """What a story built an attempt to do, so that the judge does not have to evaluate the contract."""
+
+    breaks: str = ""  # the term that it breaks, apart from its ending and its time limit
+    limit: float = inf  # when it exceeds its time limit, if it is still open
+    wait: float = 0.0  # how long after its end the broken term can be known
+
 
 @dataclass(eq=False)
 class Attempt:
-    """ending: succeeded, failed, retrying, killed, skipped or hung. started_by: scheduler, action or operator."""
+    """ending: succeeded, failed, retrying, killed, skipped, inconclusive, continued or hung.
+
+    started_by: scheduler, action (a compensation), operator (`jobs rerun`), or person (in the job's own system).
+    """
 
     start: float
     seconds: float
@@ -52,6 +79,10 @@ class Attempt:
     variables: dict = field(default_factory=dict)  # the environment that the executor gave it
     key: str = ""
     reports: list[Report] = field(default_factory=list)
+    intent: Intent | None = None
+    error: str = ""  # the line that a person needs
+    output: str = ""  # all that it printed, which ends with that line
+    details: dict = field(default_factory=dict)  # further fields of its canonical events
 
     def __post_init__(self):
         self.reports = [Report("start", self.start), Report("end", self.end)][: 1 if self.ending == "hung" else 2]
@@ -60,10 +91,25 @@ class Attempt:
     def end(self):
         return self.start + self.seconds
 
+    def arrival(self, kind):
+        """When Finality got its start or its end."""
+        return min((report.arrived for report in self.reports if report.kind == kind), default=inf)
+
+
+class Dismissal(NamedTuple):
+    """An excuse, a pause, a retirement, a closed alert or a removed contract, after which a miss needs no attention."""
+
+    at: float
+    kind: str
+    is_certain: bool = True  # Otherwise the promises leave open whether it applies to this run.
+
 
 @dataclass(eq=False)
 class Run:
-    """A piece of work that was due. Without attempts, it never started. trigger: scheduled, backfill or import."""
+    """A piece of work that was due. Without attempts, it never started.
+
+    trigger: scheduled, manual, unscheduled, backfill, import, or late if it started after the grace period of its slot.
+    """
 
     id: str
     series: Series
@@ -74,28 +120,57 @@ class Run:
     trigger: str = "scheduled"
     upstream: Run | None = None
     predates_contract: bool = False
-    failing_reruns: int = 0  # how many of its reruns fail before one succeeds
+    version: Terms | None = None  # the contract that it started under, if its series' contract changes
+    labels: dict = field(default_factory=dict)
+    names_slot: bool = True  # Its canonical events say for which time it was scheduled.
+    rerun_endings: tuple[str, ...] = ()  # how its first reruns end. Further ones succeed.
     actions: list[float] = field(default_factory=list)  # when Finality started an action for it without being asked
-    rerun_asked: float | None = None  # when an operator asked for a rerun
+    reruns_asked: list[float] = field(default_factory=list)  # when an operator asked for a rerun
+    approvals: list[float] = field(default_factory=list)
+    dismissals: list[Dismissal] = field(default_factory=list)
+    closed_at: float = inf  # when an operator closed it while it was open
+    released_at: float = 0.0  # when its quarantine ended
+    redacted_at: float = inf
+    doubt: str = ""  # why the promises allow several answers for it
+
+    @property
+    def terms(self):
+        return self.version or self.series.terms
 
     @property
     def has_slot(self):
-        return self.series.terms.grace is not None and self.trigger == "scheduled"
+        return self.terms.grace is not None and self.trigger == "scheduled"
+
+    @property
+    def place(self):
+        """Its tenant and the name of its series."""
+        return self.series.tenant, self.series.name
 
     @property
     def member(self):
-        """The part of its series that fails and recovers by itself."""
-        return self.series, self.instance, self.host * ("splitBy" in self.series.terms.spec)
+        """The part of its series that fails and recovers separately."""
+        return self.place, self.instance, self.host if "splitBy" in self.terms.spec else ""
 
     def started_by(self, *who):
         return [attempt for attempt in self.attempts if attempt.started_by in who]
+
+    def shares_member(self, other):
+        """An empty slot, or a run whose contract splits by no label, stands for several members."""
+        if self.place != other.place:
+            return False
+        if not (self.started_by("scheduler") and other.started_by("scheduler")):
+            is_per_instance = any("instance" in run.terms.spec.get("selector", ()) for run in (self, other))
+            return self.instance == other.instance or not is_per_instance
+        hosts = {self.member[2], other.member[2]} - {""}
+        return self.instance == other.instance and len(hosts) <= 1
 
 
 @dataclass
 class Fault:
     """A period in which something is broken. `target` names a service or a receiver.
 
-    kind: stop, pause, second-validator, kafka, redis, receiver-503, lost-response, source, switchover or failover.
+    kind: stop, pause, second-validator, kafka, redis, receiver-503, lost-response, source, switchover, failover, or
+    jump for days on which the whole company is switched off.
     """
 
     kind: str
@@ -105,25 +180,56 @@ class Fault:
 
     @property
     def stops_site(self):
-        return self.kind in ("stop", "pause", "kafka", "redis", "switchover", "failover")
+        """The executor is not on the way from a job to a person."""
+        is_stopped = self.kind in ("stop", "pause") and self.target != "executor"
+        return is_stopped or self.kind in ("kafka", "redis", "switchover", "failover", "jump")
 
     @property
     def stops_intake(self):
-        return self.kind in ("kafka", "switchover", "failover") or self.target in ("serve", "api")
+        return self.kind in ("kafka", "switchover", "failover", "jump") or self.target in ("serve", "api")
 
 
 @dataclass
 class Silence:
-    terms: Terms
+    """It covers the runs of a tenant that match all of its filters.
+
+    A silence on one `alert` may cover any miss of the tenant, because the company cannot tell which ones have joined.
+    """
+
+    tenant: str
     begin: float
     end: float
+    contract: str = ""
+    series: str = ""
+    owner: str = ""
+    alert: str = ""
+
+    def may_cover(self, run):
+        is_owned = not self.owner or self.owner in run.series.owners_between(run.due, self.end)
+        is_named = self.contract in ("", run.terms.name) and self.series in ("", run.series.name)
+        return self.tenant == run.series.tenant and is_named and is_owned
+
+    def covers(self, run):
+        is_owned = not self.owner or run.series.owners_between(run.due, self.end) == {self.owner}
+        return self.may_cover(run) and is_owned and not self.alert
+
+
+class Handling(NamedTuple):
+    """An operator did something with an alert. kind: close, acknowledge or withdraw."""
+
+    at: float
+    kind: str
+    alert: str
 
 
 @dataclass
 class Company:
-    """One day. Each job is due once in each `period` from `begin` to `end`. `quiet` is the setting `alerts.quiet`."""
+    """A day or a story. `quiet` is the setting `alerts.quiet`.
 
-    seed: int
+    On a day, each job is due once in each `period` from `begin` to `end`. A story has the period 0.
+    """
+
+    seed: int | str
     begin: float
     end: float
     period: int
@@ -134,24 +240,34 @@ class Company:
     faults: list[Fault] = field(default_factory=list)
     silences: list[Silence] = field(default_factory=list)
     rollouts: list[Terms] = field(default_factory=list)
+    receivers: list[Receiver] = field(default_factory=usual_receivers)
+    handlings: list[Handling] = field(default_factory=list)
+    action_pauses: list[tuple[float, float]] = field(default_factory=list)
+    changes: list[tuple[float, Terms, str]] = field(default_factory=list)  # when a contract changed, and how
+    retention: float = inf  # of the job index
+    errors: int = 0  # how many error messages its jobs have written
 
     @property
     def unit(self):
         """The durations of jobs and their limits are multiples of this, so that a day can be played at any pace."""
         return self.period / 60
 
-    def run_of(self, key, series=""):
-        """The run that a job key stands for, or None.
+    def run_of(self, key, series="", at=inf):
+        """The run that a job key stood for at some time, or None.
 
-        The key of a missed slot names the contract and the time. If each series owes a run, it also has a suffix.
+        The key of a missed slot names the contract and the time. If each series must fill it, it also has a suffix.
         """
         missed = re.fullmatch(r"(\w+)/\w+/(?:expected/\w+/|\w+/\w+/expected:)(.+)@([^~]+)(~\w+)?", key)
         if missed is None:
-            return next((run for run in self.runs for attempt in run.attempts if attempt.key == key), None)
+            users = [run for run in self.runs if any(attempt.key == key for attempt in run.attempts)]
+            return next((run for run in reversed(users) if run.due <= at), users[0] if users else None)
         tenant, contract, slot, suffix = missed.groups()
         time = datetime.fromisoformat(slot).timestamp()
         slotted = [run for run in self.runs if run.has_slot]
+        if not self.period:  # In a story, an interval that has a run has no slot.
+            slotted = [run for run in slotted if not (run.terms.is_rolling and run.started_by("scheduler"))]
         near = [run for run in slotted if 0 <= run.due - time < 60]  # The key has no seconds.
         near += [run for run in slotted if abs(run.due - time) < self.period / 2]  # An interval's slot can drift.
-        owed = (run for run in near if not suffix or run.series.name == series)
-        return next((run for run in owed if (run.series.tenant, run.series.terms.name) == (tenant, contract)), None)
+        near.sort(key=lambda run: bool(run.started_by("scheduler")))  # An empty slot comes first.
+        owed = (run for run in near if not (suffix and series) or run.series.name == series)
+        return next((run for run in owed if (run.series.tenant, run.terms.name) == (tenant, contract)), None)

@@ -11,8 +11,11 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from promises.model import TENANTS, iso
+from promises.receivers import Message, Notification
 
 POLL_S = 15
+_HISTORY_S = 5 * 86_400  # A report starts this long before the company does, so that it includes the imports.
+_TENANT_LISTS = {"jobs?limit=1000": "jobs", "series": "series", "job-alerts": "", "expected": ""}
 
 
 class Shown(NamedTuple):
@@ -23,83 +26,111 @@ class Shown(NamedTuple):
     state: str
     phase: str
     marks: tuple
-
-
-class Notification(NamedTuple):
-    """A webhook request that a receiver took. type: opened, reminder or resolved. data: the payload's `data`."""
-
-    at: float
-    receiver: str
-    id: str
-    type: str
-    data: dict
+    began: str = ""  # It tells the runs of a key apart, if the key is used again.
 
     @property
-    def keys(self):
-        return [job["job"] for job in self.data.get("jobs", ())]
+    def is_miss(self):
+        """An open run can be shown as late. A cancelled or skipped run that is no miss has the state `cancelled`."""
+        if not self.outcome:
+            return "OVERDUE" in self.marks or (self.state, self.phase) == ("overdue", "RUNNING")
+        return self.outcome != "SATISFIED" and self.state != "cancelled"
+
+
+class Counted(NamedTuple):
+    """A run in a report. counts_as: met, missed, not_judged, without_contract or neither."""
+
+    job: str
+    at: float
+    counts_as: str
+    outcome: str
 
 
 @dataclass
 class Seen:
-    """All observations. A report maps each job key to how it counts: met, missed, not_judged or neither."""
+    """All observations."""
 
     jobs: dict[str, list[Shown]] = field(default_factory=dict)
     series: dict[str, str] = field(default_factory=dict)  # of each job
     notifications: list[Notification] = field(default_factory=list)
+    messages: list[Message] = field(default_factory=list)
+    refusals: list[tuple[float, str]] = field(default_factory=list)  # the requests to a receiver that was down
     heartbeats: list[float] = field(default_factory=list)
-    stray_actions: list[str] = field(default_factory=list)  # for jobs that the company never had
+    stray_actions: list[tuple[float, str]] = field(default_factory=list)  # for jobs that the company never had
     visible: dict[str, set] = field(default_factory=dict)  # the tenants whose data each tenant's token could read
     not_judged: list[tuple] = field(default_factory=list)  # tenant, contract, first slot and last slot
-    first_half: dict = field(default_factory=dict)
-    first_half_later: dict = field(default_factory=dict)
-    whole_day: dict = field(default_factory=dict)
-    totals: dict = field(default_factory=dict)  # met and missed, as the figures of the whole day's report give them
+    past_until: float = 0.0  # the end of the period of a report that was read twice
+    past: list[Counted] = field(default_factory=list)
+    past_later: list[Counted] = field(default_factory=list)
+    counted: list[Counted] = field(default_factory=list)
+    figures: list[dict] = field(default_factory=list)  # the last report's row for each contract
+    receipts: dict[str, list[dict]] = field(default_factory=dict)  # of each job that was last shown as a miss
     until: float = 0.0
 
 
 class Observer:
     def __init__(self, day):
-        self._day, self._seen = day, day.seen
+        self._day = day
+        self._seen = day.seen
         self._versions = set()
 
     def watch(self):
-        """Keep reading the jobs that changed last. Open jobs are read too, because time alone can make them late."""
         while True:
             yield (self._day.finality.now() // POLL_S + 1) * POLL_S
-            any(self._list(f"jobs?limit={limit}") for limit in (8, 30, 1_000))
-            self._list("jobs?outcome=OPEN&limit=1000")
+            self.look()
 
-    def report(self, until):
-        text = yield from self._day.call("GET", f"report?format=runs-csv&until={iso(until)}", "*")
-        rows = [row for row in csv.DictReader(io.StringIO(text.decode("utf-8-sig"))) if row["job"]]
-        return {row["job"]: row["category" if row["category"] == "not_judged" else "counts_as"] for row in rows}
+    def look(self):
+        """Read the jobs that changed last, in longer lists until one reaches jobs that are unchanged."""
+        any(self._list(f"jobs?limit={limit}") for limit in (4, 12, 40, 1_000))
+
+    def read_past(self, until):
+        """Read the report on a past period. `finish` reads it again."""
+        self._seen.past = yield from self._counted(until)
+        self._seen.past_until = until
 
     def finish(self):
         """Take the last look at everything."""
-        seen, company = self._seen, self._day.company
+        seen = self._seen
         seen.until = self._day.finality.now()
+        yield from self._read_all_jobs()
+        if seen.past_until:
+            seen.past_later = yield from self._counted(seen.past_until)
+        seen.counted = yield from self._counted(seen.until)
+        seen.figures = (yield from self._get(self._report_path(seen.until)))["contracts"]
+        yield from self.read_unjudged()
+        for key in [key for key, history in seen.jobs.items() if history[-1].is_miss]:
+            seen.receipts[key] = (yield from self._get(f"jobs/{quote(key)}/notifications"))["notifications"]
+        for tenant in TENANTS:
+            for path, name in (_TENANT_LISTS | {self._report_path(seen.until): "contracts"}).items():
+                rows = yield from self._get(path, tenant)
+                seen.visible.setdefault(tenant, set()).update(row["tenant"] for row in (rows[name] if name else rows))
+
+    def read_unjudged(self):
+        for row in (yield from self._get("expected")):
+            for period in row["unjudged"]:
+                slots = [datetime.fromisoformat(period[edge]).timestamp() for edge in ("first", "last")]
+                self._seen.not_judged.append((row["tenant"], row["contract"], *slots))
+
+    def _read_all_jobs(self):
         page = yield from self._get("jobs?limit=1000")
         jobs = page["jobs"]
         while page["next"]:
             page = yield from self._get(f"jobs?limit=1000&cursor={quote(page['next'])}")
             jobs += page["jobs"]
-        gone = seen.jobs.keys() - {job["key"] for job in jobs}
-        self._note(
-            [*jobs, *({"key": key, "outcome": "", "state": "gone", "phase": "", "marks": ()} for key in sorted(gone))]
-        )
-        seen.first_half_later = yield from self.report((company.begin + company.end) / 2)
-        seen.whole_day = yield from self.report(seen.until)
-        figures = (yield from self._get(f"report?until={iso(seen.until)}"))["contracts"]
-        seen.totals = {name: sum(row[name] for row in figures) for name in ("met", "missed")}
-        for row in (yield from self._get("expected")):
-            for period in row["unjudged"]:
-                slots = [datetime.fromisoformat(period[edge]).timestamp() for edge in ("first", "last")]
-                seen.not_judged.append((row["tenant"], row["contract"], *slots))
-        lists = {"jobs?limit=1000": "jobs", "series": "series", "report": "contracts", "job-alerts": "", "expected": ""}
-        for tenant in TENANTS:
-            for path, name in lists.items():
-                rows = yield from self._get(path, tenant)
-                seen.visible.setdefault(tenant, set()).update(row["tenant"] for row in (rows[name] if name else rows))
+        gone = sorted(self._seen.jobs.keys() - {job["key"] for job in jobs})
+        self._note([*jobs, *({"key": key, "outcome": "", "state": "gone", "phase": "", "marks": ()} for key in gone)])
+
+    def _report_path(self, until):
+        return f"report?since={iso(self._day.company.begin - _HISTORY_S)}&until={iso(until)}"
+
+    def _counted(self, until):
+        text = yield from self._day.call("GET", f"{self._report_path(until)}&format=runs-csv", "*")
+        found = []
+        for row in csv.DictReader(io.StringIO(text.decode("utf-8-sig"))):
+            is_special = row["category"] in ("not_judged", "without_contract")
+            counts_as = row["category" if is_special else "counts_as"]
+            at = datetime.fromisoformat(row["counted_at"]).timestamp()
+            found += [Counted(row["job"], at, counts_as, row["outcome"])] if row["job"] else []
+        return found
 
     def _get(self, path, tenant="*"):
         return json.loads((yield from self._day.call("GET", path, tenant)))
@@ -116,7 +147,8 @@ class Observer:
 
     def _note(self, jobs):
         for job in jobs:
-            shown = Shown(self._day.finality.now(), job["outcome"], job["state"], job["phase"], tuple(job["marks"]))
+            state = (job["outcome"], job["state"], job["phase"], tuple(job["marks"]), job.get("time", ""))
+            shown = Shown(self._day.finality.now(), *state)
             self._seen.series.setdefault(job["key"], job.get("series"))
             history = self._seen.jobs.setdefault(job["key"], [])
             if not history or history[-1][1:] != shown[1:]:

@@ -52,6 +52,9 @@ def activities(day):
 
 def _apply(day, terms, **changes):
     yield from day.call("PUT", "contracts", terms.tenant, {"text": json.dumps(terms.document(**changes))})
+    if changes:
+        edited = Terms(terms.tenant, terms.name, terms.spec | changes, terms.period)
+        day.company.changes.append((day.finality.now(), edited, "edit"))
 
 
 def _adopt_suggestion(day, series):
@@ -67,7 +70,7 @@ def _adopt_suggestion(day, series):
         {"from": iso(company.begin - 3_600)[:16], "until": iso(company.begin)[:16]},
         {"from": iso(company.end)[:16]},
     ]
-    series.terms = Terms(series.tenant, found[0]["name"], spec)
+    series.terms = Terms(series.tenant, found[0]["name"], spec, company.period)
     yield from _apply(day, series.terms)
 
 
@@ -82,7 +85,8 @@ def _silence(day, at, terms, seconds):
     yield at
     asked = {"tenant": terms.tenant, "contract": terms.name, "reason": "maintenance", "minutes": ceil(seconds / 60)}
     yield from day.call("POST", "silences", terms.tenant, asked)
-    day.company.silences.append(Silence(terms, at, day.finality.now() + 60 * asked["minutes"]))
+    now = day.finality.now()
+    day.company.silences.append(Silence(terms.tenant, now, now + 60 * asked["minutes"], terms.name))
 
 
 def _edit(day, at, terms):
@@ -104,8 +108,8 @@ def _review(day, dice):
     """Read the report on the first half of the day, and rerun two of its failures."""
     company = day.company
     yield (company.begin + company.end) / 2 + company.period
-    day.seen.first_half = yield from day.observer.report((company.begin + company.end) / 2)
-    missed = [company.run_of(key) for key, counts_as in day.seen.first_half.items() if counts_as == "missed"]
+    yield from day.observer.read_past((company.begin + company.end) / 2)
+    missed = [company.run_of(row.job) for row in day.seen.past if row.counts_as == "missed"]
     linked = {one for run in company.runs if run.upstream for one in (run, run.upstream)}
     failed = [
         run
@@ -115,5 +119,5 @@ def _review(day, dice):
         if [attempt.ending for attempt in run.attempts] == ["failed"]
     ]
     for run in dice.sample(failed, min(2, len(failed))):
-        run.rerun_asked = day.finality.now()
+        run.reruns_asked.append(day.finality.now())
         yield from day.command("jobs", "rerun", run.attempts[0].key, "--action", "rerun", may_refuse=True)

@@ -6,6 +6,7 @@ runs go wrong only in plain ways and report promptly. It is the control that sho
 
 from __future__ import annotations
 
+from math import inf
 from random import Random
 
 from promises.model import Attempt, Company, Run, Series, iso
@@ -41,6 +42,28 @@ def draw_company(seed, begin, period, rounds, is_calm=False):
         planner.suggested_series()
     planner.one_off_jobs()
     return planner.company
+
+
+def fail_with_error(company, run, attempt):
+    """Give a failed attempt an error of its own. The records in the company's topic have no field for one."""
+    if attempt.ending == "failed" and run.series.channel != "topic":
+        company.errors += 1
+        attempt.error = f"KeyError: 'E{company.errors}'"
+        attempt.output = attempt.error
+
+
+def end_some_hung_runs(company):
+    """A third of the hung runs end after all, up to three periods later."""
+    dice = Random(f"{company.seed}/hung")
+    for run in company.runs:
+        if run.attempts and run.attempts[-1].ending == "hung" and dice.random() < 1 / 3:
+            hung = run.attempts[-1]
+            seconds = dice.uniform(1.2, 3) * company.period
+            if hung.start + seconds < company.end:
+                late = Attempt(hung.start, seconds, dice.choice(("succeeded", "failed")), GOOD)
+                late.reports[0] = hung.reports[0]
+                fail_with_error(company, run, late)
+                run.attempts[-1] = late
 
 
 class _Planner:
@@ -151,7 +174,7 @@ class _Planner:
         return {"expect": {**cron, **day, "grace": self.units(20), **options}}
 
     def compensation(self, outcome):
-        is_ticket = outcome == "EXPIRED" and self.dice.random() < 0.3
+        is_ticket = outcome == "EXPIRED" and self.dice.random() < 0.3 and not self.company.is_calm
         action = {"action": "ticket" if is_ticket else "rerun", "budget": self.dice.choice((1, 1, 2))}
         return {"compensations": [{"when": outcome, **action, "expires": "1m"}]}
 
@@ -161,7 +184,9 @@ class _Planner:
             spec |= {"alerts": {"groupBy": "series"}}
         if self.dice.random() < 0.5:
             spec |= {"settle": "5s"}
-        return Terms(tenant, pattern.removesuffix(".*").replace(".", "-"), {"selector": {"series": pattern}, **spec})
+        spec = {"selector": {"series": pattern}, "owner": f"team-{pattern.partition('.')[0]}", **spec}
+        period = self.company.period if "expect" in spec else inf
+        return Terms(tenant, pattern.removesuffix(".*").replace(".", "-"), spec, period)
 
     def series(self, name, channel, terms):
         self.company.series.append(Series(terms.tenant, name, channel, terms))
@@ -203,7 +228,9 @@ class _Planner:
 
     def add(self, series, due, fate, usual=7, **details):
         run = Run(f"r{len(self.company.runs)}", series, due, self.attempts(due, fate, usual), **details)
-        run.failing_reruns = self.dice.choice((0, 0, 1, 99)) if fate != "healthy" else 0
+        run.rerun_endings = ("failed",) * (self.dice.choice((0, 0, 1, 99)) if fate != "healthy" else 0)
+        for attempt in run.attempts:
+            fail_with_error(self.company, run, attempt)
         if run.attempts and not series.terms.reports_start:
             del run.attempts[0].reports[0]
         if series.channel != "exec" and run.trigger != "import" and run.attempts:

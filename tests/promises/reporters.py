@@ -12,7 +12,7 @@ from random import Random
 
 import fastavro
 
-from promises.model import Attempt, iso
+from promises.model import iso
 from promises.plan import GOOD, MARKS_IMPORTS, UNREADABLE
 
 TOPIC = "beta.job-events"
@@ -21,6 +21,7 @@ _FIELDS |= {"attempt": "int", "end": ["null", "string"], "rows": ["null", "int"]
 SCHEMA = {"type": "record", "name": "JobEvent", "fields": [{"name": n, "type": t} for n, t in _FIELDS.items()]}
 _PHASES = {"start": "RUNNING", "killed": "CANCELLED"}
 _PHASES |= {word: word.upper() for word in ("succeeded", "failed", "retrying", "skipped")}
+_EVENT_PHASES = _PHASES | {"inconclusive": "INCONCLUSIVE", "continued": "CONTINUED"}
 _LINEAGE = {"start": "START", "succeeded": "COMPLETE", "failed": "FAIL", "killed": "ABORT"}
 _ORDER = "finality.dev/order"
 _RETRY_S = 5
@@ -54,17 +55,20 @@ def start(day, run, attempt):
 
 def act(day, action, variables):
     """The executor has run the command of an action with these environment variables."""
-    run, now = day.company.run_of(variables["FINALITY_JOB"]), day.finality.now()
+    now = day.finality.now()
+    key = variables["FINALITY_JOB"]
+    run = day.company.run_of(key, variables.get("FINALITY_RERUN_OF", day.seen.series.get(key)))
     if run is None:
-        day.seen.stray_actions.append(variables["FINALITY_JOB"])
+        day.seen.stray_actions.append((now, key))
         return
-    is_asked = run.rerun_asked is not None and not run.started_by("operator")
+    is_asked = len(run.reruns_asked) > len(run.started_by("operator"))
     if not is_asked:
         run.actions.append(now)
     earlier = len(run.started_by("action", "operator"))
-    if action == "rerun" and earlier < _MAX_RERUNS:
-        result = ("failed", {}) if earlier < run.failing_reruns else ("succeeded", GOOD)
-        attempt = Attempt(now + 1, 5 * day.company.unit, *result, "operator" if is_asked else "action", variables)
+    if action != "ticket" and earlier < _MAX_RERUNS:
+        ending = (*run.rerun_endings[earlier:], "succeeded")[0]
+        attempt = day.plan_rerun(run, "operator" if is_asked else "action", ending)
+        attempt.variables = variables
         run.attempts.append(attempt)
         start(day, run, attempt)
 
@@ -108,7 +112,8 @@ def note_script_reports(day, tenant, reports, is_accepted):
 
 def _ident(run, attempt):
     """A retry keeps the ID of its run, and a rerun gets a new one."""
-    ident = run.id if attempt.started_by == "scheduler" else f"{run.id}-{run.attempts.index(attempt)}"
+    is_rerun = attempt.started_by in ("action", "operator")
+    ident = f"{run.id}-{run.attempts.index(attempt)}" if is_rerun else run.id
     return str(uuid.uuid5(uuid.NAMESPACE_OID, ident)) if run.series.channel == "openlineage" else ident
 
 
@@ -142,34 +147,52 @@ def _send(day, run, attempt, report):
         ending = {"start": "start", "succeeded": "0", "failed": "1"}[status]
         order = attempt.variables.get("FINALITY_ORDER", "")
         path, body = f"ping/{series.name}/{ending}?rid={ident}&order={order}", None
+        if status == "failed" and attempt.output:
+            body = attempt.output.encode()
     elif series.channel == "openlineage":
         job = dict(zip(("namespace", "name"), series.name.split("."), strict=True))
         path = "lineage"
         body = {"eventType": _LINEAGE[status], "eventTime": iso(report.at), "run": {"runId": ident}, "job": job}
+        if status == "failed" and attempt.output:
+            body["run"]["facets"] = {"errorMessage": {"message": attempt.output, "programmingLanguage": "python"}}
     else:
-        path, body = "events/canonical", _event(run, attempt, report)
+        path = "events/canonical"
+        body = _event(run, attempt, report)
+        day.phases.add(body["phase"])
     return day.request("POST", path, series.tenant, body) is not None
 
 
 def _status(attempt, report):
-    return "start" if report.kind == "start" else attempt.ending
+    return attempt.ending if report.kind == "end" else report.kind
 
 
 def _event(run, attempt, report):
-    event = {"job": attempt.key, "series": run.series.name, "phase": _PHASES[_status(attempt, report)]}
-    event |= {"at": iso(report.at), "start": iso(attempt.start), "attempt": 1, "labels": {}, "metrics": {}}
-    if attempt.started_by != "scheduler":
+    status = _status(attempt, report)
+    event = {"job": attempt.key, "series": run.series.name, "phase": _EVENT_PHASES.get(status, status)}
+    event |= {"at": iso(report.at), "attempt": 1, "labels": dict(run.labels), "metrics": {}, **attempt.details}
+    if attempt.reports[0].kind != "end" and report.at >= attempt.start:
+        event["start"] = iso(attempt.start)
+    if attempt.started_by in ("action", "operator"):
         event["labels"][_ORDER] = attempt.variables["FINALITY_ORDER"]
     else:
         event["attempt"] += run.attempts.index(attempt)
-        if run.trigger == "backfill":
-            event |= {"slot": iso(run.due // 3_600 * 3_600 - 40 * 86_400), "labels": {"trigger": "backfill"}}
-        elif "cron" in run.series.terms.spec.get("expect", ()):
-            event |= {"slot": iso(run.due), "labels": {"trigger": "scheduled"}}
+        _add_trigger(event, run, attempt)
     if report.kind == "end":
         event |= {"metrics": attempt.metrics} | ({} if attempt.ending == "retrying" else {"end": iso(attempt.end)})
+        event |= {"message": attempt.output} if attempt.output else {}
     elif attempt.metrics == UNREADABLE:
         event["metrics"] = GOOD  # An earlier value must not stand in for the last one.
-    if attempt.reports[0].kind == "end":
-        del event["start"], event["slot"]
     return event
+
+
+def _add_trigger(event, run, attempt):
+    """Say what started the run. A system that reports only endings does not know the slot."""
+    if run.trigger == "backfill":
+        event["slot"] = iso(run.due // 3_600 * 3_600 - 40 * 86_400)
+        event["labels"]["trigger"] = "backfill"
+    elif run.trigger == "manual":
+        event["labels"]["trigger"] = "manual"
+    elif run.names_slot and {"cron", "onCalendar"} & run.terms.spec.get("expect", {}).keys():
+        event["labels"]["trigger"] = "scheduled"
+        if attempt.reports[0].kind != "end":
+            event["slot"] = iso(run.due)

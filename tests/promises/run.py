@@ -1,74 +1,138 @@
-"""Plays days of the simulated company in virtual time, and judges the eight promises. This is `make promises`."""
+"""Plays days and stories of the simulated company in virtual time, and judges the eight promises.
+
+This is `make promises`. Each seed stands for one day and twenty stories.
+"""
 
 from __future__ import annotations
 
 import argparse
 import json
-import multiprocessing
 import os
+import re
 import sys
-import time
 from collections import Counter
-from functools import partial
 from pathlib import Path
 
-from promises.judge import Judge
-from promises.stories import kind_of, story_of
+from promises.known import KNOWN
+from promises.stories.draw import draw_story
+from promises.stories.story import Story
 
-
-def judge_seed(seed, profile, is_verbose):
-    from promises.virtual.installation import play_day
-
-    judge = Judge(*play_day(seed, profile, is_verbose))
-    violations = [{"kind": kind_of(judge, one), "story": story_of(judge, one)} for one in judge.violations()]
-    counts = {"runs": len(judge.truth), "misses": len(judge.misses), "notifications": len(judge.seen.notifications)}
-    return {"seed": seed, **counts, "violations": violations}, time.process_time()
+STORIES_PER_SEED = 20
+_MOST_SEEDS = 100_000
+_MOST_BYTES = 1_000_000  # of a story's file
 
 
 def parse_arguments():
     parser = argparse.ArgumentParser(prog="make promises", description=__doc__)
     parser.add_argument("--seed", type=int, nargs="+", help="The first seed, or a list of seeds. Default: 1.")
     parser.add_argument("--seeds", type=int, help="The number of seeds. Default: 10, or 1 with --seed.")
+    parser.add_argument("--only", choices=("days", "stories"), help="Leave out the stories, or the days.")
+    parser.add_argument("--story", nargs="+", help="Play only these stories. Each is a seed such as 7.12, or a file.")
+    parser.add_argument("--shrink", type=int, default=3, help="The most stories to shrink. Each takes minutes.")
+    parser.add_argument("--database", default="", help="An empty PostgreSQL database for the index of one story.")
     parser.add_argument("--profile", choices=("faults", "no-faults", "calm"), default="faults")
     parser.add_argument("--json", type=Path, help="Also write all results to this file.")
     parser.add_argument("--processes", type=int, default=os.cpu_count())
     parser.add_argument("--verbose", action="store_true", help="Print the log of the services.")
     chosen = parser.parse_args()
-    if chosen.seeds is not None and not 1 <= chosen.seeds <= 100_000:
-        parser.error("SEEDS must be between 1 and 100000")
+    if chosen.seeds is not None and not 1 <= chosen.seeds <= _MOST_SEEDS:
+        parser.error(f"SEEDS must be between 1 and {_MOST_SEEDS}")
+    if chosen.database and len(chosen.story or ()) != 1:
+        parser.error("--database needs exactly one story, because each needs an empty database")
+    for place, name in enumerate(chosen.story or ()):
+        try:
+            chosen.story[place] = read_story(name, chosen.profile)
+        except (OSError, ValueError, LookupError, TypeError, AttributeError) as error:
+            parser.error(f"STORY must be a seed such as 7.12, or a file with a story; {name} is not: {error!r}")
+    return chosen
+
+
+def read_story(name, profile):
+    if re.fullmatch(r"\d+\.\d+", name):
+        return draw_story(name, profile)
+    if Path(name).stat().st_size > _MOST_BYTES:
+        raise ValueError(f"it is larger than {_MOST_BYTES:,} bytes")
+    return Story.of(json.loads(Path(name).read_text("utf-8")))
+
+
+def stories_of(seed, profile="faults"):
+    return [draw_story(f"{seed}.{number}", profile) for number in range(1, STORIES_PER_SEED + 1)]
+
+
+def cases_of(chosen):
+    """The stories to play, and the seeds of the days."""
+    if chosen.story:
+        return chosen.story
     first = (chosen.seed or [1])[0]
-    return chosen, range(first, first + chosen.seeds) if chosen.seeds else chosen.seed or range(1, 11)
+    seeds = range(first, first + chosen.seeds) if chosen.seeds else chosen.seed or range(1, 11)
+    cases = []
+    for seed in seeds:
+        cases += [seed] if chosen.only != "stories" else []
+        cases += stories_of(seed, chosen.profile) if chosen.only != "days" else []
+    return cases
+
+
+def play(stage, cases):
+    """Return the results. Print the progress, and the first violation of each kind, or all of them for one seed."""
+    results = []
+    kinds = set()
+    is_one_seed = len(cases) <= STORIES_PER_SEED + 1
+    for result in stage.results(cases):
+        results.append(result)
+        for violation in result["violations"]:
+            if is_one_seed or violation["kind"] not in kinds:
+                print(violation["story"], end="\n\n")
+            kinds.add(violation["kind"])
+        progress = f"seed {result['seed']} ({len(results)} of {len(cases)})"
+        found = "".join(f"; promise {kind}" for kind in dict.fromkeys(one["kind"] for one in result["violations"]))
+        count = len(result["violations"])
+        print(f"{progress}: {count} violations, {result['cpu_s']:.1f} CPU seconds{found}", file=sys.stderr)
+    return results
+
+
+def print_smallest(stage, story, kind):
+    print(f"Shrinking story {story.seed} for promise {kind}", file=sys.stderr)
+    smallest = stage.shrink(story, kind)
+    (result,) = stage.results([smallest], tells_all=True)
+    print(f"The smallest story for promise {kind}", smallest.text(), result.get("timeline", ""), sep="\n")
+    print(f"To play it again, save this line and pass the file as STORY:\n{json.dumps(smallest.document())}\n")
+
+
+def print_summary(results):
+    kinds = Counter()
+    first_seed = {}
+    for result in results:
+        for violation in result["violations"]:
+            kinds[violation["kind"]] += 1
+            first_seed.setdefault(violation["kind"], result["seed"])
+    for kind, count in sorted(kinds.items()):
+        print(f"{count:6}  promise {kind} (first in seed {first_seed[kind]}){'' if kind in KNOWN else ' NOT KNOWN'}")
+    broken = Counter(kind[0] for kind in kinds.elements())
+    runs = sum(result["runs"] for result in results)
+    misses = sum(result["misses"] for result in results)
+    print(f"{runs} runs, {misses} true misses, violations: " + " ".join(f"P{n}={broken[n]}" for n in "12345678"))
 
 
 def main():
-    chosen, seeds = parse_arguments()
+    chosen = parse_arguments()
     if os.environ.get("PYTHONHASHSEED") != "0":  # The order in which the product iterates over a set must not vary.
         os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], os.environ | {"PYTHONHASHSEED": "0"})
-    from promises.virtual.substitution import load_product
+    from promises.playing import Stage, kinds_in  # It imports the whole product.
 
-    load_product()
-    results, kinds, first_seed = [], Counter(), {}
-    play = partial(judge_seed, profile=chosen.profile, is_verbose=chosen.verbose)
-    with multiprocessing.get_context("fork").Pool(min(chosen.processes, len(seeds)), maxtasksperchild=1) as pool:
-        for result, cpu_s in pool.imap(play, seeds):
-            results.append(result)
-            for one in result["violations"]:
-                if len(seeds) == 1 or one["kind"] not in kinds:  # `SEED=n` shows all stories of a seed.
-                    print(one["story"], end="\n\n")
-                kinds[one["kind"]] += 1
-                first_seed.setdefault(one["kind"], result["seed"])
-            progress = f"seed {result['seed']} ({len(results)} of {len(seeds)})"
-            found = "".join(f"; promise {kind}" for kind in dict.fromkeys(one["kind"] for one in result["violations"]))
-            count = len(result["violations"])
-            print(f"{progress}: {count} violations, {cpu_s:.1f} CPU seconds{found}", file=sys.stderr)
+    stage = Stage(chosen.processes, chosen.profile, chosen.verbose, index_url=chosen.database)
+    cases = cases_of(chosen)
+    results = play(stage, cases)
     if chosen.json:
         chosen.json.write_text(json.dumps(results, indent=1) + "\n")
-    for kind, count in sorted(kinds.items()):
-        print(f"{count:6}  promise {kind} (first in seed {first_seed[kind]})")
-    broken = Counter(kind[0] for kind in kinds.elements())
-    runs, misses = (sum(result[name] for result in results) for name in ("runs", "misses"))
-    print(f"{runs} runs, {misses} true misses, violations: " + " ".join(f"P{n}={broken[n]}" for n in "12345678"))
-    return int(bool(kinds))
+    failing = {}
+    for case, result in zip(cases, results, strict=True):
+        for kind in kinds_in(result) if isinstance(case, Story) else ():
+            if chosen.story or kind not in KNOWN:
+                failing.setdefault(kind, case)
+    for kind in sorted(failing, key=lambda kind: kind in KNOWN)[: chosen.shrink]:
+        print_smallest(stage, failing[kind], kind)
+    print_summary(results)
+    return int(any(result["violations"] for result in results))
 
 
 if __name__ == "__main__":

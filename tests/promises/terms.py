@@ -17,22 +17,42 @@ def seconds(text):
 
 
 class Terms:
-    """A contract. Without a name, it stands for a job that has none and only has to succeed."""
+    """A version of a contract. Without a name, it stands for a job that has none and only has to succeed.
 
-    def __init__(self, tenant, name="", spec=None):
-        self.tenant, self.name, self.spec = tenant, name, (spec := spec or {})
+    `period` is the usual number of seconds between two of its slots.
+    """
+
+    def __init__(self, tenant, name="", spec=None, period=inf):
+        spec = spec or {}
+        self.tenant = tenant
+        self.name = name
+        self.spec = spec
+        self.period = period
+        self.owner = spec.get("owner", "")
         self.run_time = seconds(spec.get("limits", {}).get("runTime"))
         self.deadline = seconds(spec.get("deadline"))
         self.settle = seconds(spec.get("settle", "30s"))
-        self.grace = seconds(spec["expect"].get("grace", "5m")) if "expect" in spec else None
         self.reports_start = spec.get("expect", {}).get("reports") != "end"
-        self.grace = self.grace if self.reports_start else self.deadline
+        self.grace = seconds(spec["expect"].get("grace", "5m")) if "expect" in spec else None
+        if not self.reports_start:
+            self.grace = self.deadline
+        expect = spec.get("expect", {})
+        self.is_rolling = "successEvery" in expect or ("every" in expect and "startAt" not in expect)
         self.good_endings = [phase.lower() for phase in spec.get("targetState", {}).get("phase", ["SUCCEEDED"])]
-        self.evidence_wait = seconds(spec.get("evidenceWait", "10m"))
         self.bounds = spec.get("targetState", {}).get("metrics", {})
+        self.evidence_wait = seconds(spec.get("evidenceWait", "10m"))
+        self.upstream = [term["series"] for term in spec.get("after", ()) if "tenant" not in term]
+        self.alerts = spec.get("alerts", {})
+        self.is_grouped_by_series = not name or self.alerts.get("groupBy") == "series"
         self.compensation = next(iter(spec.get("compensations", ())), {})
+        self.action = self.compensation.get("action", "")
         self.budget = self.compensation.get("budget", 1) if self.compensation else 0
         self.action_wait = self.budget * (seconds(self.compensation.get("expires", "5m")) + 10)
+
+    @property
+    def place(self):
+        """What all versions of the contract have in common."""
+        return self.tenant, self.name
 
     def document(self, **changes):
         head = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob"}

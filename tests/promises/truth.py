@@ -1,32 +1,59 @@
-"""Decides from the company's own records whether a run missed its contract, and when Finality could know."""
+"""Decides from the company's own records whether a run missed its contract, and when Finality could know.
+
+A story says what it built each attempt to do. The few terms of a day's contracts are evaluated here.
+"""
 
 from __future__ import annotations
 
+from dataclasses import dataclass, replace
 from math import inf
 from typing import NamedTuple
 
-_MARGIN_S = 5  # A run that ends this close to a limit may be judged either way.
+from promises.model import Attempt, Run
+
+_MARGIN_S = 5  # On a day, a run that ends this close to a limit may be judged either way.
+_LOG_LAG_S = 10  # A run that an operator closes has no end, and misses at log time, which is this far behind at most.
 _OVERDUE_START_S = 60  # A start that is already overdue on arrival waits this long for its ending.
 
 
-class Truth(NamedTuple):
-    """verdict: healthy, met (but repaired or reported late), missed, or undecided if several answers are right.
+@dataclass(eq=False)
+class Miss:
+    """A period in which a run is failing. It starts `at` the run's end, or at the slot or limit that it missed.
 
-    For a miss, `at` is its time. Finality has the evidence at `known`, and the contract lets it `wait` after that.
+    Finality has the evidence at `known`, and the contract lets it `wait` after that. A miss that is not certain may
+    be reported but does not have to be, such as a failure that a rerun repaired at once.
     """
 
-    verdict: str
-    reason: str = ""
-    at: float = 0.0
-    known: float = 0.0
+    run: Run
+    reason: str
+    at: float
+    known: float
     wait: float = 0.0
+    attempt: Attempt | None = None
+    is_certain: bool = True
+    repair: Attempt | None = None  # the later attempt of the same run that succeeded
+    failed_again: float = -inf  # when its last rerun missed. A later run recovers it only if it started after that.
+    number: int = 0  # Misses of one run with the same number are one cause, and must not open two alerts.
+
+    @property
+    def is_from_absence(self):
+        """Whether Finality concludes it from a report that did not come."""
+        return self.attempt is None or self.attempt.arrival("end") > self.known or self.reason == "upstream"
 
 
-UNDECIDED = Truth("undecided")
+class Truth(NamedTuple):
+    """verdict: healthy, met (but repaired or reported late), missed, neither, or undecided if several are right."""
+
+    verdict: str
+    misses: tuple[Miss, ...] = ()
+
+    @property
+    def reason(self):
+        return self.misses[-1].reason if self.verdict == "missed" else ""
 
 
 def is_delivered(attempts):
-    return all(report.delivered and not report.is_lost for attempt in attempts for report in attempt.reports)
+    return all(report.arrived < inf for attempt in attempts for report in attempt.reports)
 
 
 def is_punctual(run):
@@ -36,55 +63,148 @@ def is_punctual(run):
 
 
 def truth_of(run):
-    """The result of the run with its retries and automatic reruns. An operator's rerun does not undo a miss."""
-    terms, own, reruns = run.series.terms, run.started_by("scheduler"), run.started_by("action")
-    truth = _own_result(run, own)
-    if truth.verdict == "met":
-        return Truth("healthy") if is_punctual(run) else truth
-    if truth.verdict == "undecided" or not is_delivered(own + reruns) or (reruns and not is_punctual(run)):
-        return UNDECIDED
-    for attempt in reruns[: terms.budget]:
-        truth = _result(run, attempt, attempt.start)
-        if truth.verdict != "missed":
-            return truth
-    return truth._replace(wait=truth.wait + terms.action_wait)
+    """The result of a run after all of its attempts. Only a success undoes a failure."""
+    truth = _with_compensations(run, _own_result(run))
+    for attempt in run.started_by("operator", "person"):
+        truth = _with_further_attempt(run, truth, attempt)
+    if run.doubt:
+        return Truth("undecided", tuple(replace(miss, is_certain=False) for miss in truth.misses) or _doubt(run).misses)
+    return truth
 
 
-def _own_result(run, attempts):
-    terms = run.series.terms
-    if not attempts:
-        return (
-            Truth("missed", "never started", run.due, run.due, terms.grace + terms.settle)
-            if run.has_slot
-            else UNDECIDED
-        )
-    truth = _result(run, attempts[-1], run.due if run.has_slot else attempts[0].start)
-    if truth.verdict != "met" or run.upstream is None:
+def _doubt(run, verdict="undecided", repair=None):
+    """The run may be reported as a miss from the time at which it was due."""
+    ends = [attempt.end for attempt in run.attempts if attempt.ending != "hung"]
+    known = max([run.due + (run.terms.grace or 0), *ends])
+    miss = Miss(run, "", run.due, known, run.terms.settle + run.terms.action_wait, is_certain=False, repair=repair)
+    return Truth(verdict, (miss,))
+
+
+def _own_result(run):
+    terms = run.terms
+    own = run.started_by("scheduler")
+    if not own and not run.has_slot:
+        return _doubt(run)
+    if not own:
+        return Truth("missed", (Miss(run, "never started", run.due, run.due + terms.grace, terms.settle),))
+    truth = _result(run, own[-1], run.due if run.has_slot else own[0].start)
+    if truth.verdict != "healthy":
         return truth
+    if run.upstream is not None and (broken := _by_upstream(run, own[-1])):
+        return broken
+    return truth if is_punctual(run) else _doubt(run, "met", own[-1])
+
+
+def _by_upstream(run, attempt):
+    """The result of a run that is good in itself, or None if its upstream run has succeeded in time."""
     upstream = truth_of(run.upstream)
-    if upstream.verdict == "undecided":
-        return UNDECIDED
-    if upstream.verdict != "missed" and run.upstream.attempts[-1].end < attempts[-1].start:
+    last = run.upstream.attempts[-1] if run.upstream.attempts else None
+    was_open = last is not None and (last.ending == "hung" or attempt.start <= last.end)
+    if upstream.verdict == "undecided" and not (was_open and is_delivered([last])):
+        return _doubt(run)
+    if upstream.verdict in ("healthy", "met") and not was_open:
+        return None
+    if not is_delivered([attempt]):
+        return _doubt(run)
+    evidence = [miss.known for miss in upstream.misses if miss.is_certain]
+    if last is not None and last.ending != "hung" and attempt.start <= last.end:
+        evidence = [min([*evidence, last.arrival("end")])]
+    known = max([attempt.arrival("end"), run.released_at, *evidence])
+    wait = run.terms.settle + run.terms.evidence_wait
+    return Truth("missed", (Miss(run, "upstream", attempt.end, known, wait, attempt),))
+
+
+def _with_compensations(run, truth):
+    """Finality may wait for the actions of a compensation, but not for one that starts no rerun."""
+    terms = run.terms
+    reruns = run.started_by("action") if truth.misses else []  # A healthy run stays so, even if it is started again.
+    for rerun in reruns[: terms.budget]:
+        result = _result(run, rerun, rerun.start)
+        earlier = truth.misses[-1]
+        if result.verdict == "healthy":
+            verdict = "met" if is_delivered([rerun]) else "undecided"
+            return Truth(verdict, (replace(earlier, is_certain=False, repair=rerun),))
+        if rerun.ending in ("killed", "hung") and truth.verdict == "missed":
+            limit = _limit(run, rerun, rerun.start)[0]
+            known = rerun.arrival("end") if rerun.ending == "killed" else limit if limit < inf else rerun.start
+            truth = Truth("missed", (replace(earlier, known=known if known < inf else rerun.end),))
+        elif result.verdict == "missed":
+            (again,) = result.misses
+            truth = Truth("missed", (replace(again, at=min(earlier.at, again.at), failed_again=again.at),))
+        else:
+            truth = _doubt(run)
+    if truth.verdict != "missed":
         return truth
-    return Truth("missed", "upstream", truth.at, max(truth.known, upstream.known), terms.settle + terms.evidence_wait)
+    (miss,) = truth.misses
+    if terms.action == "ticket" and run.actions:
+        return Truth("missed", (replace(miss, known=max(miss.known, run.actions[0])),))
+    return Truth("missed", (replace(miss, wait=miss.wait + terms.action_wait),))
+
+
+def _with_further_attempt(run, truth, attempt):
+    """An attempt after the outcome. It is no miss until it ends badly or exceeds a limit."""
+    result = _result(run, attempt, attempt.start)
+    standing = [miss for miss in truth.misses if miss.repair is None]
+    is_left_open = attempt.ending == "hung" and (result.verdict != "missed" or attempt.started_by == "operator")
+    if result.verdict == "healthy" and is_delivered([attempt]):
+        repaired = tuple(replace(miss, repair=miss.repair or attempt) for miss in truth.misses)
+        return Truth("healthy" if truth.verdict == "healthy" else "met", repaired)
+    if is_left_open or (attempt.ending == "killed" and truth.verdict == "missed"):
+        return truth
+    number = max((miss.number for miss in truth.misses), default=0)
+    is_new_cause = attempt.started_by == "person" or not standing
+    number += is_new_cause or any(dismissal.at < attempt.start for dismissal in run.dismissals)
+    miss = result.misses[0] if result.misses else _doubt(run).misses[0]
+    is_certain = result.verdict == "missed" and is_new_cause
+    further = replace(miss, at=max(miss.at, attempt.start), is_certain=is_certain, number=number)
+    is_missed = result.verdict == "missed" or (truth.verdict == "missed" and result.verdict != "healthy")
+    return Truth("missed" if is_missed else "undecided", (*truth.misses, further))
+
+
+def _limit(run, attempt, origin):
+    """When an attempt exceeds its time limit, and the name of that limit."""
+    if attempt.intent is not None:
+        return attempt.intent.limit, "its time limit"
+    return min((origin + run.terms.deadline, "deadline"), (attempt.start + run.terms.run_time, "runTime"))
 
 
 def _result(run, attempt, origin):
-    terms = run.series.terms
-    limit, name = min((origin + terms.deadline, "deadline"), (attempt.start + terms.run_time, "runTime"))
-    started, ended = (report.delivered or inf for report in (attempt.reports[0], attempt.reports[-1]))
+    """The result of one attempt. A miss is certain if the reports that Finality has can show it."""
+    terms = run.terms
+    limit, name = _limit(run, attempt, origin)
+    started = attempt.arrival("start")
+    ended = attempt.arrival("end")
     timer = limit if started < limit else started + _OVERDUE_START_S
     if attempt.ending == "hung":
-        return Truth("missed", f"hung beyond {name}", limit, timer) if limit < inf else UNDECIDED
+        reason = f"hung beyond {name}" if limit < run.closed_at else "closed while open"
+        known = min(timer, run.closed_at)
+        return (
+            _missed(run, attempt, reason, min(limit, run.closed_at - _LOG_LAG_S), known) if known < inf else _doubt(run)
+        )
+    if attempt.intent is None and abs(attempt.end - limit) < _MARGIN_S:
+        return _doubt(run)
     is_late = attempt.end > limit
-    if abs(attempt.end - limit) < _MARGIN_S:
-        return UNDECIDED
+    is_cancelled = attempt.ending == "killed" and run.series.channel != "exec"  # A script's signal is a failure.
+    is_skipped = attempt.ending == "skipped"
     if attempt.ending in terms.good_endings:
-        reason = f"ended beyond {name}" if is_late else terms.metric_fault(attempt.metrics)
-    elif {"killed": run.has_slot or is_late, "skipped": terms.name}.get(attempt.ending, True):
-        reason = attempt.ending
+        broken = attempt.intent.breaks if attempt.intent else terms.metric_fault(attempt.metrics)
+        reason = f"ended beyond {name}" if is_late else broken
+    elif (is_cancelled and not run.has_slot and not is_late) or (is_skipped and not terms.name):
+        return Truth("neither") if is_delivered([attempt]) and is_punctual(run) else _doubt(run)
     else:
-        return UNDECIDED
-    if is_late and timer + 60 < ended:
-        return Truth("missed", reason, limit, timer)
-    return Truth("missed" if reason else "met", reason, min(attempt.end, limit), max(started, ended), terms.settle)
+        reason = attempt.ending
+    if not reason:
+        return Truth("healthy")
+    if is_late and timer + _OVERDUE_START_S < ended:
+        return _missed(run, attempt, reason, limit, timer)
+    # A lost start hides how long the run took and whether it filled a slot, but not that it failed.
+    needs_start = is_cancelled or reason.startswith("ended beyond")
+    if ended == inf or (needs_start and not is_delivered([attempt])):
+        return _doubt(run)
+    known = max(report.arrived for report in attempt.reports if report.arrived < inf)
+    wait = terms.settle + (attempt.intent.wait if attempt.intent else 0)
+    return _missed(run, attempt, reason, min(attempt.end, limit), known, wait)
+
+
+def _missed(run, attempt, reason, at, known, wait=0.0):
+    return Truth("missed", (Miss(run, reason, at, max(known, run.released_at), wait, attempt),))

@@ -11,6 +11,7 @@ import signal
 import sys
 import tempfile
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
+from functools import partial
 from math import ceil
 from pathlib import Path
 from unittest.mock import patch
@@ -25,12 +26,16 @@ from finality.features.scripts.run import Run as ScriptRun
 from finality.lab.simulation.world import SECOND, World
 from finality.runtime.service_log import SERVICE_LOG
 from finality.settings import load_context
-from promises.day import Day, write_configuration
+from promises.configuration import Setup, write_configuration
+from promises.day import Day
 from promises.faults import TAKEOVERS, draw_faults
 from promises.model import iso
-from promises.plan import draw_company
+from promises.plan import draw_company, end_some_hung_runs
+from promises.receivers import system_receiver
 from promises.reporters import TOPIC
+from promises.stories.player import Player, prepare
 from promises.virtual.kafka import PARTITIONS
+from promises.virtual.lazy_routes import analyse_routes_lazily
 from promises.virtual.site import Site
 from promises.virtual.substitution import MissingSubstitute, load_product, substitute
 
@@ -42,28 +47,50 @@ _BUSY_NS, _IDLE_NS = 2 * SECOND, 5 * SECOND  # between two rounds of steps
 
 
 def play_day(seed, profile="faults", is_verbose=False):
-    """Return the company and what was observed. The calling process cannot use the product afterwards."""
+    """Return the day that was played. The calling process cannot use the product afterwards."""
     company = draw_company(seed, _BEGIN, _PERIOD, _ROUNDS, profile == "calm")
     company.faults = draw_faults(company) if profile == "faults" else []
+    company.receivers.append(system_receiver())
+    if profile != "calm":
+        end_some_hung_runs(company)
+    with _installation(company, Setup(company.receivers), is_verbose) as installation:
+        day = Day(company, installation, installation.folder)
+        installation.serve = day.serve
+        installation.run(day.connect())
+        installation.run(day.play(tail_s=2 * _PERIOD))
+    return day
+
+
+def play_story(story, is_verbose=False, index_url=""):
+    """Like `play_day`, for a story. With `index_url`, the job index is in that PostgreSQL database."""
+    company, setup = prepare(story)
+    setup.index_url = index_url
+    analyse_routes_lazily()
+    with _installation(company, setup, is_verbose) as installation:
+        player = Player(story, company, installation)
+        installation.serve = player.serve
+        installation.run(player.play())
+    return player
+
+
+@contextmanager
+def _installation(company, setup, is_verbose):
     load_product()
     for name in [name for name in os.environ if name.startswith("FINALITY_") and name != "FINALITY_FAST"]:
         del os.environ[name]
     with tempfile.TemporaryDirectory(prefix="finality-promises-") as folder:
-        installation = VirtualInstallation(company, Path(folder), is_verbose)
-        day = Day(company, installation, Path(folder))
-        installation.serve = day.serve
+        installation = VirtualInstallation(company, Path(folder), is_verbose, setup)
         try:
-            installation.run(day.connect())
-            installation.run(day.play(tail_s=2 * _PERIOD))
+            yield installation
         except (Exception, MissingSubstitute) as error:
-            raise RuntimeError(f"Seed {seed} stopped at {iso(installation.now())}: {error}") from error
-    return company, day.seen
+            raise RuntimeError(f"Seed {company.seed} stopped at {iso(installation.now())}: {error}") from error
 
 
 class VirtualInstallation:
     """It has a second site only on a day with a takeover. `running` is the service whose code is being executed."""
 
-    def __init__(self, company, folder, is_verbose):
+    def __init__(self, company, folder, is_verbose, setup=None):
+        self.setup = setup or Setup()
         self.world, self.folder, self.hostname = World(str(company.seed)), folder, "finality"
         self.world.skip((company.begin - 120 - _EPOCH) * SECOND)
         self.running, self.deferred, self.standby = None, [], "dr"
@@ -72,7 +99,9 @@ class VirtualInstallation:
         self._loop = asyncio.new_event_loop()
         names = ("dr", "primary") if any(fault.kind in TAKEOVERS for fault in company.faults) else ("primary",)
         table = '[sites.{0}]\nkafka = {{"bootstrap.servers" = "{0}:9092"}}\nredis = {{url = "redis://{0}"}}\n'
-        self._config = str(write_configuration(folder, "".join(map(table.format, names)), _URL, company.quiet))
+        sites = "".join(map(table.format, names))
+        self._write_configuration = partial(write_configuration, folder, sites, _URL, company.quiet, self.setup)
+        self._config = str(self._write_configuration())
         self.context = load_context(self._config)
         substitute(self)
         SERVICE_LOG.write = self._log
@@ -81,7 +110,8 @@ class VirtualInstallation:
         self._active.is_quiet = False
         voters = tuple(Voters(1, name, ("r1",)) for name in names)
         nonce = self.world.dice("genesis").randbytes(16).hex()
-        genesis = Genesis(1, str(self.wall_ns()), nonce, Parameters(), PARTITIONS, "primary", voters, FOLD_VERSION)
+        parameters = Parameters(self.setup.digest_every, memory=str(self.setup.memory_days * 86_400 * SECOND))
+        genesis = Genesis(1, str(self.wall_ns()), nonce, parameters, PARTITIONS, "primary", voters, FOLD_VERSION)
         record = (None, encode_genesis(genesis), ((KIND, GENESIS),))
         for partition in range(PARTITIONS):
             self._active.kafka.append("input", partition, *record)
@@ -152,7 +182,22 @@ class VirtualInstallation:
         with patch.dict(os.environ, variables), patch.object(self, "hostname", run.host):
             for name, value in attempt.metrics.items():
                 script.metric(name, float(value))
-            script_command._report(script, Exit(code, 0.1, 10**7, False, code < 0, code < 0), "", "", {}, "")
+            ended = Exit(code, 0.1, 10**7, False, code < 0, code < 0)
+            script_command._report(script, ended, attempt.output, "", {}, "")
+
+    def reload(self, receivers):
+        """Take the new settings of these receivers as `finality serve` does, which rebuilds the validator."""
+        self._write_configuration()
+        self.context = load_context(self._config)
+        for service in self._active.named("validator"):
+            self._stop(service)
+        self._active.adopt(self.context, receivers)
+
+    def jump(self, seconds):
+        """Suspend all machines. The reconciler then restarts, so that it accepts the new time."""
+        self.world.skip(ceil(seconds * SECOND))
+        for service in self._active.named("reconciler"):
+            self._stop(service)
 
     def begin_fault(self, fault):
         site = self._active

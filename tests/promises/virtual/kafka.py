@@ -24,7 +24,8 @@ RAW = ("finality.raw.canonical", "finality.raw.openlineage")
 class Cluster(ModelCluster):
     """`news` counts the records that give some service work. `wait` is called by a client that would block."""
 
-    def __init__(self, world, name, wait):
+    def __init__(self, world, name, wait, skips_idle_time):
+        self._idle_topics = ("finality.processes",) if skips_idle_time else ()
         own = dict.fromkeys(("input", "log", "state", "snapshots", *PLAIN_TOPICS), PARTITIONS)
         own |= dict.fromkeys(("control", "notes", "alerts", "processes"), 1)
         super().__init__(world, own | dict.fromkeys((*RAW, TOPIC), 1))
@@ -37,7 +38,7 @@ class Cluster(ModelCluster):
             group.places = [place._replace(topic_id=self.describe(place.topic)[0]) for place in group.places]
 
     def append(self, topic, partition, key, value, headers, author=""):
-        self.news += (KIND, TICK) not in headers
+        self.news += (KIND, TICK) not in headers and topic not in self._idle_topics
         return super().append(topic, partition, key, value, headers, author)
 
     def greet(self, *_):

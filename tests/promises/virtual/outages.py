@@ -8,17 +8,14 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from finality.runtime.failures import FAILURES
-from promises.day import Day, write_configuration
-from promises.model import RECEIVERS, Fault
+from promises.configuration import Setup
+from promises.day import Day
+from promises.model import Fault
+from promises.receivers import RECEIVERS, system_receiver, usual_receivers
 from promises.virtual import installation
 from promises.virtual.substitution import load_product
 
 BEFORE_S, OUTAGE_S, AFTER_S = 150, 330, 420
-
-
-def with_operator(folder, sites, url, quiet):
-    receiver = f'kind = "webhook"\nurl = "{url}/operator"\nkey = "whsec_{"A" * 32}"\ncauses = ["SYSTEM"]\n'
-    return write_configuration(folder, f"{sites}[alerts.receivers.operator]\n{receiver}", url, quiet)
 
 
 def play(name):
@@ -28,11 +25,11 @@ def play(name):
     fault = Fault("stop" if kind == "restart" else kind, target, begin, begin)
     takeovers = [Fault("switchover", "", 0, 0)] if name in ("switchover", "pause serve") else []
     company = SimpleNamespace(seed=1, begin=begin, quiet="", faults=takeovers)
-    installation.write_configuration = with_operator
+    setup = Setup([system_receiver(), *usual_receivers()])
 
     def serve(url, headers, body):
         at = site.now() - start
-        if url.endswith("/operator"):
+        if url.endswith("/operations"):
             message = json.loads(body)
             seen["alerts"].append({**message["data"], "at": at, "type": message["type"].rpartition(".")[2]})
         elif url.endswith("/heartbeat"):
@@ -43,7 +40,7 @@ def play(name):
         return int(target) if is_broken else 200, b""
 
     with tempfile.TemporaryDirectory() as folder:
-        site = installation.VirtualInstallation(company, Path(folder), False)
+        site = installation.VirtualInstallation(company, Path(folder), False, setup)
         receiver, tenant = next((name, tenant) for name, (tenant, team) in RECEIVERS.items() if not team)
         site.serve, start, primary = serve, site.now() + BEFORE_S, site.sites["primary"]
         for one in site.sites.values():

@@ -1,14 +1,21 @@
-"""Plays a day with a bug in the outbox, and writes what happened to standard output."""
+"""Plants a bug in the product, plays until the judge finds a kind of violation that is not known, and prints it."""
 
-import pickle
 import sys
 
-from finality.features.alerts.outbox import receipts
+from finality.core.contracts.contract import Contract
+from finality.features.alerts.outbox import grouping, receipts
 from finality.features.alerts.outbox.machine import Outbox
 from finality.features.alerts.rules import problems
-from promises.virtual.installation import play_day
+from finality.features.alerts.rules.series_facts import SeriesFacts
+from finality.features.alerts.silences import Silence
+from finality.features.schedules.timetable import Timetable
+from finality.index.members import Member
+from promises.known import KNOWN
+from promises.playing import Stage, kinds_in
+from promises.run import stories_of
+from promises.stories.draw import draw_story
 
-SEED = 6
+SEEDS = range(1, 6)
 
 
 def forget_recovered_misses():
@@ -25,12 +32,62 @@ def ignore_upstream_runs():
 
 
 def recover_on_any_success():
-    def succeeded(self, scope, member, started, now):
+    def succeeded(self, scope, member, started, now, *_):
         self.end([miss for miss in self.misses.find("tenant", scope[0]) if not miss.why], "recovered", now)
 
     Outbox.succeeded = succeeded
 
 
+def never_recover():
+    Outbox.succeeded = lambda *_: None
+    SeriesFacts.has_recovered = lambda *_: False
+
+
+def allow_a_fifth_more_time():
+    compile_terms = Contract.__init__
+
+    def compile_longer_limits(self, *arguments):
+        compile_terms(self, *arguments)
+        self.deadline = self.deadline and self.deadline * 6 // 5
+        self.run_time = self.run_time and self.run_time * 6 // 5
+
+    Contract.__init__ = compile_longer_limits
+
+
+def shorten_the_grace_period():
+    began = Timetable.began
+
+    def began_within_a_quarter(self, run):
+        slot = self.own_slot(run)
+        return None if slot and run.at - slot > self.grace // 4 else began(self, run)
+
+    Timetable.began = began_within_a_quarter
+
+
+def recover_from_staging():
+    def overlaps(member, other):
+        return not (member and other) or Member.parse(member).labels == Member.parse(other).labels
+
+    grouping.overlaps = overlaps
+
+
+def silence_the_whole_tenant():
+    Silence.covers = lambda self, tenant, contract: self.covers_tenant(tenant)
+
+
+def main(name, symptom, first):
+    """`first` is the seed of a day, or that of the story to try before the others."""
+    globals()[name]()
+    cases = (
+        [int(first)] if first.isdigit() else [draw_story(first), *(one for seed in SEEDS for one in stories_of(seed))]
+    )
+    for result in Stage(1).results(cases):
+        if found := [kind for kind in kinds_in(result) if kind not in KNOWN and symptom in kind]:
+            print(f"Seed {result['seed']} breaks promise {found[0]}")
+            return 0
+    print(f"The judge did not report '{symptom}'.")
+    return 1
+
+
 if __name__ == "__main__":
-    globals()[sys.argv[1]]()
-    pickle.dump(play_day(SEED, "faults"), sys.stdout.buffer)
+    sys.exit(main(*sys.argv[1:]))

@@ -70,11 +70,12 @@ class Site:
     def __init__(self, installation, name):
         world = installation.world
         self.name, self._installation, self._context = name, installation, installation.context
-        self.kafka = Cluster(world, name, installation.wait)
+        self.kafka = Cluster(world, name, installation.wait, installation.setup.skips_idle_time)
         self.redis, self.redis_link = ModelStore(world), NetworkLink(world, f"{name}/redis", 100)
         self._shared, self.is_quiet, self._rounds = self._process(name), True, 0
         self.services = [Service("reconciler", self._reconciler), Service("projector", self._projector)]
-        self.services += [self._component(name, self._shared) for name in ("validator", "executor", "api")]
+        components = ("indexer",) if installation.setup.index_url else ()
+        self.services += [self._component(name, self._shared) for name in (*components, "validator", "executor", "api")]
 
     def named(self, name):
         return [service for service in self.services if name in (service.name, "serve")]
@@ -91,6 +92,10 @@ class Site:
     def copy_from(self, source):
         """The copier keeps its position in memory, so it can be held but not stopped."""
         self.services.insert(0, Service("copier", partial(self._copier, source)))
+
+    def adopt(self, context, receivers):
+        self._context = context
+        self._shared.adopt(context, self._shared.kept, receivers, reconnects=False)
 
     def add_validator(self):
         self.services.append(self._component("validator", self._process("second")))

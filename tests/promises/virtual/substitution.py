@@ -18,7 +18,8 @@ import sys
 import threading
 import time
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
-from functools import partial
+from email.parser import BytesHeaderParser
+from functools import cache, partial
 from types import SimpleNamespace
 from urllib.error import HTTPError, URLError
 from urllib.request import build_opener
@@ -28,20 +29,33 @@ import litestar.concurrency
 import finality
 from finality.api.analysis.pool import InProcess
 from finality.features.alerts.http_post import http_post
+from finality.features.alerts.smtp_post import Reply
 from finality.features.scripts.background import RETRY_S
+from finality.lab.simulation.begin import begin
 from finality.lab.simulation.models.votes import ModelVoteStore
 from finality.outbound.messages import PossiblySent, Response
 from finality.runtime.run_loop import spare_collector
 from promises.virtual import kafka
 
 _UNUSED = ("__main__", "old_names", "airflow", "testing", "bucket", "solver", "placer", "stream.", "keda", "protobuf")
+_LAZY_LIBRARIES = (
+    "attrs",
+    "anyio._backends._asyncio",
+    "litestar._kwargs",
+    "litestar.plugins.pydantic",
+    "re2",
+    "typer._adapters",
+)
 
 
+@cache
 def load_product():
     """Import the product before the days' processes are forked, including what it would import lazily."""
     for module in pkgutil.walk_packages(finality.__path__, "finality."):
         if not any(part in module.name for part in _UNUSED):
             importlib.import_module(module.name)
+    for name in _LAZY_LIBRARIES:
+        importlib.import_module(name)
     spare_collector()
 
 
@@ -97,6 +111,9 @@ def _kafka(installation):
         store.troubles = []
         return store
 
+    def recover(cluster, names, genesis, home, partitions):
+        return {number: begin(cluster, genesis, home, number) for number in partitions}
+
     reads = ("describe", "end_offsets", "start_offsets", "offsets_at", "read_to_end")
     clients = {f"read_to_end:{name}": getattr(kafka.Cluster, name) for name in reads} | {
         "read_to_end:RecordPicker": kafka.Picker,
@@ -111,6 +128,7 @@ def _kafka(installation):
         "connection:open_producer": _refuse,
     }
     return {f"kafka.client.{name}": on_cluster(client) for name, client in clients.items()} | {
+        "kafka.load_state:recover": on_cluster(recover),
         "kafka.setup.generations:newest_names": lambda settings, names, *_: names,
         "runtime.start_check:require_start": lambda *_: None,  # The model has no permissions or size limits.
         "site.open_site:vote_store_of": vote_store,
@@ -152,7 +170,16 @@ def _network(installation):
         installation.running.app = app
         return SimpleNamespace(address=address, lives=True, close=lambda: None)
 
-    return {"outbound.request:send": send, "api.http.serve:Server": server}
+    def smtp_post(url, message, *_):
+        mailbox = BytesHeaderParser().parsebytes(message)["To"].partition("@")[0]
+        installation.serve(f"{url}/receivers/{mailbox}", {}, message)
+        return Reply(250, "accepted", arrived=True)
+
+    return {
+        "outbound.request:send": send,
+        "api.http.serve:Server": server,
+        "features.alerts.smtp_post:smtp_post": smtp_post,
+    }
 
 
 def _open_url(installation, request, timeout):

@@ -15,11 +15,11 @@ __all__ = ["first_seed", "release_parts"]
 
 MINUTES = 58
 LAST_RELEASE = "5c6b0b2b"
-SIMULATOR_SEEDS, PROMISE_SEEDS = (5, 1_000), (6, 50)  # the number of parts, and the seeds in each
+SIMULATOR_SEEDS, PROMISE_SEEDS = (5, 1_000), (10, 30)  # the number of parts, and the seeds in each
 PLANTED_PARTS = 4
 _SIMULATOR_BUG = "tests/simulation/test_simulation.py::test_every_slip_is_noticed"
 _OTHER_BUGS = (
-    "tests/promises/test_promises.py::test_the_judge_finds_a_bug_that_is_planted_in_the_outbox",
+    "tests/promises/test_judge.py::test_the_judge_finds_a_bug_that_is_planted_in_the_product",
     "tests/stack/redis/test_ledger_model.py::test_a_wrong_script_is_noticed",
 )
 _COMPOSE = tuple(f"tests/containers/compose/test_{name}.py" for name in ("restarts", "secured"))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
 import signal
 import subprocess
 import sys
@@ -17,7 +18,7 @@ from urllib.request import Request, urlopen
 
 from finality.kafka.client.connection import KafkaSettings
 from finality.lab.proxy import Mode
-from promises.day import write_configuration
+from promises.configuration import write_configuration
 from promises.reporters import TOPIC
 from serve.served import write_config
 from support.cases.running import finality as start_process
@@ -105,6 +106,7 @@ class RealInstallation:
         spool = self._folder / "spools" / run.host / run.series.name
         variables = {"FINALITY_URL": self._url, "FINALITY_TOKEN": token, "FINALITY_SPOOL": str(spool)}
         lines = [f'echo {name}={value} >> "$FINALITY_METRICS"' for name, value in attempt.metrics.items()]
+        lines += [f"echo {shlex.quote(attempt.output)} >&2"] if attempt.output else []
         is_stuck = attempt.ending in ("hung", "killed")
         lines += ["exec sleep 900"] if is_stuck else [f"sleep {attempt.seconds}", f"test {attempt.ending} != failed"]
         words = [

@@ -1,0 +1,53 @@
+"""Writes the configuration file and the actions of the company's installation."""
+
+from __future__ import annotations
+
+import json
+import sys
+from dataclasses import dataclass, field
+from math import inf
+from pathlib import Path
+
+from promises.model import TENANTS
+from promises.receivers import Receiver, usual_receivers
+from promises.reporters import TOPIC
+
+APPROVAL_EXPIRES = "50s"
+
+
+@dataclass
+class Setup:
+    """The settings in which installations differ. The last ones, from `memory_days` on, are for the virtual one."""
+
+    receivers: list[Receiver] = field(default_factory=usual_receivers)
+    actions: tuple[str, ...] = ("rerun", "ticket")  # "approved" is a rerun that needs approval.
+    retention_days: int = 400
+    index_url: str = ""
+    memory_days: int = 30
+    digest_every: int = 10_000  # The site forgets old jobs each time that it has read this many records.
+    skips_idle_time: bool = False  # The services are stepped less often while only their heartbeats are written.
+
+
+def write_configuration(folder, sites, url, quiet, setup=None):
+    """`sites` is the configuration of the servers, and `url` the address at which `Day.serve` answers."""
+    setup = setup or Setup()
+    text = sites + f'[sources.openlineage]\ntenant = "acme"\n[topics.allow]\nbeta = ["{TOPIC}"]\n'
+    text += f'[topics.registries.default]\nurl = "{url}/registry"\n[actions]\ncommands = ["{sys.executable}"]\n'
+    text += f'[index]\nretention_days = {setup.retention_days}\nurl = "{setup.index_url}"\n'
+    text += f'[alerts]\nheartbeat_url = "{url}/heartbeat"\n' + (f'quiet = "{quiet}"\n' if quiet else "")
+    text += "".join(receiver.table(url) for receiver in setup.receivers if receiver.until == inf)
+    (folder / "actions").mkdir(exist_ok=True)
+    for tenant in TENANTS:
+        for name in setup.actions:
+            (folder / "actions" / f"{tenant}-{name}.yaml").write_text(json.dumps(_action(tenant, name, url)))
+    (folder / "finality.toml").write_text(text)
+    return folder / "finality.toml"
+
+
+def _action(tenant, name, url):
+    program = Path(__file__).with_name("action_command.py")
+    spec = {"command": {"run": [sys.executable, str(program), f"{url}/actions/{name}"]}, "rerun": name != "ticket"}
+    if name == "approved":
+        spec["approval"] = {"expires": APPROVAL_EXPIRES}
+    metadata = {"name": name, "tenant": tenant}
+    return {"apiVersion": "finality.dev/v1alpha1", "kind": "Action", "metadata": metadata, "spec": spec}

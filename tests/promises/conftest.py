@@ -1,0 +1,30 @@
+"""The days and stories that CI plays. They are played once, and several test files read the results."""
+
+from pathlib import Path
+
+import pytest
+
+from promises.known import BUGS
+from promises.processes import play
+
+# In seed 12, a run reports its ending after its slot was missed. In seed 53, a run starts during an outage and hangs.
+# In the last three, an upstream run hangs through an outage, a dependant's wait for evidence ends in an outage, and a
+# failover loses the job of a missed slot.
+DAYS = (*range(1, 6), 12, 53, 770_034, 100_000_040, 100_000_125, 100_000_176)
+STORY_SEEDS = 5
+
+
+@pytest.fixture(scope="session")
+def days(tmp_path_factory):
+    seeds = dict.fromkeys([*DAYS, *(bug.seed for bug in BUGS if isinstance(bug.seed, int))])
+    return play(tmp_path_factory.mktemp("days"), "--only", "days", "--seed", *seeds)
+
+
+@pytest.fixture(scope="session")
+def stories(tmp_path_factory):
+    """The first stories, and those in which the rarer known bugs appear."""
+    folder = tmp_path_factory.mktemp("stories")
+    results = play(folder, "--only", "stories", "--seeds", STORY_SEEDS)
+    further = {bug.seed for bug in BUGS if isinstance(bug.seed, str)} - {result["seed"] for result in results}
+    names = [seed if "." in seed else Path(__file__).with_name("saved") / f"{seed}.json" for seed in sorted(further)]
+    return results + (play(folder, "--story", *names) if names else [])

@@ -1,0 +1,153 @@
+"""Relates what was observed to the company's runs, and says by when something was due."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from math import inf
+from typing import NamedTuple
+
+from promises.model import Run
+from promises.receivers import MISSES
+from promises.truth import Miss, truth_of
+
+MINUTE = 60
+SKEW_S = 5  # The times of the company and of Finality may differ by this much for one event.
+_ROUNDING_S = 0.002
+
+
+class Violation(NamedTuple):
+    promise: int
+    symptom: str
+    run: Run | None
+    at: float
+    detail: str = ""
+
+
+class Case:
+    """`misses` are the misses that Finality must report, and `possible` adds those that it may report or did report."""
+
+    def __init__(self, company, seen):
+        self.company = company
+        self.seen = seen
+        self.truth = {run: truth_of(run) for run in company.runs}
+        self._runs = {}
+        keys = [key for run in company.runs for key in {attempt.key for attempt in run.attempts}]
+        self._reused_keys = {key for key in keys if key and keys.count(key) > 1}
+        self._histories = self._histories_by_run()
+        self.reported = self._first_reports()
+        self.misses_of = {run: truth.misses or self._wrongly_reported(run) for run, truth in self.truth.items()}
+        self.possible = sorted((miss for own in self.misses_of.values() for miss in own), key=lambda miss: miss.at)
+        self.misses = [miss for miss in self.possible if miss.is_certain]
+        self.runs_at = defaultdict(list)
+        for run in company.runs:
+            self.runs_at[run.place].append(run)
+
+    def run_of(self, key, at=inf):
+        """The run that a key stood for at this time, or None if the company never had one."""
+        place = (key, at if key in self._reused_keys else inf)
+        if place not in self._runs:
+            self._runs[place] = self.company.run_of(key, self.seen.series.get(key), at)
+        return self._runs[place]
+
+    def named(self, notification):
+        runs = (self.run_of(key, notification.time_of(key)) for key in notification.keys)
+        return [run for run in runs if run is not None]
+
+    def histories(self, run):
+        """How the run's own job and its missed slot were shown. The jobs of its reruns are left out."""
+        return list(self._histories[run].values())
+
+    def shown(self, run):
+        return sorted(shown for history in self.histories(run) for shown in history)
+
+    def misses_until(self, run, at):
+        """The run's misses that had begun by this time, or else its first one."""
+        own = self.misses_of[run]
+        return [miss for miss in own if miss.at <= at + SKEW_S] or list(own[:1])
+
+    def root(self, run):
+        """The run from whose miss this one follows."""
+        upstream = run.upstream
+        is_visible = upstream is not None and upstream.series.tenant == run.series.tenant
+        return self.root(upstream) if is_visible and self.truth[upstream].verdict == "missed" else run
+
+    def faults(self, since, until):
+        return [fault for fault in self.company.faults if fault.begin <= until and since <= fault.end]
+
+    def gaps(self, since, until):
+        """The faults in this period during which no report could arrive."""
+        return [fault for fault in self.faults(since, until) if fault.stops_intake]
+
+    def due(self, miss, seconds, receiver=None):
+        return self.after(miss.known, miss.wait + seconds, miss, receiver)
+
+    def after(self, start, seconds, miss=None, receiver=None):
+        """Time pauses while the site, the source of the miss or the receiver is down."""
+        due = start + seconds
+        for fault in self.company.faults:
+            is_source = fault.kind == "source" and miss is not None and _waits_for_source(miss)
+            if (fault.stops_site or is_source or fault.target == receiver) and fault.begin < due and start < fault.end:
+                due += fault.end - max(fault.begin, start)
+        return due
+
+    def is_not_judged(self, run):
+        """An empty slot may be listed as not judged, but only if no report could arrive in its grace period."""
+        terms = run.terms
+        if run.started_by("scheduler") or not run.has_slot:
+            return False
+        periods = [row[2:] for row in self.seen.not_judged if row[:2] == terms.place]
+        is_listed = any(first - MINUTE < run.due < last + MINUTE for first, last in periods)
+        return is_listed and bool(self.gaps(run.due - (terms.period if terms.is_rolling else 0), run.due + terms.grace))
+
+    def dismissals(self, miss):
+        """What operators did that ends the need for attention. It does not cover an attempt that started later."""
+        began = miss.attempt.start if miss.attempt and miss.number else -inf
+        return [dismissal for dismissal in miss.run.dismissals if dismissal.at >= began]
+
+    def is_dismissed(self, miss, at):
+        return any(dismissal.at <= at for dismissal in self.dismissals(miss))
+
+    def is_failing(self, miss, at):
+        """A recovery is a successful rerun, or a good run of the same member of the series that started later."""
+        if miss.repair is not None and miss.repair.end <= at:
+            return False
+        missed = max(miss.at, miss.failed_again) if miss.known < at else miss.at
+        for other in self.runs_at[miss.run.place]:
+            if other.shares_member(miss.run):
+                bad = [one.attempt for one in self.misses_of[other] if one.is_certain]
+                good = [one for one in other.attempts if one.ending in other.terms.good_endings and one not in bad]
+                if any(missed <= one.reports[0].at + _ROUNDING_S and one.end <= at for one in good):
+                    return False
+        return True
+
+    def _histories_by_run(self):
+        found = defaultdict(dict)
+        for key, history in self.seen.jobs.items():
+            for shown in history:
+                run = self.run_of(key, shown.at)
+                if run is None or all(key != rerun.key for rerun in run.started_by("action", "operator")):
+                    found[run].setdefault(key, []).append(shown)
+        return found
+
+    def _first_reports(self):
+        """When each run was first shown as a miss, or named in a notification about misses."""
+        times = defaultdict(list)
+        for run in self.company.runs:
+            times[run] += [shown.at for shown in self.shown(run) if shown.is_miss]
+        for notification in self.seen.notifications:
+            for run in self.named(notification) if notification.data["cause"] in MISSES else ():
+                times[run].append(notification.at)
+        return {run: min(own) for run, own in times.items() if own}
+
+    def _wrongly_reported(self, run):
+        """Promise 5 judges the report. The other promises then let the run hold its alert open like any miss."""
+        if run not in self.reported:
+            return ()
+        return (Miss(run, "", run.due, self.reported[run], is_certain=False),)
+
+
+def _waits_for_source(miss):
+    """A Source that is behind holds its own jobs, and conclusions from absence for contracts that can select them."""
+    run = miss.run
+    can_select = run.series.tenant == "beta" and "source" not in run.terms.spec.get("selector", ())
+    return run.series.channel == "topic" or (can_select and miss.reason in ("never started", "upstream"))

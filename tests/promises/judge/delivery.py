@@ -1,0 +1,188 @@
+"""Promises 3 and 4: every miss reaches a person, and its alert opens once and ends at the right time."""
+
+from __future__ import annotations
+
+from math import inf
+
+from promises.judge.case import MINUTE, SKEW_S, Violation
+from promises.judge.results import overdue
+from promises.terms import seconds
+
+_DAY_S = 86_400
+_AGING_S = 7 * _DAY_S
+
+
+def misses_reach_receivers(case):
+    """3. Every miss reaches each matching receiver a minute after it is shown, unless there is a true reason."""
+    for miss in case.misses:
+        if miss.run.trigger == "import" or case.is_not_judged(miss.run) or not case.alerts.reaches_threshold(miss):
+            continue
+        for receiver in case.company.receivers:
+            due = _due_at(case, miss, receiver) if case.alerts.wants(receiver, miss) else inf
+            if due < min(case.seen.until, receiver.until) and (heard := _heard_at(case, miss, receiver.name)) > due:
+                symptom = "heard late" if heard < inf else "never heard"
+                yield from overdue(case, Violation(3, symptom, miss.run, due, receiver.name))
+
+
+def unjudged_slots_are_announced(case):
+    """3. The slots of a gap give their receivers a notice, and there is no such notice without a gap."""
+    notices = [one for one in case.seen.notifications if one.data["cause"] == "NOT_JUDGED" and one.type == "opened"]
+    for notice in notices:
+        if not case.gaps(-inf, notice.at):
+            yield Violation(4, "notice without a gap", None, notice.at, notice.receiver)
+    for miss in case.misses:
+        if not case.is_not_judged(miss.run):
+            continue
+        since = min(gap.begin for gap in case.gaps(miss.at - miss.run.terms.period, miss.known))
+        for receiver in case.company.receivers:
+            is_wanted = case.alerts.wants(receiver, miss, "NOT_JUDGED") and receiver.since < since
+            due = _due_at(case, miss, receiver) if is_wanted else inf
+            is_heard = any(notice.receiver == receiver.name and since <= notice.at <= due for notice in notices)
+            if due < min(case.seen.until, receiver.until) and not is_heard:
+                yield Violation(3, "no notice of an unjudged slot", miss.run, due, receiver.name)
+
+
+def one_opening(case):
+    """4. One cause opens one alert. An ID may be repeated only after a lost response or a failover."""
+    first_sent = {}
+    opened = {}
+    for one in case.seen.notifications:
+        runs = case.named(one)
+        if (earlier := first_sent.setdefault((one.receiver, one.id), one)) is not one:
+            faults = {(fault.kind, fault.target) for fault in case.faults(earlier.at - MINUTE, one.at)}
+            if not faults & {("failover", ""), ("lost-response", one.receiver)}:
+                yield Violation(4, "notification repeated", next(iter(runs), None), one.at, one.id)
+        elif one.data.get("why") == "closed":  # If only a dependant was dismissed, its root still needs an alert.
+            closed = [cause for cause, first in opened.items() if first.data["alert"] == one.data["alert"]]
+            for cause in [cause for cause in closed if cause[0] == one.receiver and not cause[1].dismissals]:
+                del opened[cause]
+        elif one.type == "opened" and runs and one.data["cause"] not in ("AT_RISK", "APPROVAL", "DRIFT"):
+            causes = [_cause_of(case, run, one) for run in runs]
+            if all(cause in opened for cause in causes):
+                first = opened[causes[0]]
+                about = "one run" if runs[0] in case.named(first) else "a dependant"
+                about = "a budget" if "BUDGET" in (one.data["cause"], first.data["cause"]) else about
+                yield Violation(4, f"second opening for {about}", runs[0], one.at, one.receiver)
+            opened = dict.fromkeys(causes, one) | opened
+
+
+def endings_are_due(case):
+    """4. An alert ends within a minute after its last miss has recovered or was dismissed."""
+    for alert in case.alerts.on_misses:
+        settings = [one for one in case.company.receivers if one.name == alert.receiver]
+        if alert.due < min(case.seen.until, alert.ended) and _is_configured(settings, alert.opening.at, alert.due):
+            is_recovery = not any(member.run.dismissals for member in alert.members)
+            symptom = ("no recovery" if is_recovery else "no ending") if alert.ended == inf else "late ending"
+            yield Violation(4, symptom, alert.last.run, alert.due, alert.receiver)
+
+
+def notices_end(case):
+    """4. The notice about unjudged slots ends after the quiet period, which counts from its last slot."""
+    unjudged = [miss for miss in case.possible if case.is_not_judged(miss.run)]
+    for alert in case.alerts.all:
+        if alert.cause != "NOT_JUDGED" or case.company.silences:
+            continue
+        gaps = case.gaps(-inf, min(alert.ended, case.seen.until))
+        last = max([alert.opening.at, *(gap.end + 3 * MINUTE for gap in gaps), *(miss.known for miss in unjudged)])
+        due = case.after(last, seconds(case.company.quiet or "1h") + MINUTE, receiver=alert.receiver)
+        settings = [one for one in case.company.receivers if one.name == alert.receiver]
+        if due < min(case.seen.until, alert.ended) and _is_configured(settings, alert.opening.at, due):
+            yield Violation(4, "notice without an ending", None, due, alert.receiver)
+
+
+def endings_are_true(case):
+    """4. No recovery is sent while an affected recurring series is still failing, and no other ending is invented."""
+    for alert in case.alerts.on_misses:
+        failing = [miss for miss in _affected(case, alert) if case.is_failing(miss, alert.ended)] if alert.why else []
+        failing = [miss for miss in failing if miss.run.series.is_recurring]
+        if alert.why == "aged":
+            failing = [miss for miss in failing if alert.ended - miss.at < _AGING_S and _is_recurring(case, miss)]
+        elif alert.why == "closed":
+            failing = [miss for miss in failing if not case.is_dismissed(miss, alert.ended)]
+        if failing:
+            symptom = "false recovery" if alert.why == "recovered" else f"false ending as {alert.why}"
+            yield Violation(4, symptom, failing[0].run, alert.ended, alert.receiver)
+
+
+def _due_at(case, miss, receiver):
+    """A new receiver, and one whose silence has ended, hears only of what is still failing."""
+    due = case.due(miss, 2 * MINUTE, receiver.name)
+    first_due = due
+    if receiver.since > miss.at - SKEW_S:
+        due = max(due, case.after(receiver.since, 2 * MINUTE, miss, receiver.name))
+    for silence in sorted(case.company.silences, key=lambda silence: silence.begin):
+        if silence.may_cover(miss.run) and silence.begin <= due and miss.at <= silence.end:
+            due = max(due, case.after(silence.end, MINUTE, miss, receiver.name))
+            first_due = -inf
+    is_delayed = due > first_due or receiver.since > miss.at - SKEW_S
+    if is_delayed and not (miss.run.series.is_recurring and case.is_failing(miss, due)):
+        return inf
+    is_repaired = miss.repair is not None and miss.repair.start < case.due(miss, MINUTE)
+    return inf if is_repaired or case.is_dismissed(miss, due) else due
+
+
+def _heard_at(case, miss, receiver):
+    """When the receiver heard of the miss, of its root, or of its series in an alert that was rightly still open."""
+    incident = (miss.run, case.root(miss.run))
+    times = []
+    for alert in case.alerts.on_misses:
+        is_open = alert.ended > miss.known and miss in alert.members
+        for message in alert.messages if alert.receiver == receiver else ():
+            named = case.named(message)
+            is_named = set(named) & set(incident) and (not miss.number or message.at >= miss.at - SKEW_S)
+            is_ongoing = any(one.shares_member(other) and one.due <= miss.at for one in named for other in incident)
+            is_burst = alert.is_summary and message.at < case.due(miss, 2 * MINUTE, receiver)
+            if is_named or (is_open and (is_ongoing or is_burst)):
+                times.append(message.at)
+    return min(times, default=inf)
+
+
+def _cause_of(case, run, notification):
+    """A dependant that misses after an operator has dismissed its root starts an incident of its own."""
+    root = case.root(run)
+    if any(dismissal.at < notification.at for dismissal in root.dismissals):
+        root = run
+    misses = case.misses_until(root, notification.at)
+    removals = [one for one in root.dismissals if one.kind == "removal" and one.at < notification.at]
+    is_new_budget = notification.data["cause"] == "BUDGET" and removals  # It belongs to the contract's return.
+    return notification.receiver, root, misses[-1].number if misses else 0, len(removals) if is_new_budget else 0
+
+
+def _is_recurring(case, miss):
+    """Whether Finality can know it: the series has a schedule, or its index has runs of three different days."""
+    runs = [run for run in case.runs_at[miss.run.place] if 0 <= miss.at - run.due < case.company.retention - _DAY_S]
+    return miss.run.terms.grace is not None or len({run.due // _DAY_S for run in runs}) >= 3
+
+
+def _is_configured(settings, since, until):
+    """Whether a receiver existed throughout this period, perhaps with changing filters."""
+    for receiver in sorted(settings, key=lambda receiver: receiver.since):
+        if receiver.since <= since < receiver.until:
+            since = receiver.until
+    return since > until
+
+
+def _affected(case, alert):
+    """The misses that the alert named, and those that must have joined it by its ending."""
+    first = alert.opening
+    named = [(run, message.at) for message in alert.messages for run in case.named(message)]
+    found = [miss for run, at in named for miss in case.misses_until(run, at)[-1:] if miss.is_certain]
+    group = () if first.data.get("series") else (first.data["tenant"], first.data["contract"])
+    receivers = [one for one in case.company.receivers if one.name == alert.receiver and one.until > alert.ended]
+    for miss in case.misses:
+        is_alike = miss.run.terms.place == group or any(miss.run.member == run.member for run, _ in named)
+        has_joined = is_alike and first.at < miss.at and case.due(miss, MINUTE, alert.receiver) < alert.ended
+        is_exempt = case.is_dismissed(miss, alert.ended) or case.is_not_judged(miss.run)
+        if has_joined and not is_exempt and case.alerts.reaches_threshold(miss):
+            found += [miss] if any(case.alerts.wants(receiver, miss) for receiver in receivers) else []
+    return found
+
+
+CHECKS = (
+    misses_reach_receivers,
+    unjudged_slots_are_announced,
+    one_opening,
+    endings_are_due,
+    notices_end,
+    endings_are_true,
+)

@@ -1,0 +1,159 @@
+"""Promise 4: a message has the right series, owner and error, an update has news, and silences and filters hold."""
+
+from __future__ import annotations
+
+import re
+
+from promises.judge.case import MINUTE, SKEW_S, Violation
+from promises.receivers import MISSES
+from promises.terms import seconds
+
+ERROR_ID = re.compile(r"\bE\d+\b")  # Each error of the company has one of these, and no two have the same.
+_EFFECT_S = 10  # A silence, an acknowledgement or a redaction takes effect within this time.
+
+
+def series_are_right(case):
+    """Each run has its own series, and a message names only series that have missed."""
+    for alert in case.alerts.on_misses:
+        for message in alert.messages:
+            data = message.data
+            for job in _described(message):
+                run = case.run_of(job["job"], message.time_of(job["job"]))
+                if run is not None and (job.get("series") or run.series.name) != run.series.name:
+                    yield Violation(4, "wrong series", run, message.at, f"{job['series']} for {job['job']}")
+            if any(case.run_of(key, message.at) is None for key in case.seen.jobs):
+                continue  # Promise 5 reports the invented run, whose series has not missed.
+            missed = {miss.run.place for miss in case.possible if miss.at <= message.at + SKEW_S}
+            missed |= {run.place for run, at in case.reported.items() if at <= message.at}  # See promise 5.
+            names = [*data.get("affected", ()), *([data["series"]] if "series" in data else ())]
+            wrong = [name for name in names if (data["tenant"], name) not in missed]
+            subject = subject_of(case, message)
+            is_counted = not all(job.get("series") for job in message.jobs) or alert.is_summary
+            if wrong or (subject and not is_counted and subject.series.name not in data["summary"]):
+                yield Violation(4, "wrong series", subject, message.at, data["summary"])
+
+
+def owners_are_right(case):
+    """A message has the owner of the run that its title is about. In an incident, that is the root."""
+    for alert in case.alerts.on_misses:
+        for message in () if alert.is_summary else alert.messages:
+            if (run := subject_of(case, message)) is not None and message.type != "resolved":
+                owners = run.series.owners_between(run.due - SKEW_S, message.at) | {run.terms.owner}
+                if (owner := message.data.get("owner", "")) not in owners:
+                    yield Violation(4, "wrong owner", run, message.at, f"{owner or 'none'} for {alert.receiver}")
+
+
+def errors_are_right(case):
+    """The title has the error of its run, and no run is shown with the error of another."""
+    for alert in case.alerts.on_misses:
+        for message in alert.messages:
+            texts = [(job["job"], job.get("message", "")) for job in message.jobs]
+            is_count = message.data["count"] > 1 and not all(job.get("series") for job in message.jobs)
+            if message.type != "resolved" and not alert.is_summary and not is_count:
+                texts += [(job["job"], message.data["summary"]) for job in _described(message)[:1]]
+            runs = [(case.run_of(key, message.time_of(key)), key, text) for key, text in texts if key]
+            faults = [(run, _error_fault(run, key, text, message.at)) for run, key, text in runs if run is not None]
+            for run, symptom in dict.fromkeys(fault for fault in faults if fault[1]):
+                yield Violation(4, symptom, run, message.at, message.data["summary"])
+
+
+def updates_have_news(case):
+    """A message between the opening and the ending has news, or is a reminder that a contract asked for."""
+    for message in case.seen.notifications:
+        if message.type != "resolved" and not message.data["count"]:
+            yield Violation(4, "message about no run", None, message.at, message.data["summary"])
+    for alert in case.alerts.on_misses:
+        known = _facts(alert.opening)
+        for before, message in zip(alert.messages, alert.messages[1:], strict=False):
+            run = subject_of(case, message)
+            if message.type == "reminder" and message.data.get("update") and _facts(message) <= known:
+                yield Violation(4, "update without news", run, message.at, alert.receiver)
+            is_reminder = message.type == "reminder" and not message.data.get("update")
+            if is_reminder and not _is_requested(case, alert, before, message):
+                yield Violation(4, "reminder without a request", run, message.at, alert.receiver)
+            known |= _facts(message)
+
+
+def silences_hold(case):
+    """No opening or update is sent if a silence covers all that it is about. For a budget, that is all its misses."""
+    for alert in case.alerts.all:
+        for message in alert.messages:
+            active = [one for one in case.company.silences if one.begin + _EFFECT_S < message.at < one.end - _EFFECT_S]
+            runs = case.named(message)
+            if not active or not runs or message.type == "resolved" or alert.cause not in (*MISSES, "BUDGET"):
+                continue
+            if alert.cause == "BUDGET":
+                earlier = [miss.run for miss in case.possible if miss.at <= message.at]
+                runs = [run for run in earlier if run.terms.place == runs[0].terms.place] or runs
+            is_covered = all(any(silence.covers(run) for silence in active) for run in runs)
+            is_short = len(runs) == len(message.keys) or alert.cause == "BUDGET"
+            if (is_covered and is_short) or any(one.alert == alert.id for one in active):
+                about = "a budget" if alert.cause == "BUDGET" else "a miss"
+                yield Violation(4, f"message about {about} during a silence", runs[-1], message.at, alert.receiver)
+
+
+def filters_hold(case):
+    """A receiver gets an opening only for a cause and a contract that its filters select."""
+    for alert in case.alerts.all:
+        opening = alert.opening
+        named = [one for one in case.company.receivers if one.name == alert.receiver]
+        settings = [one for one in named if one.since <= opening.at and opening.at - MINUTE <= one.until]
+        if not any(_selects(receiver, opening.data) for receiver in settings):
+            run = next(iter(case.named(opening)), None)
+            yield Violation(4, "opening against a filter", run, opening.at, f"{alert.cause} for {alert.receiver}")
+
+
+def _selects(receiver, data):
+    """A webhook gets system alerts and requests for approval only if it lists them."""
+    is_listed = data["cause"] in receiver.causes if receiver.causes else data["cause"] not in ("SYSTEM", "APPROVAL")
+    is_shared = data["cause"] in ("SYSTEM", "NOT_JUDGED") or data["contract"] == "*"
+    return is_listed and (is_shared or data["contract"].startswith(receiver.team))
+
+
+def subject_of(case, message):
+    """The run that the title is about, or None if there is no such run."""
+    jobs = _described(message)
+    return case.run_of(jobs[0]["job"], message.time_of(jobs[0]["job"])) if jobs and jobs[0]["job"] else None
+
+
+def _described(message):
+    root = message.data.get("root")
+    return [root, *message.jobs] if root else list(message.jobs)
+
+
+def _error_fault(run, key, text, at):
+    ended = [attempt for attempt in run.attempts if attempt.error and attempt.end <= at]
+    found = set(ERROR_ID.findall(text))
+    if not found <= {ident for attempt in ended for ident in ERROR_ID.findall(attempt.error)}:
+        return "error of another run"
+    is_missed_slot = run.started_by("scheduler") and all(key != attempt.key for attempt in run.attempts)
+    if run.redacted_at < at or is_missed_slot:
+        return ""
+    started = [attempt for attempt in run.attempts if attempt.start <= at]
+    last = started[-1] if started else None
+    is_known = last in ended and last.arrival("end") + run.terms.settle + _EFFECT_S < at
+    is_only_cause = last in ended and last.intent is not None and last.end < last.intent.limit and len(started) == 1
+    has_error = any(attempt.error in text for attempt in ended)
+    return "wrong error" if not has_error and (is_known or (is_only_cause and last.arrival("end") < at)) else ""
+
+
+def _facts(message):
+    data = message.data
+    facts = {("run", job["job"], job.get("what"), job.get("attempts")) for job in message.jobs}
+    facts |= {("run", job["job"], job.get("what"), "root") for job in _described(message)[:1] if "root" in data}
+    facts |= {("series", name) for name in data.get("affected", ())}
+    facts |= {("budget", name) for name in data.get("budgets", ())}
+    return facts | {("count", data.get("affected_count", 0))}
+
+
+def _is_requested(case, alert, before, message):
+    company = case.company
+    places = {member.run.terms.place for member in alert.members}
+    versions = [*(member.run.terms for member in alert.members), *(terms for _, terms, _ in company.changes)]
+    intervals = [seconds(terms.alerts.get("remindEvery")) for terms in versions if terms.place in places]
+    handled = [one for one in company.handlings if one.alert == alert.id and alert.opening.at < one.at < message.at]
+    is_acknowledged = bool(handled) and handled[-1].kind == "acknowledge" and handled[-1].at + _EFFECT_S < message.at
+    return not intervals or (not is_acknowledged and message.at - before.at >= min(intervals) - SKEW_S)
+
+
+CHECKS = (series_are_right, owners_are_right, errors_are_right, updates_have_news, silences_hold, filters_hold)

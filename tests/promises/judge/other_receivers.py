@@ -1,0 +1,85 @@
+"""Promises 3 and 4 for receivers other than webhooks. Each is compared with the webhook that it mirrors."""
+
+from __future__ import annotations
+
+from math import inf
+
+from promises.judge.case import MINUTE, Violation
+from promises.judge.messages import ERROR_ID, subject_of
+
+_PROGRAMS = ("pagerduty", "alertmanager")
+
+
+def openings_are_mirrored(case):
+    """Each opening arrives with the same series, owner, runbook and error."""
+    for receiver, messages, alerts in _mirrors(case):
+        for alert in alerts:
+            opening = alert.opening
+            run = subject_of(case, opening)
+            since, until = _around(case, opening.at, receiver)
+            if run is None or alert.is_summary or until > case.seen.until or _is_disturbed(case, since, until):
+                continue
+            details = [opening.data.get(name, "") for name in ("owner", "runbook")]
+            words = [
+                run.series.name if run.series.is_named else "",
+                *details,
+                *ERROR_ID.findall(opening.data["summary"]),
+            ]
+            near = [message for message in messages if since <= message.at <= until]
+            if not any(all(word in message.text for word in words) for message in near):
+                yield Violation(3, f"opening not sent to {receiver.kind}", run, opening.at, " ".join(words))
+
+
+def endings_are_mirrored(case):
+    """People get a message for each ending, and a program has as many open alerts as the webhook."""
+    for receiver, messages, alerts in _mirrors(case):
+        for alert in alerts:
+            since, until = _around(case, alert.ended, receiver)
+            if alert.last is None or until > case.seen.until or _is_disturbed(case, since, until):
+                continue
+            endings = [message for message in messages if since <= message.at <= until and not message.is_open]
+            if not endings and receiver.kind != "alertmanager":
+                yield Violation(4, f"ending not sent to {receiver.kind}", alert.last.run, alert.ended)
+        if receiver.kind in _PROGRAMS:
+            yield from _compare_open_alerts(case, receiver, messages, alerts)
+
+
+def nothing_else_is_sent(case):
+    """A receiver gets no message while its webhook has no alert, and people get no more messages than the webhook."""
+    for receiver, messages, _ in _mirrors(case):
+        sent = [one for one in case.seen.notifications if one.receiver == receiver.mirrors]
+        is_excess = len(messages) > len(sent) if receiver.kind not in _PROGRAMS else bool(messages) and not sent
+        is_recent = any(message.at > case.seen.until - MINUTE for message in messages)
+        if is_excess and not is_recent and not _is_disturbed(case, -inf, inf):
+            yield Violation(4, f"further messages to {receiver.kind}", None, messages[-1].at, messages[-1].text[:200])
+
+
+def _compare_open_alerts(case, receiver, messages, alerts):
+    until = case.seen.until
+    times = [alert.opening.at for alert in alerts] + [alert.ended for alert in alerts]
+    if any(until - 3 * MINUTE < at < inf for at in times) or _is_disturbed(case, until - 3 * MINUTE, until):
+        return
+    latest = {message.alert: message for message in messages}
+    is_kept = receiver.kind == "pagerduty"  # Alertmanager forgets an alert that is not sent again.
+    found = sum(message.is_open and (is_kept or message.at > until - 2 * MINUTE) for message in latest.values())
+    if found != (expected := sum(alert.ended == inf for alert in alerts)):
+        yield Violation(4, f"wrong open alerts at {receiver.kind}", None, until, f"{found} instead of {expected}")
+
+
+def _mirrors(case):
+    for receiver in case.company.receivers:
+        if receiver.mirrors:
+            messages = [message for message in case.seen.messages if message.receiver == receiver.name]
+            yield receiver, messages, [alert for alert in case.alerts.all if alert.receiver == receiver.mirrors]
+
+
+def _around(case, at, receiver):
+    return at - MINUTE, case.after(at, MINUTE, receiver=receiver.name)
+
+
+def _is_disturbed(case, since, until):
+    """While the webhook itself is down, it is no measure for the other receiver."""
+    return any(fault.kind in ("receiver-503", "lost-response") for fault in case.faults(since, until))
+
+
+CHECKS = (openings_are_mirrored, endings_are_mirrored, nothing_else_is_sent)

@@ -1,0 +1,26 @@
+"""Starts the check in another process for a test, because the product cannot be used after a day or a story."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+
+from support.tree import ROOT
+
+
+def python(*words):
+    variables = os.environ | {"PYTHONPATH": str(ROOT / "tests"), "PYTHONHASHSEED": "0"}
+    return subprocess.run([sys.executable, *map(str, words)], env=variables, capture_output=True, check=False)
+
+
+def play(folder, *words):
+    """The results of `make promises` with these options."""
+    file = folder / "results.json"
+    file.unlink(missing_ok=True)
+    done = python("-m", "promises.run", "--processes", 1, "--shrink", 0, "--json", file, *words)
+    assert file.exists(), done.stderr.decode()
+    results = json.loads(file.read_text())
+    assert done.returncode == any(result["violations"] for result in results)
+    assert re.fullmatch(rb"\d+ runs, \d+ true misses, violations:( P\d=\d+){8}", done.stdout.splitlines()[-1])
+    return results

@@ -1,0 +1,160 @@
+"""Steps that apply, edit, remove and roll out contracts. Like all steps, they return False if they do not apply."""
+
+from __future__ import annotations
+
+import json
+from base64 import b64encode
+from dataclasses import replace
+
+from promises.model import Dismissal
+from promises.stories.jobs import DOUBT_S
+
+# The rest of a design describes the jobs, or decides how long a run that is already due may take.
+_FIXED = ("channel", "selector", "has_twins", "is_split", "action", "reports_end", "names_slot")
+_REMOVAL_S = 90  # An alert need not end if its contract returns within this time.
+
+
+def apply(player, contract, through="dashboard"):
+    """Apply a contract that is not applied."""
+    if contract.terms is not None:
+        return False
+    yield from store(player, contract, contract.design, None, through, "application")
+    if player.now - contract.removed_at < _REMOVAL_S:
+        for run in _runs(contract):
+            run.dismissals = [
+                one._replace(is_certain=one.is_certain and one.kind != "removal") for one in run.dismissals
+            ]
+    return True
+
+
+def edit(player, contract, through="dashboard", **changes):
+    before = contract.design
+    design = contract.fit(replace(before, revision=before.revision + 1, **changes))
+    if contract.terms is None or any(getattr(design, name) != getattr(before, name) for name in _FIXED):
+        return False
+    is_moved = (design.schedule, design.period_minutes) != (before.schedule, before.period_minutes)
+    is_moved = is_moved or design.has_pause > before.has_pause
+    yield from store(player, contract, design, None if is_moved else contract.chosen_at, through, "edit")
+    return True
+
+
+def remove(player, contract):
+    """Runs without a name keep their contract, because they would share the built-in one with other series."""
+    if contract.terms is None or contract.design.selector == "label":
+        return False
+    yield from wait_between_runs(player, contract)
+    yield from player.observer.read_unjudged()
+    player.observer.look()
+    yield from player.post("operations/contracts/remove", {"name": contract.name, "tenant": contract.tenant, "wait": 0})
+    for run in _runs(contract):
+        is_shown = player.is_shown_as_miss(run)
+        if run.terms.name:
+            run.dismissals.append(Dismissal(player.now, "removal", is_certain=is_shown))
+        if not run.attempts and not is_shown and not player.shown(run) and run.due > player.jumped_at:
+            run.doubt = run.doubt or "its contract was removed before its slot was judged"
+    player.company.changes.append((player.now, contract.terms, "removal"))
+    contract.terms = None
+    contract.schedule = None
+    contract.removed_at = player.now
+    for job in contract.jobs:
+        job.note_owner()
+        job.reschedule()
+    yield from _hold_runs(player)
+    return True
+
+
+def roll_out(player, contract, is_aborted=False, through="dashboard"):
+    """Try a version that differs only in its description, and then promote or abort it."""
+    if contract.terms is None:
+        return False
+    yield from player.wait_for_site()
+    design = replace(contract.design, revision=contract.design.revision + 1)
+    terms, _ = contract.version(design, contract.chosen_at)
+    file = player.write("rollout.yaml", terms.document())
+    yield from player.command("rollouts", "start", file, "--steps", "100", "--history", "none", "--step-time", "1d")
+    yield player.now + 20
+    yield from player.wait_for_site()
+    verb = "abort" if is_aborted else "promote"
+    if through == "dashboard":
+        yield from player.post(f"rollouts/{contract.tenant}/{contract.name}/{verb}", {})
+    else:
+        yield from player.command("rollouts", verb, contract.name, "--tenant", contract.tenant)
+    player.company.rollouts.append(contract.terms)
+    if not is_aborted:
+        contract.design = design
+        player.company.changes.append((player.now, terms, "edit"))
+    yield player.now + 2 * DOUBT_S
+    return True
+
+
+def wait_between_runs(player, contract, schedule=None):
+    """Wait for a moment at which a change cannot be simultaneous with the start of a run or with a slot."""
+
+    def is_between():
+        now = player.now
+        jobs = [job for one in player.contracts for job in one.jobs if one is contract or one.role == "leader"]
+        firsts = [run.attempts[0].reports for job in jobs for run in job.runs[-3:] if run.attempts]
+        last = max((report.at + report.delay for own in firsts for report in own if report.kind == "start"), default=0)
+        last = max([last, *(run.due - 3 for job in jobs for run in job.runs[-1:] if not run.attempts)])
+        lead = 0 if not contract.schedule else 45 if contract.schedule.is_rolling or _is_early(contract) else 15
+        is_clear = all(job.next_slot > now + lead for job in contract.jobs) and last + DOUBT_S < now
+        is_clear = is_clear and (schedule is None or schedule().is_rolling or schedule().next_slot(now - 2) > now + 15)
+        needs_rest = contract.role or (schedule is not None and schedule().is_rolling)  # Any success restarts it.
+        return (
+            is_clear and player.is_site_up() and (not needs_rest or player.is_idle(jobs if not contract.role else ()))
+        )
+
+    if not (yield from player.wait_for(is_between, 900)):
+        raise AssertionError(f"There was no quiet moment for a change of {contract.name}.")
+
+
+def _is_early(contract):
+    return any(fate.term == "early" for job in contract.jobs for fate in list(job.fates)[:1])
+
+
+def store(player, contract, design, chosen_at, through="dashboard", kind="edit"):
+    """Apply a version. `chosen_at` is None if the schedule is chosen now."""
+
+    def version():
+        return contract.version(design, player.now if chosen_at is None else chosen_at)
+
+    yield from wait_between_runs(player, contract, (lambda: version()[1]) if design.schedule else None)
+    before = contract.terms
+    terms, schedule = version()
+    text = json.dumps(terms.document())
+    if through == "dashboard":
+        yield from player.call("PUT", "contracts", contract.tenant, {"text": text})
+    else:
+        files = [{"name": "contract.yaml", "content": b64encode(text.encode()).decode()}]
+        yield from player.post(f"operations/{through}/apply", {"files": files, "wait": 0}, contract.tenant)
+    is_rescheduled = before is None or _times_of(before) != _times_of(terms)
+    if before is None and contract.removed_at > 0:
+        kind = "reapplication"
+    if before is not None and before.spec.get("expect") != terms.spec.get("expect"):
+        kind = "schedule edit"
+    player.company.changes.append((player.now, terms, kind))
+    contract.chosen_at = player.now if chosen_at is None else chosen_at
+    contract.design = design
+    contract.terms = terms
+    contract.schedule = schedule
+    for job in contract.jobs:
+        job.note_owner()
+        if is_rescheduled:
+            job.reschedule()
+    yield from _hold_runs(player)
+
+
+def _times_of(terms):
+    return {name: value for name, value in terms.spec.get("expect", {}).items() if name not in ("grace", "finishBy")}
+
+
+def _hold_runs(player):
+    """The next step must not start a run before the change has reached every partition."""
+    yield player.now + DOUBT_S
+
+
+def _runs(contract):
+    return [run for job in contract.jobs for run in job.runs]
+
+
+STEPS = (apply, edit, remove, roll_out)

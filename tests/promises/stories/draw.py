@@ -1,0 +1,365 @@
+"""Draws a story from a seed.
+
+Each story uses only some groups of steps. A rare sequence is then likely in a few stories, and a known bug does not
+hide other bugs in all of them. A third of the stories also focus on one combination of features, which would otherwise
+be rare. A person usually reacts to the latest miss, so such steps tend to follow one.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from random import Random
+from typing import NamedTuple
+
+from promises.model import OPEN_PHASES, TENANTS
+from promises.receivers import OTHER_KINDS
+from promises.stories.design import TERMS, Design
+from promises.stories.story import STARTS, Step, Story
+
+_SECONDS = 500  # of virtual time, by a rough estimate
+_MOST_STEPS = 48
+_DIALECTS = ("", "", "", "vixie", "kubernetes", "croniter", "airflow", "quartz", "spring", "aws", "jenkins")
+_SCHEDULES = ("cron", "cron", "cron", "calendar", "anchored", "every", "successEvery", "daily", "daily")
+_BAD_ENDINGS = ("failed", "failed", "failed", "killed", "skipped", "inconclusive", "continued")
+_FAULTS = (
+    *[("stop", target) for target in ("validator", "validator", "validator", "reconciler", "ingest", "executor")],
+    *[("stop", "serve"), ("pause", "serve"), ("pause", "api"), ("kafka", ""), ("redis", "")],
+)
+# The groups of steps with the share of stories that use each, and those that the calm profile has.
+_GROUPS = {
+    "hangs": 0.55,
+    "further attempts": 0.35,
+    "edits": 0.4,
+    "removals": 0.2,
+    "silences": 0.45,
+    "excuses": 0.25,
+    "alerts": 0.25,
+    "series": 0.25,
+    "runs": 0.15,
+    "actions": 0.2,
+    "receivers": 0.2,
+    "restarts": 0.3,
+    "receiver outages": 0.15,
+    "jumps": 0.18,
+    "late reports": 0.15,
+    "tracebacks": 0.4,
+}
+_CALM_GROUPS = {"silences", "alerts", "runs", "receivers", "tracebacks"}
+_FAULT_GROUPS = {"restarts", "receiver outages", "jumps"}
+
+
+class _Focus(NamedTuple):
+    """Choices for the first contract, and the groups of steps and the fates that are then more frequent."""
+
+    choices: dict
+    groups: tuple[str, ...] = ()
+    fates: tuple[str, ...] = ()
+
+
+_SCHEDULED = {"schedule": "cron", "selector": "series", "reports_end": False, "has_pause": False}
+_RERUN = {"action": "rerun", "limit": "runTime", "terms": (), "settle_s": 5, "period_minutes": 1}
+_NO_FOCUS = _Focus({})
+_FOCUSES = (
+    _Focus(_SCHEDULED | _RERUN, ("hangs",), ("absent", "hung")),
+    _Focus(_SCHEDULED | {"schedule": "daily", "limit": "finishBy"}, ("edits",), ("healthy",)),
+    _Focus(_SCHEDULED, ("edits",), ("absent",)),
+    _Focus({"objective": "6h", "schedule": ""}, ("silences", "restarts", "receiver outages")),
+    _Focus({"channel": "canonical", "selector": "series"}, ("excuses", "jumps")),
+)
+
+
+def draw_story(seed, profile="faults"):
+    """A calm story has independent series without objectives, and no step that is known to break a promise."""
+    return _Author(seed, profile).story()
+
+
+class _Author:
+    def __init__(self, seed, profile):
+        self._seed = seed
+        self._dice = Random(f"{seed}/story")
+        self._is_calm = profile == "calm"
+        self._focus = self._dice.choice(_FOCUSES) if self._chance(0.35) and not self._is_calm else _NO_FOCUS
+        self._groups = {name for name, share in _GROUPS.items() if self._chance(share)} | {*self._focus.groups}
+        self._groups &= {"calm": _CALM_GROUPS, "no-faults": _GROUPS.keys() - _FAULT_GROUPS}.get(profile, self._groups)
+        self._designs = []
+        self._link = ""
+        self._steps = []
+        self._seconds = 0
+
+    def story(self):
+        dice = self._dice
+        count = dice.choice((1, 1, 2, 2, 3))
+        self._designs = [self._design(may_have_twins=count < 3 and number == 0) for number in range(count)]
+        self._designs[0] = replace(self._designs[0], **self._focus.choices)
+        start = self._start() if self._focus is _NO_FOCUS else "ordinary"
+        designs = tuple(self._designs)
+        has_link = count > 1 and not self._is_calm and self._chance(0.4)
+        self._link = dice.choice(("after", "after", "after-today", "after-shared", "followedBy")) if has_link else ""
+        while self._seconds < _SECONDS and len(self._steps) < _MOST_STEPS:
+            is_focused = self._focus is not _NO_FOCUS and self._chance(0.5)
+            self._add_episode(0 if is_focused else dice.randrange(count))
+        mirror = dice.choice(OTHER_KINDS) if self._chance(0.25) else ""
+        quiet = dice.choice(("", "2m", "2m"))
+        return Story(self._seed, designs, tuple(self._steps), self._link, start, quiet, self._chance(0.7), mirror)
+
+    def _start(self):
+        """A story that starts near a holiday or a change of the clocks has a schedule in that time zone."""
+        if not self._chance(0.35):
+            return "ordinary"
+        starts = [name for name in STARTS if "jumps" in self._groups or not name.startswith("the day")]
+        start = self._dice.choice([*starts[1:], "as winter time starts"])
+        schedule = "daily" if start.startswith("the day") else self._dice.choice(("cron",) * 8 + ("calendar",))
+        dialect = self._dice.choice([dialect for dialect in _DIALECTS if dialect])
+        choices = {"selector": "series", "schedule": schedule, "dialect": dialect, "is_local": True, "has_pause": False}
+        self._designs[0] = replace(self._designs[0], **choices)
+        return start
+
+    def _chance(self, share):
+        return self._dice.random() < share
+
+    def _design(self, may_have_twins):
+        dice = self._dice
+        chance = self._chance
+        design = Design(
+            tenant=TENANTS[chance(0.2)],
+            channel=dice.choice(("canonical",) * 6 + ("exec", "ping")),
+            selector=dice.choice((*["series"] * 7, "job", "job", "narrow", "narrow", "label")),
+            has_twins=may_have_twins and chance(0.25),
+            is_new=chance(0.15),
+            is_split=chance(0.3),
+            has_many_labels=chance(0.5),
+            limit=dice.choice(("", "runTime", "runTime", "runTime", "latency", "deadline", "deadline")),
+            limit_s=dice.choice((40, 40, 60)),
+            terms=tuple(term for term in TERMS if chance(0.15)),
+            settle_s=dice.choice((0, 5, 5, 30)),
+            action=dice.choice(("rerun", "rerun", "rerun", "approved", "ticket")) if chance(0.35) else "",
+            budget=dice.choice((1, 1, 2)),
+            owner=dice.choice(("", "payments", "ingest", "analytics")),
+            objective=dice.choice(("6h", "4d")) if chance(0.25) else "",
+            is_grouped_by_series=chance(0.5),
+            threshold=dice.choice((2, 3)) if chance(0.1) else 1,
+            reminds=chance(0.15),
+            forecasts=chance(0.1),
+            is_routed=chance(0.1),
+        )
+        if chance(0.7 if design.has_twins else 0.5) and design.selector != "label":
+            design = replace(design, **self._schedule(), is_local=chance(0.25), names_slot=chance(0.4))
+            design = replace(design, has_pause=chance(0.15), dialect=dice.choice(_DIALECTS))
+        if design.schedule == "daily" and chance(0.7):
+            design = replace(design, limit="finishBy")
+        elif design.schedule == "cron" and chance(0.12):
+            design = replace(design, limit="deadline", reports_end=True)
+        return replace(design, has_many_labels=False, objective="", action="") if self._is_calm else design
+
+    def _schedule(self):
+        dice = self._dice
+        minutes = dice.choice((1, 1, 2))
+        return {"schedule": dice.choice(_SCHEDULES), "period_minutes": minutes, "grace_s": dice.choice((20, 25))}
+
+    def _add(self, name, contract, cost_s=5, **options):
+        """Options that have a false value are left out."""
+        self._steps.append(Step(name, contract, {key: value for key, value in options.items() if value}))
+        self._seconds += cost_s
+
+    def _add_episode(self, contract):
+        """A run, what people do about it, and perhaps something unrelated."""
+        is_troubled = self._add_run(contract)
+        if is_troubled and self._chance(0.25):  # A success elsewhere must not pass for a recovery.
+            self._add("wait", contract, 12, seconds=12)
+            self._add_run(contract, member="host" if self._designs[contract].is_split else "staging")
+        if self._chance(0.7 if is_troubled or "edits" in self._focus.groups else 0.3):
+            self._add_one_of(contract, _REACTIONS if is_troubled else ("further attempts", "edits"))
+        if self._chance(0.4):
+            self._add_one_of(self._dice.randrange(len(self._designs)), _OTHERS)
+        if not self._is_scheduled(contract) or self._chance(0.2):
+            seconds = self._dice.choice((10, 10, 10, 20, 45, 80))
+            self._add("wait", contract, seconds, seconds=seconds)
+
+    def _add_one_of(self, contract, groups):
+        if groups := [group for group in groups if group in self._groups]:
+            weights = [4 if group in self._focus.groups else 1 for group in groups]
+            (group,) = self._dice.choices(groups, weights)
+            getattr(self, f"_add_{group.replace(' ', '_')}")(contract)
+
+    def _is_scheduled(self, contract):
+        is_linked = self._link and contract < 2 and (self._link, contract) != ("followedBy", 0)
+        return self._designs[contract].schedule not in ("", "daily") and not is_linked
+
+    def _add_run(self, contract, **chosen):
+        """Return whether it is meant to miss."""
+        dice = self._dice
+        design = self._designs[contract]
+        options = chosen or self._fate(contract)
+        if design.action and self._chance(0.6):
+            endings = ("succeeded", "failed", *(("killed", "hung") if "hangs" in self._groups else ()))
+            options["reruns"] = tuple(dice.choice(endings) for _ in range(design.budget))
+        options["phases"] = tuple(dice.sample(OPEN_PHASES, dice.randint(1, 4))) if self._chance(0.25) else ()
+        options["is_queued"] = self._chance(0.15)
+        options["is_retried"] = self._chance(0.12)
+        options["is_shuffled"] = "late reports" in self._groups and self._chance(0.25)
+        options["is_twin"] = design.has_twins and self._chance(0.5)
+        if options.get("ending") == "failed" and "tracebacks" in self._groups:
+            options["has_traceback"] = design.channel == "canonical" or not self._is_calm
+        if not chosen and "member" not in options and self._chance(0.3 if design.is_split else 0.15):
+            options["member"] = dice.choice(("host", "host", "host", "staging")) if design.is_split else "staging"
+        if contract == 1 and self._link.startswith("after"):
+            endings = ("succeeded", "failed", "failed", "killed", "just inside", "just outside")
+            hangs = ("hung", "ends later", "reports again") if "hangs" in self._groups else ()
+            options["upstream"] = dice.choice((*endings, *hangs))
+            options["has_gap"] = bool(self._groups & _FAULT_GROUPS) and self._chance(0.4)
+            self._seconds += 30
+        is_waiting = self._is_scheduled(contract) and "member" not in options
+        self._add("run", contract, 45 * design.period_minutes if is_waiting else 2, **options)
+        if options.get("ending") == "hung" and self._is_scheduled(contract) and self._chance(0.6):
+            self._add_run(contract, ending="absent")
+        if options.get("ending") == "absent" and "restarts" in self._groups and self._chance(0.5):
+            self._add("outage", contract, 35, seconds=70)  # The slot is then judged from what was stored.
+        if design.action == "approved" and self._chance(0.7):
+            self._add("decide", contract, 25, is_rejected=self._chance(0.3), through=self._through())
+        return "ending" in options or options.get("is_outside") or "upstream" in options
+
+    def _fate(self, contract):
+        dice = self._dice
+        design = self._designs[contract]
+        terms = [term for term in design.terms if term != "skipped"] + ["time"] * (3 if design.limit else 0)
+        terms += ["missing metric"] if "metrics" in terms else []
+        terms += ["relative minimum"] if "relative" in terms else []
+        terms += ["grace", "grace", "early"] if design.schedule else []
+        terms += ["follow-up"] * 3 if (self._link, contract) == ("followedBy", 0) else []
+        weights = {
+            "healthy": 2 if self._is_scheduled(contract) else 5,
+            "bad ending": 4,
+            "edge": 5 if terms else 0,
+            "absent": 2 if design.schedule else 0,
+            "hung": 2 if "hangs" in self._groups else 0,
+        }
+        for name in self._focus.fates if contract == 0 else ():
+            weights[name] *= 4
+        (kind,) = dice.choices(list(weights), list(weights.values()))
+        if kind == "edge":
+            term = dice.choice(terms)
+            return {"term": term, "is_outside": term != "early" and self._chance(0.5)}
+        if kind == "hung":
+            afterwards = dice.choice(("succeeded", "failed", *OPEN_PHASES)) if self._chance(0.6) else ""
+            return {"ending": "hung", "afterwards": afterwards}
+        return {"healthy": {}, "absent": {"ending": "absent"}}.get(kind, {"ending": dice.choice(_BAD_ENDINGS)})
+
+    def _through(self):
+        return self._dice.choice(("", "command"))
+
+    def _add_further_attempts(self, contract):
+        ending = self._dice.choice(("", "", "failed", "killed", "hung"))
+        if self._chance(0.6):
+            self._add("retry", contract, 35, ending=ending, is_slow=self._chance(0.4))
+        else:
+            self._add("rerun", contract, 35, ending=ending)
+
+    def _add_edits(self, contract):
+        dice = self._dice
+        design = self._designs[contract]
+        options = [
+            {"owner": dice.choice(("", "payments", "ingest"))},
+            {"limit_s": 100 - design.limit_s},
+            {"terms": tuple(sorted({*design.terms} ^ {"metrics"}))},
+            {"objective": "" if design.objective else "4d"},
+            {"is_grouped_by_series": not design.is_grouped_by_series},
+            {"schedule": ""} if design.schedule else self._schedule(),
+        ]
+        if design.schedule:
+            options += [self._schedule(), {"grace_s": 45 - design.grace_s}, {"has_pause": not design.has_pause}]
+            options += [{"period_minutes": 3 - design.period_minutes}] * 3
+        changes = dice.choice(options)
+        if design.period_minutes > 1 and self._chance(0.6):  # The edit then falls just after a minute without a slot.
+            self._add("wait", contract, 60, seconds=60)
+        if self._chance(0.12):
+            self._add("roll_out", contract, 35, is_aborted=self._chance(0.4), through=self._through())
+            return
+        self._designs[contract] = replace(design, **changes)
+        self._steps.append(
+            Step("edit", contract, changes | {"through": dice.choice(("dashboard", "contracts", "folders"))})
+        )
+        self._seconds += 15
+
+    def _add_removals(self, contract):
+        if self._chance(0.6):  # The latest miss has then opened its alert.
+            self._add("wait", contract, 45, seconds=45)
+        self._add("remove", contract, 15)
+        if self._chance(0.4):
+            self._add_run(contract)
+        seconds = self._dice.choice((20, 100, 130))
+        self._add("wait", contract, seconds, seconds=seconds)
+        if self._chance(0.8):
+            self._add("apply", contract, 15)
+
+    def _add_silences(self, contract):
+        if self._chance(0.2):
+            self._add("unsilence", contract, through=self._through())
+            return
+        scope = self._dice.choice(("", "", "", "series", "series", "series", "owner", "alert"))
+        self._add("silence", contract, scope=scope, minutes=self._dice.choice((2, 4, 10)), through=self._through())
+        for other in range(len(self._designs)):
+            if self._chance(0.7):
+                self._add_run(other, ending="failed")
+
+    def _add_excuses(self, contract):
+        self._add("excuse", contract, 35)
+        if self._chance(0.2):
+            self._add("withdraw_excuse", contract)
+        elif "jumps" in self._groups or (self._chance(0.3) and self._groups & _FAULT_GROUPS):
+            self._add("reuse_key", contract, 60)
+
+    def _add_alerts(self, contract):
+        if self._chance(0.5):
+            self._add("close_alert", contract, 40, through=self._through())
+        else:
+            self._add("acknowledge", contract, 30, is_withdrawn=self._chance(0.3))
+
+    def _add_series(self, contract):
+        name = self._dice.choice(("set_owner", "set_owner", "pause", "pause", "retire", "resume"))
+        if self._link == "after-shared" and self._chance(0.7):
+            name = self._dice.choice(("unshare", "unshare", "share"))
+        options = {"set_owner": {"owner": self._dice.choice(("", "payments", "treasury"))}}.get(name, {})
+        self._add(name, contract, 15, **options)
+        if name in ("pause", "retire") and self._chance(0.6):
+            self._add("wait", contract, 70, seconds=70)
+            self._add("resume", contract, 10)
+
+    def _add_runs(self, contract):
+        name = self._dice.choice(("close_run", "quarantine", "quarantine", "redact", "read_report"))
+        if name == "close_run" and "hangs" in self._groups:
+            self._add_run(contract, ending="hung")
+        self._add(name, contract, 20, is_undone=name == "redact" and self._chance(0.5))
+
+    def _add_actions(self, contract):
+        self._add("pause_actions", contract, seconds=self._dice.choice((40, 150)))
+        self._add_run(contract, ending="failed")
+
+    def _add_receivers(self, contract):
+        wants = self._dice.choice(("", "", "owner", "contracts", "misses", "budgets", "nothing", "nothing", "test"))
+        self._add("try_receiver" if wants == "test" else "set_receiver", contract, 10, wants=wants != "test" and wants)
+
+    def _add_restarts(self, contract):
+        kind, target = self._dice.choice(_FAULTS)
+        seconds = self._dice.choice((2, 2, 2, 20, 20, 20, 70, 70, 70, 320))
+        self._add("outage", contract, seconds // 2, kind=kind, target=target, seconds=seconds)
+
+    def _add_receiver_outages(self, contract):
+        kind = self._dice.choice(("receiver-503", "receiver-503", "lost-response"))
+        self._add("outage", contract, 20, kind=kind, seconds=self._dice.choice((30, 90, 200)))
+        self._add_run(contract, ending="failed")
+        if self._chance(0.6):
+            self._add("wait", contract, 20)
+            self._add_run(contract, ending="failed", member="staging")
+
+    def _add_jumps(self, contract):
+        if self._chance(0.3):
+            self._add("read_report", contract)
+        self._add("jump", contract, 100, days=self._dice.choice((1, 1, 2, 8, 8, 31)))
+        if self._chance(0.5):
+            self._add("reuse_key", contract, 20, is_oldest=True)
+
+
+_REACTIONS = ("further attempts", "further attempts", "edits", "removals", "excuses", "excuses", "alerts", "runs")
+_REACTIONS += ("series", "restarts")
+_OTHERS = ("edits", "removals", "silences", "silences", "series", "actions", "receivers", "restarts", "jumps")
+_OTHERS += ("silences", "receiver outages")

@@ -1,0 +1,224 @@
+"""Plays a story against an installation. It is a `Day` whose runs and operators come from the story's steps."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from datetime import datetime
+from math import floor, inf
+from zoneinfo import ZoneInfo
+
+from promises.configuration import Setup
+from promises.day import Day
+from promises.model import TENANTS, Attempt, Company, Intent, Run
+from promises.receivers import Receiver, system_receiver, usual_receivers
+from promises.reporters import import_history
+from promises.stories import alert_steps, contract_steps, run_steps, series_steps, site_steps
+from promises.stories.design import TEAM_LABEL, WITHIN_S, ZONE
+from promises.stories.fates import EDGE_S, USUAL, USUAL_S, Fate, build_further_attempt
+from promises.stories.jobs import DOUBT_S, Contract
+
+STEPS = {
+    step.__name__: step
+    for module in (alert_steps, contract_steps, run_steps, series_steps, site_steps)
+    for step in module.STEPS
+}
+_DAY = 86_400
+_TAIL_S = 160
+_ROLES = {"": ("", ""), "followedBy": ("leader", "follower")}
+
+
+def prepare(story):
+    """The company before the story starts, and the settings of its installation."""
+    receivers = [*usual_receivers(), system_receiver()]
+    tenant = story.designs[0].tenant
+    if story.mirror:
+        receivers.append(Receiver("mirror", tenant, kind=story.mirror, mirrors=tenant))
+    if any(design.is_routed for design in story.designs):
+        receivers.append(Receiver("team"))
+    company = Company(story.seed, story.begin, inf, 0, False, story.quiet, receivers=receivers)
+    setup = Setup(receivers, ("rerun", "ticket", "approved"), skips_idle_time=True)
+    if any(step.name in ("jump", "reuse_key") for step in story.steps):
+        setup.digest_every = 5
+    if story.forgets_soon:
+        setup.memory_days = 1
+        setup.retention_days = 7
+    company.retention = setup.retention_days * _DAY
+    return company, setup
+
+
+class Player(Day):
+    """`designs` has the design that each run started under. `played` has the names of the steps that did something."""
+
+    def __init__(self, story, company, finality):
+        super().__init__(company, finality, finality.folder)
+        self.story = story
+        self.designs = {}
+        self.played = set()
+        self.jumped_at = -inf
+        self.is_shared = False
+        self.silence_ids = []
+        self._follow_ups_due = 0.0
+        designs = list(story.designs)
+        link = story.link if len(designs) > 1 else ""
+        if link:
+            other = next(tenant for tenant in TENANTS if tenant != designs[0].tenant)
+            designs[1] = replace(designs[1], tenant=other if link == "after-shared" else designs[0].tenant)
+        roles = [*_ROLES.get(link, ("upstream", "dependant")), ""]
+        self.contracts = [Contract(self, number, design, roles[number]) for number, design in enumerate(designs)]
+        self.jobs = [job for contract in self.contracts for job in contract.jobs]
+        company.series = [job.series for job in self.jobs]
+
+    @property
+    def now(self):
+        return self.finality.now()
+
+    def play(self):
+        yield from self._set_up()
+        for step in self.story.steps:
+            if (yield from STEPS[step.name](self, self.contracts[step.contract], **step.options)) is not False:
+                self.played.add(step.name)
+        yield from self.wait_for(
+            lambda: not any(job.fates and job.next_slot < self.now + 300 for job in self.jobs), 300
+        )
+        for job in self.jobs:
+            job.fates.clear()
+        yield from self.wait_for_site()
+        yield self.now + _TAIL_S
+        yield from self.observer.finish()
+        self._note_doubts()
+
+    def plan_rerun(self, run, started_by, ending):
+        return build_further_attempt(self.company, run, self.designs[run], Fate(ending), self.now + 1, started_by)
+
+    def follow_up(self, run, fate):
+        """Start a run of the second series, just inside or outside the term if that is the one that the run is for."""
+        run.labels["request"] = run.id
+        attempt = run.attempts[-1]
+        delay = WITHIN_S + (EDGE_S if fate.is_outside else -EDGE_S) if fate.term == "follow-up" else 3
+        if attempt.ending == "succeeded":
+            self._follow_ups_due = max(self._follow_ups_due, attempt.end + delay)
+            self.finality.spawn(self._follow(run, attempt.end + delay))
+
+    def get(self, path, tenant="*"):
+        return json.loads((yield from self.call("GET", path, tenant)))
+
+    def post(self, path, document, tenant="*"):
+        return json.loads((yield from self.call("POST", path, tenant, document)) or "null")
+
+    def try_request(self, method, path, document=None):
+        """Return whether Finality accepted a request that it may refuse, for example because an alert has ended."""
+        body = b"" if document is None else json.dumps(document).encode()
+        status, answer = self.finality.request(method, f"/api/v1/{path}", self.tokens["*"], body)
+        assert status < 500 or status == 503, f"{method} {path} returned {status}: {answer}"
+        if 200 <= status < 300:
+            self.requests.add((method, f"/api/v1/{path}"))
+        return 200 <= status < 300
+
+    def wait_for(self, is_ready, patience_s, every_s=1):
+        """Return whether it became true in time."""
+        until = self.now + patience_s
+        while not is_ready():
+            if self.now >= until:
+                return False
+            yield self.now + every_s
+        return True
+
+    def is_site_up(self):
+        """Operators wait until an outage is over and the site has caught up."""
+        return not any(fault.end + 15 > self.now for fault in self.company.faults if not fault.kind.startswith("rec"))
+
+    def wait_for_site(self):
+        yield from self.wait_for(self.is_site_up, inf)
+
+    def is_idle(self, jobs=()):
+        """Whether every report of these jobs, or of all, has been sent. A run that hangs for ever does not count."""
+        attempts = [attempt for job in jobs or self.jobs for run in job.runs for attempt in run.attempts]
+        last = max((report.at + report.delay for attempt in attempts for report in attempt.reports), default=0)
+        return max(last, self._follow_ups_due) + DOUBT_S < self.now
+
+    def key_of(self, run):
+        """The key of the run's own job, or of its missed slot once that has been seen."""
+        if own := run.started_by("scheduler"):
+            return own[0].key
+        slots = (key for key in self.seen.jobs if "@" in key and "expected" in key)
+        return next((key for key in slots if self.company.run_of(key, self.seen.series[key]) is run), "")
+
+    def shown(self, run):
+        """How the list of jobs showed the run at the last look, or None."""
+        history = self.seen.jobs.get(self.key_of(run))
+        is_current = (
+            history and history[-1].at >= run.due and self.company.run_of(self.key_of(run), run.series.name) is run
+        )
+        return history[-1] if is_current else None
+
+    def is_shown_as_miss(self, run):
+        shown = self.shown(run)
+        return shown is not None and shown.is_miss
+
+    def wait_until_shown(self, run, is_wanted, patience_s=150):
+        """Return whether the list of jobs shows the run as wanted, at a time when the site is up."""
+
+        def is_ready():
+            self.observer.look()
+            return self.is_site_up() and (shown := self.shown(run)) is not None and is_wanted(shown)
+
+        return (yield from self.wait_for(is_ready, patience_s, every_s=6))
+
+    def _set_up(self):
+        words = ("api", "token", "add", "--name", "admin", "--role", "admin", "--tenant", "*", "--expires", "300d")
+        self.tokens["*"] = json.loads((yield from self.command(*words, "--json")))["token"]
+        yield self.now + 3
+        for tenant in TENANTS:
+            asked = {"name": tenant, "role": "admin", "tenants": [tenant], "expires": "200d"}
+            self.tokens[tenant] = (yield from self.post("tokens", asked))["token"]
+        yield from self._import_history()
+        yield self.now + DOUBT_S
+        yield from self.wait_for(lambda: self.seen.heartbeats, 60)
+        for activity in (self.observer.watch(), self._run_scheduler()):
+            self.finality.spawn(activity)
+        if self.story.link == "after-shared" and len(self.contracts) > 1:
+            yield from series_steps.share(self, self.contracts[0])
+        for contract in self.contracts:
+            yield from contract_steps.apply(self, contract)
+
+    def _import_history(self):
+        """A series without a schedule is recurring once it has run on three days."""
+        for job in self.jobs:
+            series = replace(job.series, channel="canonical")
+            for days in (3, 2) if series.is_recurring else ():
+                start = self.story.begin - days * _DAY
+                attempt = Attempt(start, USUAL_S, "succeeded", USUAL, intent=Intent())
+                run = Run(f"r{len(self.company.runs)}", series, start, [attempt], trigger="import")
+                run.labels = TEAM_LABEL | {"host": run.host}
+                run.predates_contract = True
+                self.company.runs.append(run)
+        for tenant in TENANTS:
+            yield from import_history(self, [run for run in self.company.runs if run.series.tenant == tenant])
+
+    def _run_scheduler(self):
+        while True:
+            yield floor(self.now) + 1
+            for job in self.jobs:
+                job.tick()
+
+    def _follow(self, run, at):
+        yield at
+        self.contracts[1].jobs[0].start_now(Fate(), labels={"request": run.id})
+
+    def _note_doubts(self):
+        """Some circumstances that are known only afterwards allow several answers."""
+        zone = ZoneInfo(ZONE)
+        for run in (run for run in self.company.runs if run.attempts and run.trigger != "import"):
+            reports = [report for attempt in run.attempts for report in attempt.reports]
+            last = run.attempts[-1]
+            gaps = [fault for fault in self.company.faults if fault.stops_intake and fault.end > run.due]
+            if run.series.channel == "ping" and any(report.arrived > report.at + 0.5 for report in reports):
+                run.doubt = "a ping has no time of its own, and this one was delayed or lost"
+            if last.intent.breaks in ("follow-up", "upstream") and any(gap.begin < last.end + 60 for gap in gaps):
+                run.doubt = "the report of the other run may have been lost"
+            if last.ending == "hung" and last.start < self.seen.until - 30 * _DAY and len(run.attempts) > 1:
+                run.doubt = "a run that is silent for 30 days is closed"
+            dates = {datetime.fromtimestamp(at, zone).date() for at in ((run.upstream or run).due, last.end)}
+            if run.upstream and self.story.link == "after-today" and len(dates) > 1:
+                run.doubt = "midnight passed while it or its upstream run was open"

@@ -1,0 +1,159 @@
+"""Steps in which an operator manages a series, or the actions for it."""
+
+from __future__ import annotations
+
+from math import inf
+
+from promises.model import Dismissal
+from promises.stories.contract_steps import wait_between_runs
+from promises.stories.jobs import DOUBT_S
+
+
+def set_owner(player, contract, owner=""):
+    job = contract.jobs[0]
+    yield from player.wait_for_site()
+    if not (yield from _change(player, job, "settings", owner=owner)):
+        return False
+    job.owner = owner
+    job.note_owner()
+    return True
+
+
+def pause(player, contract, minutes=3):
+    job = contract.jobs[0]
+    yield from wait_between_runs(player, contract)
+    if job.is_retired or not (yield from _change(player, job, "pause", duration=f"{minutes}m")):
+        return False
+    _end_pause(player, job)
+    job.paused_until = player.now + 60 * minutes
+    job.series.pauses.append([player.now, job.paused_until])
+    _withdraw_slots(player, job, "pause")
+    return True
+
+
+def retire(player, contract):
+    job = contract.jobs[0]
+    yield from player.wait_for(player.is_idle, 200)
+    yield from wait_between_runs(player, contract)
+    if job.is_off or not player.is_idle() or not (yield from _change(player, job, "retire", reason="It was replaced.")):
+        return False
+    job.is_retired = True
+    _withdraw_slots(player, job, "retirement")
+    for run in job.runs:
+        if run.attempts:
+            run.dismissals.append(Dismissal(player.now, "retirement", is_certain=player.is_shown_as_miss(run)))
+    yield player.now + 2 * DOUBT_S
+    return True
+
+
+def resume(player, contract):
+    job = contract.jobs[0]
+    yield from player.wait_for_site()
+    if not job.is_off or job.paused_until - DOUBT_S < player.now < job.paused_until:
+        return False
+    yield player.now + DOUBT_S
+    if not (yield from _change(player, job, "resume")):
+        return False
+    _end_pause(player, job)
+    job.is_retired = False
+    job.reschedule()
+    return True
+
+
+def share(player, contract):
+    """Sharing amends the recent runs that were UNPROVEN without it."""
+    if player.story.link != "after-shared" or len(player.contracts) < 2 or player.is_shared:
+        return False
+    yield from player.wait_for_site()
+    upstream, dependant = player.contracts[:2]
+    player.is_shared = yield from _change(player, upstream.jobs[0], "share", tenants=[dependant.tenant])
+    for run in dependant.jobs[0].runs:
+        if run.attempts[-1].intent.breaks == "not shared":
+            run.doubt = "its upstream series was shared later"
+    return player.is_shared
+
+
+def unshare(player, contract):
+    if not player.is_shared:
+        return False
+    yield from player.wait_for_site()
+    upstream, dependant = player.contracts[:2]
+    yield from _change(player, upstream.jobs[0], "unshare", tenants=[dependant.tenant])
+    player.is_shared = False
+    player.observer.look()
+    for run in dependant.jobs[0].runs:
+        if (shown := player.shown(run)) is None or not shown.outcome:
+            run.doubt = "its upstream series stopped being shared before it had an outcome"
+    yield player.now + DOUBT_S
+    return True
+
+
+def decide(player, contract, is_rejected=False, through="dashboard"):
+    """Approve or reject the request that waits for approval, or the next one within 45 seconds."""
+    if contract.design.action != "approved":
+        return False
+    until = player.now + 45
+    while not (waiting := (yield from player.get("approvals", contract.tenant))):
+        if player.now > until:
+            return False
+        yield player.now + 5
+    request = waiting[0]
+    run = player.company.run_of(request["job"], player.seen.series.get(request["job"]))
+    if run is not None and not is_rejected:
+        run.approvals.append(player.now)
+    if through == "dashboard":
+        decision = {"decision": "rejected" if is_rejected else "approved"}
+        return player.try_request("PUT", f"approvals/{request['id']}", decision)
+    decision = {"request": request["id"], "approve": not is_rejected}
+    return player.try_request("POST", "operations/actions/decide", decision)
+
+
+def pause_actions(player, contract, seconds=60):
+    if any(until > player.now for _, until in player.company.action_pauses):
+        return False
+    yield from player.wait_for_site()
+    yield from player.post("operations/actions/pause", {"reason": "The cluster is being moved."})
+    player.company.action_pauses.append((player.now, inf))
+    player.finality.spawn(_resume_actions(player, player.now + seconds))
+    return True
+
+
+def _resume_actions(player, at):
+    yield at
+    yield from player.post("operations/actions/resume", {})
+    since, _ = player.company.action_pauses.pop()
+    player.company.action_pauses.append((since, player.now))
+
+
+def _change(player, job, verb, **fields):
+    """Return False if Finality does not know the series, because it has neither a run nor a contract."""
+    if not job.series.is_named:
+        return False
+    yield from player.wait_for_site()
+    return player.try_request(
+        "POST", f"series/{verb}", {"tenant": job.series.tenant, "name": job.series.name, **fields}
+    )
+
+
+def _end_pause(player, job):
+    job.paused_until = min(job.paused_until, player.now)
+    for period in job.series.pauses:
+        period[1] = min(period[1], player.now)
+
+
+def _withdraw_slots(player, job, kind):
+    """A slot whose grace period is still running is not missed, and the alerts about earlier ones close."""
+    player.observer.look()
+    for run in [run for run in job.runs if not run.started_by("scheduler")]:
+        left = run.due + run.terms.grace - player.now
+        if left > DOUBT_S and job.runs[-1] is run:
+            job.runs.remove(run)
+            player.company.runs.remove(run)
+            continue
+        if left > -DOUBT_S:
+            run.doubt = "its series was switched off as its grace period ended"
+        is_certain = player.is_shown_as_miss(run) and not run.attempts
+        run.dismissals.append(Dismissal(player.now, kind, is_certain))
+
+
+STEPS = (set_owner, pause, retire, resume, share, unshare, decide, pause_actions)

@@ -1,0 +1,80 @@
+"""A story as data, which can be shrunk, printed and saved."""
+
+from __future__ import annotations
+
+from dataclasses import MISSING, dataclass, field, fields
+from datetime import datetime
+
+from promises.stories.design import Design
+
+# When a story can start, in UTC. In Zurich, the clocks change at 01:00 UTC on 31 March and on 27 October 2024.
+STARTS = {
+    "ordinary": "2023-11-15T09:00Z",
+    "before a holiday": "2023-12-24T22:57Z",
+    "the day before summer time": "2024-03-30T09:00Z",
+    "the day before winter time": "2024-10-26T09:00Z",
+    "as summer time starts": "2024-03-31T00:57Z",
+    "as winter time starts": "2024-10-27T00:57Z",
+}
+
+
+@dataclass(frozen=True)
+class Step:
+    """`name` is a function in one of the modules `*_steps.py`, and `options` are its keyword arguments."""
+
+    name: str
+    contract: int = 0
+    options: dict = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Story:
+    """link: how the second contract's series relates to the first's: after, after-today, after-shared or followedBy."""
+
+    seed: str
+    designs: tuple[Design, ...]
+    steps: tuple[Step, ...]
+    link: str = ""
+    start: str = "ordinary"
+    quiet: str = ""
+    forgets_soon: bool = False  # The site remembers a job for a day, and its index keeps one for a week.
+    mirror: str = ""  # the kind of a further receiver
+
+    @property
+    def begin(self):
+        return int(datetime.fromisoformat(STARTS[self.start]).timestamp())
+
+    def document(self):
+        """Its JSON form, which leaves out the defaults."""
+        steps = [{"step": step.name, "contract": step.contract, **step.options} for step in self.steps]
+        return changed_fields(self) | {"designs": list(map(changed_fields, self.designs)), "steps": steps}
+
+    @classmethod
+    def of(cls, document):
+        designs = tuple(Design(**_with_tuples(design)) for design in document["designs"])
+        steps = [_with_tuples(step) for step in document["steps"]]
+        steps = tuple(Step(step.pop("step"), step.pop("contract"), step) for step in steps)
+        if not 1 <= len(designs) <= 3 or any(step.contract not in range(len(designs)) for step in steps):
+            raise ValueError("a story needs one to three designs, and each step the number of one")
+        return cls(**document | {"designs": designs, "steps": steps})
+
+    def text(self):
+        settings = {name: value for name, value in changed_fields(self).items() if name not in ("designs", "steps")}
+        lines = [f"Story: {_words(settings)}"]
+        lines += [f"  Contract {at}: {_words(changed_fields(one)) or 'plain'}" for at, one in enumerate(self.designs)]
+        lines += [f"  - {step.name} (contract {step.contract}) {_words(step.options)}".rstrip() for step in self.steps]
+        return "\n".join(lines)
+
+
+def changed_fields(record):
+    """The fields of a dataclass that do not have their default."""
+    values = {one: getattr(record, one.name) for one in fields(record)}
+    return {one.name: value for one, value in values.items() if one.default is MISSING or value != one.default}
+
+
+def _with_tuples(document):
+    return {name: tuple(value) if isinstance(value, list) else value for name, value in document.items()}
+
+
+def _words(values):
+    return ", ".join(f"{name}={value}" for name, value in values.items())
