@@ -12,6 +12,7 @@ from promises.processes import play
 # failover loses the job of a missed slot.
 DAYS = (*range(1, 6), 12, 53, 770_034, 100_000_040, 100_000_125, 100_000_176)
 STORY_SEEDS = 5
+SAVED = Path(__file__).with_name("saved")
 
 
 @pytest.fixture(scope="session")
@@ -22,9 +23,8 @@ def days(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def stories(tmp_path_factory):
-    """The first stories, and those in which the rarer known bugs appear."""
+    """The first stories, those in which the rarer known bugs appear, and the saved ones."""
     folder = tmp_path_factory.mktemp("stories")
     results = play(folder, "--only", "stories", "--seeds", STORY_SEEDS)
-    further = {bug.seed for bug in BUGS if isinstance(bug.seed, str)} - {result["seed"] for result in results}
-    names = [seed if "." in seed else Path(__file__).with_name("saved") / f"{seed}.json" for seed in sorted(further)]
-    return results + (play(folder, "--story", *names) if names else [])
+    further = {bug.seed for bug in BUGS if "." in str(bug.seed)} - {result["seed"] for result in results}
+    return results + play(folder, "--story", *sorted(further), *sorted(SAVED.glob("*.json")))

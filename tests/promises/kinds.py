@@ -7,6 +7,7 @@ company, and is as narrow as the known bug that it stands for, so that it hides 
 from __future__ import annotations
 
 import re
+from math import inf
 
 from promises.faults import TAKEOVERS
 from promises.known import KNOWN
@@ -104,6 +105,9 @@ def _of_the_run(judge, run):
     reports = [report for attempt in run.attempts if attempt.ending == "hung" for report in attempt.reports]
     if reports and reports[-1].kind not in ("RUNNING", "start"):
         yield "other phase after a limit"
+    endings = [report for attempt in run.attempts for report in attempt.reports if report.kind == "end"]
+    if any(report.is_lost and judge.reported.get(run, inf) < report.at for report in endings):
+        yield "overdue run whose ending was lost"
     if "splitBy" in run.terms.spec and len(run.labels) > _MOST_LABELS:
         yield "many labels"
     for earlier in (other for other in judge.runs_at[run.place] if other.id == run.id and other.due < run.due):
@@ -116,6 +120,9 @@ def _of_the_run(judge, run):
     late_runs = [other for other in judge.runs_at[run.place] if other.trigger == "late" and other.names_slot]
     if run.has_slot and any(other.due == run.due for other in late_runs):
         yield "late start that names its slot"
+    empty = [other for other in judge.runs_at[run.place] if other.has_slot and not other.started_by("scheduler")]
+    if run.trigger == "manual" and any(0 <= run.due - other.due <= other.terms.grace for other in empty):
+        yield "manual run beside a missed slot"
     if run.terms.action == "ticket" and run.actions:
         yield "action without a rerun"
 

@@ -76,6 +76,12 @@ BUGS = (
         seed="1.4",
     ),
     Bug(
+        "overdue run whose ending was lost",
+        "If a failover loses the ending of an overdue run, no later success ends its alert.",
+        ("3 never heard", "4 no recovery"),
+        seed=53,
+    ),
+    Bug(
         "action without a rerun",
         "An action that starts no rerun delays the miss until its request has expired.",
         (
@@ -168,6 +174,12 @@ BUGS = (
         "A run that starts after the grace period still fills the slot that it names, if it is read in time.",
         ("2 never shown", "3 never heard", "8 not counted"),
         seed="4.1",
+    ),
+    Bug(
+        "manual run beside a missed slot",
+        "A manual run that starts in the grace period of a missed slot is taken for that slot's, and is not notified.",
+        ("3 never heard",),
+        seed="manual-run",
     ),
     Bug(
         "new schedule",

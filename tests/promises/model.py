@@ -266,8 +266,8 @@ class Company:
         slotted = [run for run in self.runs if run.has_slot]
         if not self.period:  # In a story, an interval that has a run has no slot.
             slotted = [run for run in slotted if not (run.terms.is_rolling and run.started_by("scheduler"))]
+        slotted.sort(key=lambda run: bool(run.started_by("scheduler")))  # Of two in a minute, the empty one is meant.
         near = [run for run in slotted if 0 <= run.due - time < 60]  # The key has no seconds.
         near += [run for run in slotted if abs(run.due - time) < self.period / 2]  # An interval's slot can drift.
-        near.sort(key=lambda run: bool(run.started_by("scheduler")))  # An empty slot comes first.
         owed = (run for run in near if not (suffix and series) or run.series.name == series)
         return next((run for run in owed if (run.series.tenant, run.terms.name) == (tenant, contract)), None)

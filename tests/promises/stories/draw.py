@@ -149,7 +149,8 @@ class _Author:
             design = replace(design, limit="finishBy")
         elif design.schedule == "cron" and chance(0.12):
             design = replace(design, limit="deadline", reports_end=True)
-        return replace(design, has_many_labels=False, objective="", action="") if self._is_calm else design
+        calm = {"has_many_labels": False, "objective": "", "action": "", "names_slot": False}
+        return replace(design, **calm) if self._is_calm else design
 
     def _schedule(self):
         dice = self._dice
@@ -208,6 +209,8 @@ class _Author:
             options["upstream"] = dice.choice((*endings, *hangs))
             options["has_gap"] = bool(self._groups & _FAULT_GROUPS) and self._chance(0.4)
             self._seconds += 30
+        if self._is_calm and design.schedule:  # A manual run beside a missed slot meets a known bug.
+            options.pop("member", None)
         is_waiting = self._is_scheduled(contract) and "member" not in options
         self._add("run", contract, 45 * design.period_minutes if is_waiting else 2, **options)
         if options.get("ending") == "hung" and self._is_scheduled(contract) and self._chance(0.6):

@@ -24,7 +24,7 @@ STEPS = {
     for step in module.STEPS
 }
 _DAY = 86_400
-_TAIL_S = 160
+_TAIL_S = 220  # The last run can miss a minute after its step, and its receivers then have two minutes to hear of it.
 _ROLES = {"": ("", ""), "followedBy": ("leader", "follower")}
 
 
