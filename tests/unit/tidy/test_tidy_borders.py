@@ -140,6 +140,8 @@ THREADS = {
     "lab/simulation/world.py": "each simulated process is a thread, of which one runs at a time",
     "lab/simulation/seeds.py": "a seed on each core, in processes of their own",
     "tests/monitoring/test_traces.py": "takes what the services send",
+    "tests/operations/stories.py": "each story needs a process of its own",
+    "tests/operations/team_site.py": "the loop in which the API answers",
     "tests/unit/api/test_api_stream.py": "the loop in which streams run",
     "tests/unit/runtime/test_service_log.py": "many threads say the same",
     "tests/unit/features/alerts/rules/test_probes.py": "the server that is probed",

@@ -1,0 +1,120 @@
+"""The dashboard and the command line keep their released answers, agree with each other, and survive an outage."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+
+import pytest
+
+from operations.route_pairs import CHANGES
+from support.tree import ROOT
+
+PINNED = json.loads((ROOT / "tests/operations/pinned_answers.json").read_text())
+QUERIES_IN_OUTAGE = (
+    "jobs list",
+    "jobs show",
+    "alerts why",
+    "alerts list",
+    "contracts list",
+    "contracts expected",
+    "rollouts status",
+)
+_TIME = re.compile(r"\d{4}-\d\d-\d\d(.)\d\d:\d\d(:\d\d(?:\.\d+)?)?|\b17\d{11}(\d{6})?\b")
+_DEPEND_ON_TICKS = ("position", "block_offset")
+
+
+@pytest.fixture(scope="module")
+def seen():
+    variables = {name: value for name, value in os.environ.items() if not name.startswith("FINALITY_")}
+    variables |= {"PYTHONPATH": str(ROOT / "tests"), "PYTHONHASHSEED": "0"}
+    words = [sys.executable, "-m", "operations.stories"]
+    done = subprocess.run(words, env=variables, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+def differences(pinned, answer, path=""):
+    """Where an answer lacks or contradicts a pinned one. Fields may be added, and a time only keeps its format."""
+    if isinstance(pinned, dict) and isinstance(answer, dict):
+        for name, value in pinned.items():
+            if name not in answer:
+                yield f"{path}/{name} is gone"
+            elif name not in _DEPEND_ON_TICKS:
+                yield from differences(value, answer[name], f"{path}/{name}")
+    elif isinstance(pinned, list) and isinstance(answer, list) and len(pinned) == len(answer):
+        for number, pair in enumerate(zip(pinned, answer, strict=True)):
+            yield from differences(*pair, f"{path}/{number}")
+    elif _without_times(pinned) != _without_times(answer):
+        yield f"{path} is {answer!r}, but was {pinned!r}"
+
+
+def _without_times(value):
+    return _TIME.sub(lambda time: f"TIME{time[1]}{bool(time[2])}{bool(time[3])}", json.dumps(value))
+
+
+def test_both_routes_of_twenty_operations_keep_their_released_answers(seen):
+    assert len({name.partition(",")[0] for name in PINNED}) == 20
+    assert list(differences(PINNED, seen["dashboard"] | seen["command"])) == []
+
+
+@pytest.mark.parametrize(
+    ("answer", "count"),
+    [
+        ({"a": [1, "2027-01-01T10:00:00Z"], "b": 2}, 0),
+        ({"a": [1, "2027-01-01 10:00:00Z"]}, 1),
+        ({"a": [2, "2026-03-10T02:30:00Z"]}, 1),
+        ({"a": [1]}, 1),
+        ({}, 1),
+    ],
+)
+def test_the_comparison_finds_changed_answers(answer, count):
+    assert len(list(differences({"a": [1, "2026-03-10T02:30:00Z"]}, answer))) == count
+
+
+@pytest.mark.xfail(strict=True, reason="The two applications disagree.")
+def test_queries_answer_with_their_age_while_kafka_is_down(seen):
+    for name in QUERIES_IN_OUTAGE:
+        for side in ("dashboard", "command"):
+            answer = seen["outage"]["during"][f"{name}, {side}"]
+            assert answer["status"] == 200, (name, side)
+            assert 295 <= int(answer["stale_s"]) <= 340, (name, side)
+    assert {(answer["status"], answer["stale_s"]) for answer in seen["outage"]["after"].values()} == {(200, None)}
+
+
+@pytest.mark.xfail(strict=True, reason="The two applications disagree.")
+def test_commands_warn_of_old_data_and_a_check_does_not_use_it(seen):
+    commands = dict(seen["outage"]["commands"])
+    assert commands.pop("report --check")["code"] == 3
+    for line, done in commands.items():
+        assert (done["code"], done["err"].count("from 5m")) == (0, 1), (line, done)
+        assert "load" in done["out"] or "sync" in done["out"] or "acme: sent" in done["out"], line
+    (shown,) = [done for line, done in commands.items() if line.startswith("jobs show")]
+    assert "disk full" in shown["out"]
+    assert "history is unavailable" in shown["err"]
+
+
+@pytest.mark.xfail(strict=True, reason="A rejected change is stored later.")
+def test_changes_are_rejected_while_kafka_is_down_and_never_take_effect(seen):
+    during = seen["outage"]["during"]
+    assert {answer["status"] for name, answer in during.items() if name.partition(",")[0] in CHANGES} == {503}
+    assert seen["outage"]["changes"] == 0
+
+
+@pytest.mark.xfail(strict=True, reason="The two applications disagree.")
+def test_the_table_of_jobs_starts_with_the_newest_and_json_keeps_its_order(seen):
+    triage = seen["triage"]
+    assert triage["table"]["out"].splitlines()[1].startswith(triage["dashboard jobs"][0]["key"])
+    keys = [job["key"] for job in json.loads(triage["json"]["out"])["jobs"]]
+    assert keys == [f"acme/canonical/prod/run/a-{number:02}" for number in range(50)]
+
+
+@pytest.mark.xfail(strict=True, reason="The two applications disagree.")
+def test_both_lists_of_alerts_show_the_acknowledgement_the_owner_and_the_runbook(seen):
+    triage = seen["triage"]
+    (row,) = json.loads(triage["alerts json"]["out"])["alerts"]
+    for field in ("acknowledged", "owner", "runbook"):
+        assert row[field] == triage["dashboard alerts"][0][field]
+    for text in (row["acknowledged"]["owner"], "payments", "https://wiki.example.com/load"):
+        assert text in triage["alerts"]["out"]
