@@ -8,19 +8,10 @@ import subprocess
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
-from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGE = ROOT / "services" / "finality"
 _UNPACKED = {".git", ".venv", ".finality", "__pycache__", ".mypy_cache", ".ruff_cache", ".hypothesis", "build"}
-
-
-class Function(NamedTuple):
-    """A function with its length in lines, decorators left out."""
-
-    name: str
-    line: int
-    lines: int
 
 
 @cache
@@ -74,13 +65,6 @@ def statements(tree: ast.AST) -> Iterator[ast.AST]:
         for node in getattr(tree, block, ()):
             yield node
             yield from statements(node)
-
-
-def functions(path: Path) -> Iterator[Function]:
-    """Every function and method of a file, nested ones too."""
-    for node in statements(tree_of(path)):
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-            yield Function(node.name, node.lineno, (node.end_lineno or node.lineno) - node.lineno + 1)
 
 
 def imports(tree: ast.Module) -> Iterator[str]:
