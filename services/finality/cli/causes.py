@@ -21,7 +21,7 @@ from finality.features.causes.documents import CauseReport, iso_time
 from finality.features.causes.from_index import entries_of
 from finality.features.causes.report import MOST_RUNS, report_of
 from finality.index.job_query import JobQuery
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["causes"]
 
@@ -64,7 +64,7 @@ def causes(
     if (
         recording := Offline(files, contracts, source, zone, mapping).recording(target.ctx, target.site, target.api)
     ) is not None:
-        report = _analysed((said for said in recording.latest() if _matches(query, said)), threshold)
+        report = _analysed((run for run in recording.latest() if _matches(query, run)), threshold)
     elif target.client:
         filters = {"tenant": tenant, "source": source, "contract": contract, "series": series}
         times = {"since": iso_time(first), "until": iso_time(last)}
@@ -81,27 +81,27 @@ def causes(
         note(f"only {report.jobs:,} runs were analysed; narrow the selection with --since, --contract or --series")
 
 
-def _matches(query: JobQuery, said: Said) -> bool:
-    if query.since is not None and (said.ended is None or said.ended < query.since):
+def _matches(query: JobQuery, run: Run) -> bool:
+    if query.since is not None and (run.ended is None or run.ended < query.since):
         return False
-    if query.until is not None and (said.ended is None or said.ended >= query.until):
+    if query.until is not None and (run.ended is None or run.ended >= query.until):
         return False
     wanted = (
-        (query.tenant, said.job.partition("/")[0]),
-        (query.contract, said.contract[0]),
-        (query.series, said.group),
+        (query.tenant, run.job.partition("/")[0]),
+        (query.contract, run.contract[0]),
+        (query.series, run.group),
     )
     return all(asked in ("", found) for asked, found in wanted)
 
 
-def _analysed(entries: Iterable[Said], threshold: int) -> CauseReport:
+def _analysed(entries: Iterable[Run], threshold: int) -> CauseReport:
     with Bar("analysing") as bar:
 
-        def counting() -> Iterator[Said]:
-            for number, said in enumerate(entries):
+        def counting() -> Iterator[Run]:
+            for number, run in enumerate(entries):
                 if number % 5_000 == 0:
                     bar.show(number, f"{number:,} jobs")
-                yield said
+                yield run
 
         return report_of(counting(), MOST_RUNS, threshold)
 

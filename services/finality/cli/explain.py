@@ -80,7 +80,7 @@ def _at_site(site: OpenSite, key: str, threshold: int) -> Explanation:
         history = hide_history(history) if key in jobs.redacted() else history
         found = graph_of(jobs, row, [one.entry for one in history], threshold)
         if site.context.placement.enabled:
-            found.placements = placements_of(site.kafka, site.names, key, row.said.began)
+            found.placements = placements_of(site.kafka, site.names, key, row.run.began)
         return found
 
 

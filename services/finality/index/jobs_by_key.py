@@ -14,7 +14,8 @@ from finality.core.results.read_model import MAX_ROW_MESSAGE, LatestEntry
 from finality.index.database import Candidates, Database, placeholders
 from finality.index.kinds import Where, is_of_kind
 from finality.index.rows import Row, rows_by_id
-from finality.index.said import decode_said, searchable
+from finality.index.runs import decode_run
+from finality.index.search_text import searchable
 
 __all__ = ["KeyedJobs", "count_by_origin", "first_by_key"]
 
@@ -87,8 +88,8 @@ def _jobs(base: Database, ids: list[int]) -> Iterator[FoundJob]:
 
 def _job_of(row: Row) -> FoundJob:
     """This reads the entry alone, without inherited fields, as the job table does."""
-    said = decode_said(row.entry)
-    ended, url = (said.end or said.time, said.url) if said.outcome else ("", "")
-    standing = (row.number, said.phase, said.outcome, said.contract[0], said.delta, said.marks, ended)
-    entry = LatestEntry(*standing, said.name, said.series, said.message[:MAX_ROW_MESSAGE], url)
-    return FoundJob(said.job, row.partition, entry)
+    run = decode_run(row.entry)
+    ended, url = (run.end or run.time, run.url) if run.outcome else ("", "")
+    standing = (row.number, run.phase, run.outcome, run.contract[0], run.delta, run.marks, ended)
+    entry = LatestEntry(*standing, run.name, run.series, run.message[:MAX_ROW_MESSAGE], url)
+    return FoundJob(run.job, row.partition, entry)

@@ -43,6 +43,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "TOKEN": "finality.api.access.tokens:TOKEN",
         "USE": "finality.api.access.tokens:USE",
     },
+    "finality.index.write_index": {"Said": "finality.index.runs:Run"},
     "finality.api.noted": {
         "ORDER": "finality.features.actions.orders:ORDER",
         "DECISION": "finality.features.scaling.decisions:DECISION",

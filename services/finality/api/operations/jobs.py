@@ -27,9 +27,10 @@ from finality.features.series.registry import Registry
 from finality.index.jobs_by_key import count_by_origin, first_by_key
 from finality.index.redaction import hide_fields, hide_history, proof_text
 from finality.index.running_index import indexed_tips
+from finality.index.runs import Run, merge_entries
 from finality.kafka.notes_topic import read_notes
 from finality.site.await_command import Answers, await_command
-from finality.site.jobs import Coverage, description_of, history_of, latest_entries, saved_job
+from finality.site.jobs import Coverage, history_of, latest_entries, saved_job
 from finality.site.leading import give_command
 
 __all__ = [
@@ -170,9 +171,10 @@ def show_job(scope: Scope, key: str) -> JobDetails:
     document = said[-1].decoded() if said else saved_job(site, key, order)
     if document is None:
         raise NotFound(f"job {key} is not in the certified log; run 'finality jobs list' to list the jobs")
+    run = merge_entries(row.entry for row in said) or msgspec.convert(document, Run)
     answer = {
         "key": key,
-        **description_of([row.decoded() for row in said] or [document]),
+        **{name: getattr(run, name) for name in (*NAMING, "parent", "slot", "labels", "metrics")},
         "phase": document.get("phase", ""),
         "outcome": document.get("outcome", ""),
         "contract": document["contract"],

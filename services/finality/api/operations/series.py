@@ -94,7 +94,7 @@ def excuse_job(scope: Scope, job: str, reason: str) -> Excused:
     """Excuses a run that missed its contract. Its alert closes, and its outcome stays as it is."""
     if not _is_visible(scope, job) or (row := scope.jobs.job(job)) is None:
         raise NotFound("no job has this key; run 'finality jobs list' to list the jobs")
-    return excuse_document(job, _editor(scope, reason).excuse(row.said))
+    return excuse_document(job, _editor(scope, reason).excuse(row.run))
 
 
 @operation("/excuses/withdraw", "operator")

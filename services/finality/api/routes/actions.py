@@ -103,10 +103,10 @@ def approval_routes(given: Given) -> Sequence[HTTPRouteHandler]:
 
 def _reruns(given: Given, job: str, row: Row) -> list[Row]:
     """The entries of a finished job name a rerun only once it has ended, so a running one is found by its label."""
-    found = {key: known for key in row.said.reruns if (known := given.jobs.job(key)) is not None}
+    found = {key: known for key in row.run.reruns if (known := given.jobs.job(key)) is not None}
     for ident, done in reversed(given.noted.orders(job)[:_RECENT]):
         query = JobQuery(tenant=done.tenant, labels=(f"{ORDER_LABEL}={ident}",), outcome="OPEN")
         for known in given.jobs.page(query, 100)[0]:
-            if not known.said.parent:
-                found.setdefault(known.said.job, known)
+            if not known.run.parent:
+                found.setdefault(known.run.job, known)
     return list(found.values())

@@ -69,7 +69,7 @@ def cause_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         found = explain(given.jobs, row, history, drift_threshold_ms * 10**6)
         found.unknown += [trouble] if trouble else []
         try:
-            found.placements = given.placer.placements(job, row.said.began) if given.placer and not trouble else []
+            found.placements = given.placer.placements(job, row.run.began) if given.placer and not trouble else []
         except DependencyError:
             found.unknown.append("The placement is not shown, because Kafka did not answer.")
         return found

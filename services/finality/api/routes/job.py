@@ -96,10 +96,10 @@ def job_routes(given: Given) -> Sequence[HTTPRouteHandler]:
             return _with_probe(given, unproven_state_of(row, given.site))
         # An earlier release took this row from the saved state, and the retained log may still have its entry.
         partition, entries = given.history(job, row.partition)
-        said = [one for one in entries if one.decoded()["kind"] in ("delta", "outcome", "amendment")]
-        if not said:
+        run = [one for one in entries if one.decoded()["kind"] in ("delta", "outcome", "amendment")]
+        if not run:
             return _with_probe(given, unproven_state_of(row, given.site))
-        return _with_probe(given, state_of(said[-1].entry, proof_of(said[-1], partition, given.site)))
+        return _with_probe(given, state_of(run[-1].entry, proof_of(run[-1], partition, given.site)))
 
     @get("/jobs/{key:str}/history", summary="Get a job's history", responses=may_answer(404), sync_to_thread=True)
     def history(request: Ask, key: Key) -> list[HistoryEntry]:
@@ -144,6 +144,6 @@ def _notifications_route(given: Given) -> HTTPRouteHandler:
         """Says who was notified of a miss and when, or why not."""
         _, row = visible_job(given, visitor_of(request), key)
         position = position_of(row.epoch or 0, row.number)
-        return notifications_of(row.said, row.partition, position, given.noted.notes, given.max_age, time.time_ns())
+        return notifications_of(row.run, row.partition, position, given.noted.notes, given.max_age, time.time_ns())
 
     return notifications

@@ -21,7 +21,7 @@ from finality.api.http.visitors import visitor_of
 from finality.api.visitor import Visitor
 from finality.core.errors import UsageError
 from finality.index.job_query import CURSOR, JobQuery, decode_cursor, encode_cursor, text_of
-from finality.index.said import searchable
+from finality.index.search_text import searchable
 
 __all__ = [
     "FILTERS",

@@ -82,12 +82,13 @@ def series_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         if not visitor_of(request).sees(tenant) or (row := overview.find(tenant, name)) is None:
             require_current(catching_up)
             raise NotFoundException("no series has this tenant and name")
-        said, now, place = row.latest.said, time.time_ns(), _zone(zone)
+        latest = row.latest.run
+        place = _zone(zone)
         return SeriesDetail(
             series=series_of(row, overview),
             zone=place.key,
-            days=_days(given, row, place, now),
-            limits=limits_of(said.expected, overview.contracts.get((tenant, said.contract[0]))),
+            days=_days(given, row, place, time.time_ns()),
+            limits=limits_of(latest.expected, overview.contracts.get((tenant, latest.contract[0]))),
             members=[member_of_row(member, overview) for member in given.jobs.members(tenant, name, _MEMBERS)],
             actions=[
                 SeriesAction(job=run.key, order=order_of(*found))
