@@ -12,8 +12,8 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
-from operations.route_pairs import PAIRS, QUERIES
-from operations.team_site import CALLERS, FAILED, TeamSite
+from operations.route_pairs import CHANGES, PAIRS, QUERIES, Request
+from operations.team_site import CALLERS, FAILED, TeamSite, contract_file
 from promises.model import Fault
 from promises.virtual import installation
 from promises.virtual.substitution import MissingSubstitute, load_product
@@ -58,6 +58,39 @@ def answers(site, side):
     return found
 
 
+def calls(site):
+    """The operations' functions that each route reaches, and the requests that read the notes topic from its start."""
+    ids = ids_of(site)
+    seen = {"functions": {}, "rereads": []}
+    further = {path: Request("POST", f"operations/{path}", {}) for path in ("audit", "sources/show", "jobs/limits")}
+    files = [contract_file("load", after=[{"series": "sync"}], compensations=[{"on": "VIOLATED", "action": "rerun"}])]
+    further |= {
+        path: Request("POST", f"operations/{path}", {"files": files}) for path in ("folders/diff", "contracts/diff")
+    }
+    routes = {f"{name}, {side}": getattr(pair, side) for name, pair in PAIRS.items() for side in _SIDES}
+    for name, request in (further | routes).items():
+        if request is None:
+            continue
+        reached = set()
+
+        def trace(frame, event, argument, reached=reached):
+            reached.add((frame.f_globals.get("__name__", ""), frame.f_code.co_qualname))
+
+        sys.settrace(trace)
+        response = send(site, "operator", request, ids)
+        sys.settrace(None)
+        seen["functions"][name] = sorted(
+            f"{module.rpartition('.')[2]}.{function}"
+            for module, function in reached
+            if module.startswith("finality.api.operations.") and not module.endswith(".caller")
+        )
+        if name.partition(",")[0] not in CHANGES:
+            assert response.is_success, (name, response.text)
+            if ("finality.kafka.notes_topic", "_read_all") in reached:
+                seen["rereads"].append(name)
+    return seen
+
+
 def outage(site):
     """What queries, commands and changes get while Kafka is down, and afterwards."""
     ids = ids_of(site)
@@ -96,7 +129,11 @@ def triage(site):
     alert = site.ok("GET", "job-alerts")[0]["id"]
     seen = {"table": site.command("jobs list"), "json": site.command("jobs list --json")}
     seen["dashboard jobs"] = site.ok("GET", "jobs")["jobs"]
-    site.ok("PUT", f"job-alerts/{alert}/acknowledgement", {"comment": "on it"})
+    seen["as reader"] = site.command(f"alerts acknowledge {alert}", "reader")
+    seen["as stranger"] = site.command(f"alerts acknowledge {alert}", "stranger")
+    seen["acknowledge"] = site.command(f"alerts acknowledge {alert} --comment mine")
+    seen["newest json"] = site.command("jobs list --json --order newest --limit 0")
+    seen["newest of pattern"] = site.command("jobs list run --json --order newest --limit 0")
     seen["alerts"] = site.command("alerts list")
     seen["alerts json"] = site.command("alerts list --json")
     seen["dashboard alerts"] = site.ok("GET", "job-alerts")
@@ -106,6 +143,7 @@ def triage(site):
 STORIES = {
     "dashboard": partial(answers, side="dashboard"),
     "command": partial(answers, side="command"),
+    "calls": calls,
     "outage": outage,
     "triage": triage,
 }

@@ -16,12 +16,14 @@ from urllib.error import HTTPError
 import httpx
 import msgspec
 
+from finality.api.backend import status as status_store
 from finality.cli.main import command_line
 from finality.client import server
 from finality.core.errors import FinalityError
 from finality.formats.document_files import DocumentFile
 from finality.kafka import resend
 from finality.site import roles
+from finality.site.roles import statuses_of
 from promises.virtual.installation import VirtualInstallation
 
 BEGIN_S = 1_700_038_800  # 09:00 UTC
@@ -74,6 +76,7 @@ class TeamSite:
         self.received = []
         self.statuses = {}
         roles.status_of = lambda context, name: dict(_STATUS)
+        status_store.statuses_of = statuses_of
         _rebind(resend.source_topics, lambda settings, prefix: {})
         server.build_opener = lambda *_: SimpleNamespace(open=self._open)
         self.tokens = {name: self._token(name, *access) for name, access in CALLERS.items()}

@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from finality.api.operations import open_jobs as operations
+from finality.api.declarations import open_jobs as operations
 from finality.cli.output import plain, show_json, show_notes, show_table
 from finality.cli.target import Target, with_target
 from finality.core.contracts.quantity import format_duration
@@ -82,7 +82,9 @@ def limit(
     if json:
         show_json({"limits": rows})
     elif rows:
-        columns = ("tenant", "open_jobs", "per_partition")
-        show_table(("tenant", "open jobs", "per partition"), [[row[column] for column in columns] for row in rows])
+        show_table(
+            ("tenant", "open jobs", "per partition"),
+            [(row["tenant"], row["open_jobs"], row["per_partition"]) for row in rows],
+        )
     else:
         note(f"tenant {plain(tenant)} has no limit on open jobs" if tenant else "no tenant has a limit on open jobs")

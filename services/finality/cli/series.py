@@ -3,23 +3,21 @@
 from __future__ import annotations
 
 from itertools import islice
-from typing import Annotated
+from typing import Annotated, Any
 
 import msgspec
 import typer
 
-from finality.api.documents import Series
-from finality.api.http.show_series import series_page
-from finality.api.operations import series as operations
+from finality.api.declarations import series as operations
+from finality.api.documents import Series, SeriesPage
 from finality.cli.output import note, plain, show_json, show_table
-from finality.cli.target import Target, with_target
+from finality.cli.target import Target, routed, with_target
+from finality.client import Finality
 from finality.core.contracts.profile_fields import PROFILE_FIELDS
 from finality.core.contracts.quantity import format_duration
 from finality.core.errors import UsageError
 from finality.features.series.documents import SeriesSettings, SharedSeries
-from finality.features.series.overview import Selection
 from finality.features.series.profile import parse_labels
-from finality.index.find_series import SeriesQuery
 from finality.index.series_table import STATUSES
 
 __all__ = ["app"]
@@ -59,14 +57,11 @@ def list_series(
     """
     if status not in ("", *STATUSES):
         raise UsageError(f"--status {status!r} is not a valid status; use one of {', '.join(STATUSES)}")
-    most, selection = limit or _MOST, Selection(owner, parse_labels(label or ()), retired)
-    if target.client:
-        found = list(
-            islice(target.client.series(tenant=tenant, status=status, text=text, **selection._asdict()), most + 1)
-        )
-    else:
-        query = SeriesQuery(None, tenant, status=status, text=text)
-        found = series_page(operations.overview_of(target.scope), query, selection, most + 1).series
+    most = limit or _MOST
+    labels = parse_labels(label or ())
+    found = target.run(
+        _list_series, most + 1, tenant=tenant, status=status, text=text, owner=owner, labels=labels, retired=retired
+    ).series
     if as_json:
         show_json({"series": msgspec.to_builtins(found[:most]), "more": len(found) > most})
         return
@@ -183,14 +178,21 @@ def shared(target: Target, as_json: _Json = False) -> None:
 
     Example: finality series shared
     """
-    if target.client:
-        found = target.client.request("GET", "/series/shared", list[SharedSeries])
-    else:
-        found = operations.overview_of(target.scope).shared(None)
+    found = target.run(_list_shared_series)
     if as_json:
         show_json({"series": msgspec.to_builtins(found)})
     else:
         show_table(_COLUMNS[:3], [(row.name, row.tenant, row.status or "-") for row in found])
+
+
+@routed("series:list_series")
+def _list_series(client: Finality, /, limit: int, **filters: Any) -> SeriesPage:
+    return SeriesPage(series=list(islice(client.series(**filters), limit)), next=None, counts={}, unproven=0)
+
+
+@routed("series:list_shared_series")
+def _list_shared_series(client: Finality) -> list[SharedSeries]:
+    return client.request("GET", "/series/shared", list[SharedSeries])
 
 
 def _show(series: SeriesSettings, as_json: bool) -> None:

@@ -10,6 +10,7 @@ from typing import Annotated, Any
 import msgspec
 import typer
 
+from finality.api.declarations.sources import close_source_gap
 from finality.cli.applied_sources import add_commands
 from finality.cli.namespaces import tenants_of
 from finality.cli.output import plain, show_json
@@ -142,8 +143,6 @@ def close_gap(
 
     Example: finality sources close-gap dbt 3
     """
-    from finality.api.operations.sources import close_source_gap
-
     gap = target.run(close_source_gap, source, partition)
     if as_json:
         show_json(gap)
@@ -158,9 +157,8 @@ def close_gap(
 
 def name_gap(ctx: typer.Context, site: str, source: str, partition: int) -> dict[str, Any]:
     """The document that `close-gap --json` prints. Errors as `finality.site.close_gap`."""
-    from finality.api.operations.sources import close_source_gap
-
-    return Target(ctx, site).run(close_source_gap, source, partition)
+    gap = Target(ctx, site).run(close_source_gap, source, partition)
+    return dict(gap)
 
 
 def check_files(files: list[Path], source: str = "", zone: str = "") -> dict[str, Any]:

@@ -126,7 +126,7 @@ def _with_stream(launch: Launch, look_s: float) -> ValidatorService:
         notes = shared.notes()
         on_failure.callback(notes.close)
         alerting = _alerting(shared, notes, clock)
-        options = ValidatorOptions(address, launch.cert, launch.key, None, look_s, gate.close, gate.noted.redacted)
+        options = ValidatorOptions(address, launch.cert, launch.key, None, look_s, gate.close, gate.notes.redacted)
         service = ValidatorService(shared.context, shared.site, gate, alerting, notes, options, clock, shared)
         on_failure.pop_all()
     service.monitor = Monitor(shared, "validator", clock)

@@ -11,10 +11,10 @@ import msgspec
 from msgspec.structs import replace
 
 from finality.api.access.session_routes import session_routes
+from finality.api.backend.notes import NoteStore
 from finality.api.http.app import build_app
 from finality.api.http.live import Changes
 from finality.api.http.serve import Server
-from finality.api.noted import Noted
 from finality.api.visitor import EVERYBODY
 from finality.core.errors import DependencyError
 from finality.core.hashing import encode
@@ -117,7 +117,7 @@ def served_rollout(folder):
         site.tick(time.time_ns())
         site.load(120, slow=3, failed=6)
         site.wait(MINUTE)
-        labels, noted, changes = {"app": "<b>billing"}, Noted(), Changes()
+        labels, noted, changes = {"app": "<b>billing"}, NoteStore(), Changes()
         consumer = BundleConsumer(
             tenant="default", id="5f1c9a7e", by="w", labels=labels, revision="0a", error="", seen_ms=site.time // 10**6
         )

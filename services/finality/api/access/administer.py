@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 from finality.api.access.lockdown import lock
 from finality.api.access.register import Register
 from finality.api.access.tokens import SESSIONS, TOKENS, Grade, Made, Token, make
-from finality.api.documents.settings import CreatedToken, TokenList, TokenRequest, TokenRow
+from finality.api.documents.settings import ALL, CreatedToken, TokenList, TokenRequest, TokenRow
 from finality.clock import rfc3339
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.errors import UsageError
@@ -22,7 +22,6 @@ from finality.settings import Context
 
 __all__ = ["ALL", "MAX_TOKENS", "ExceedsOwnAccess", "TokenAdmin", "Tokens", "UnknownToken"]
 
-ALL = "*"  # This stands for all tenants.
 MAX_TOKENS = 200  # for each tenant, unless an administrator of all tenants creates them
 
 

@@ -39,7 +39,7 @@ def token_routes(gate: Gate, issuer_lifetime: str = "") -> Router:
             if (ends := gate.latest_expiry(request.headers, request.cookies, issuer_ns)) is None:
                 raise NotAuthorizedException("your access has ended; sign in again")
             try:
-                yield TokenAdmin(gate.noted.notes, now, visitor.tenants, ends, gate.say)
+                yield TokenAdmin(gate.notes.records, now, visitor.tenants, ends, gate.say)
             except ExceedsOwnAccess as error:
                 raise PermissionDeniedException(str(error)) from None
             except UnknownToken as error:

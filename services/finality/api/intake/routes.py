@@ -100,7 +100,7 @@ class _Intake:
         self._sources = pin(known, {name: row.topics for name, row in options.items()})
         self._tenants = TenantSources(options)
         self._secrets = context.api.webhooks
-        self._declared = DeclaredIntake(context, lambda: gate.noted.sources)
+        self._declared = DeclaredIntake(context, lambda: gate.notes.sources)
         self._admission = admission
 
     async def take(

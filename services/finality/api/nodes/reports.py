@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
-from finality.api.http.given import Given
+from finality.api.backend.served import ServedBackend
 from finality.api.intake.records import Sent
 from finality.api.nodes.matching import find_job
 from finality.api.nodes.summaries import PEAK, combined
@@ -36,18 +36,18 @@ _FAULTS = ("usage_oom_kills", "usage_write_errors", "usage_over_memory_limit", "
 
 
 def take_report(
-    given: Given, sender: Visitor, report: AgentReport, by_root: Collection[str]
+    backend: ServedBackend, sender: Visitor, report: AgentReport, by_root: Collection[str]
 ) -> tuple[list[JobAnswer], list[Sent]]:
     """Write the notes, and return the answers with the events to send. by_root: the sources that are partitioned so."""
     now = time.time_ns()
     if report.state is not None:
-        _store_node(given, sender, replace(report.state, node=report.node, at=now // 10**6), now)
+        _store_node(backend, sender, replace(report.state, node=report.node, at=now // 10**6), now)
     if not report.jobs:
         return [], []
-    contracts = {(row.contract.tenant, row.contract.name): row.contract for row in given.contracts()}
+    contracts = {(row.contract.tenant, row.contract.name): row.contract for row in backend.contracts.applied()}
     answers, records = [], []
     for job in report.jobs:
-        if (run := find_job(given.jobs, sender, job, report.instance)) is None:
+        if (run := find_job(backend.runs.index, sender, job, report.instance)) is None:
             answers.append(JobAnswer())
             continue
         tenant, source = run.job.split("/")[:2]
@@ -55,10 +55,12 @@ def take_report(
         # The fold would hold back such an event, or it would reach another partition and open a second job there.
         is_unsafe = (contract and contract.contiguous) or (run.parent and {source, "canonical"} & {*by_root})
         if not is_unsafe:
-            events = summary_events(run, combined(given.noted.notes, given.say, run.job, report.node, job, now))
+            events = summary_events(
+                run, combined(backend.notes.records, backend.notes.write, run.job, report.node, job, now)
+            )
             records += [Sent(run.job.encode(), encode_event(event), (), (tenant,)) for event in events]
         if job.decisions:
-            _store_decisions(given, Interventions(run.job, report.node, job.decisions), now)
+            _store_decisions(backend, Interventions(run.job, report.node, job.decisions), now)
         answers.append(JobAnswer(run.job, _policy_of(contract), run.phase in ENDED))
     return answers, records
 
@@ -102,22 +104,22 @@ def _policy_of(contract: Contract | None) -> JobPolicy:
     )
 
 
-def _store_node(given: Given, sender: Visitor, state: NodeReport, now: int) -> None:
+def _store_node(backend: ServedBackend, sender: Visitor, state: NodeReport, now: int) -> None:
     ident = state.node if sender.tenants is None else f"{','.join(sorted(sender.tenants))}/{state.node}"
     share = 1.0 if sender.tenants is None else 0.5  # Tenants cannot crowd out the shared nodes.
     try:
-        NODES.put(given.noted.notes, ident, state, now, via=given.say, share=share)
+        NODES.put(backend.notes.records, ident, state, now, via=backend.notes.write, share=share)
     except CollectionFull as error:
         SERVICE_LOG.begins("too_many_nodes", f"{state.node} is not listed, because {error}", calm_s=120.0)
 
 
-def _store_decisions(given: Given, record: Interventions, now: int) -> None:
-    ident, notes = interventions_id(record.job, record.node, "agent"), given.noted.notes
+def _store_decisions(backend: ServedBackend, record: Interventions, now: int) -> None:
+    ident, notes = interventions_id(record.job, record.node, "agent"), backend.notes.records
     if INTERVENTIONS.get(notes, ident, now) == record:
         return
     share = 0.5 if all(one.action in ("limit", "release") for one in record.decisions) else 1.0
     try:
-        INTERVENTIONS.put(notes, ident, record, now, via=given.say, share=share)
+        INTERVENTIONS.put(notes, ident, record, now, via=backend.notes.write, share=share)
     except CollectionFull as error:
         text = f"an intervention is only in the agent's log, because {error}"
         SERVICE_LOG.begins("too_many_interventions", text, calm_s=120.0)

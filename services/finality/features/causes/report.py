@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from heapq import nlargest
 from itertools import compress
 
@@ -22,11 +22,20 @@ from finality.features.causes.timing import THRESHOLD
 from finality.features.causes.write_errors import WriteErrors
 from finality.index.runs import Run
 
-__all__ = ["MOST_RUNS", "report_of", "report_of_table"]
+__all__ = ["MOST_RUNS", "counted_runs", "report_of", "report_of_table"]
 
 MOST_RUNS = 1_000_000
+_PROGRESS_RUNS = 5_000  # The progress is shown after every so many runs.
 _EXAMPLES = _GROUPS = 5
 _FOR_ONSET = 50_000  # runs of a cause
+
+
+def counted_runs(runs: Iterable[Run], show: Callable[[int, str], None]) -> Iterator[Run]:
+    """Pass the runs on, and show how many there have been."""
+    for number, run in enumerate(runs):
+        if number % _PROGRESS_RUNS == 0:
+            show(number, f"{number:,} jobs")
+        yield run
 
 
 def report_of(

@@ -18,7 +18,7 @@ from finality.features.schedules.unjudged_slots import unjudged_slots
 from finality.features.series.registry import Registry
 from finality.index.period_jobs import PeriodJobs, Place, Span
 from finality.index.runs import Run
-from finality.site.contract_commands import ContractHistory
+from finality.site.contract_changes import ContractHistory
 
 __all__ = ["NotedFacts", "Notice", "ReportInputs"]
 

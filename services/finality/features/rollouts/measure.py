@@ -15,7 +15,7 @@ from finality.features.contracts.coverage import left_out_of_history
 from finality.features.contracts.rehearsal import OPEN, Rehearsal
 from finality.features.contracts.replay import replay
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder
-from finality.features.rollouts.documents import Measurement, NewMiss
+from finality.features.rollouts.documents import MOST_RUNS, Measurement, NewMiss
 from finality.features.rollouts.ledger import Place, Running
 from finality.index.job_query import JobQuery
 from finality.index.misses import miss_of_entry
@@ -24,7 +24,6 @@ from finality.index.runs import Run
 
 __all__ = ["MOST_RUNS", "measure"]
 
-MOST_RUNS = 5_000  # the newest
 _MOST_S = 120.0
 _EXAMPLES = 5
 _MISS = "miss"
