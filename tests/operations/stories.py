@@ -140,17 +140,42 @@ def triage(site):
     return seen
 
 
+def gone_receiver(site):
+    """The receiver `all` gets job alerts, changes and system alerts, until it responds with 410 to a job alert."""
+
+    def causes(name):
+        return sorted({body["data"].get("cause", "CHANGE") for receiver, body in site.received if receiver == name})
+
+    seen = {"before": causes("all")}
+    site.statuses["all"] = 410
+    site.received.clear()
+    site.send("other-1", "other", "FAILED")
+    site.wait(60)
+    site.apply("extra")
+    site.wait(70)
+    site.installation.begin_fault(_KAFKA_DOWN)
+    site.wait(OUTAGE_S)
+    seen["requests"] = [receiver for receiver, _ in site.received].count("all")
+    seen["witness"] = causes("witness")
+    return seen
+
+
 STORIES = {
     "dashboard": partial(answers, side="dashboard"),
     "command": partial(answers, side="command"),
     "calls": calls,
     "outage": outage,
     "triage": triage,
+    "gone receiver": gone_receiver,
 }
 
 
-def _with_approval(write_configuration, folder, *arguments):
-    path = write_configuration(folder, *arguments)
+def _configure(write_configuration, receivers, folder, sites, url, quiet):
+    """The action `ticket` needs approval, and the further receivers get every kind of message."""
+    for name in receivers:
+        sites += f'[alerts.receivers.{name}]\nkind = "webhook"\nurl = "{url}/receivers/{name}"\n'
+        sites += f'key = "whsec_{"A" * 32}"\ncauses = ["VIOLATED", "CHANGE", "SYSTEM"]\n'
+    path = write_configuration(folder, sites, url, quiet)
     ticket = folder / "actions" / "acme-ticket.yaml"
     action = json.loads(ticket.read_text())
     action["spec"]["approval"] = {"expires": "30m"}
@@ -159,6 +184,8 @@ def _with_approval(write_configuration, folder, *arguments):
 
 
 def _play(name):
+    receivers = ("all", "witness") if name == "gone receiver" else ()
+    installation.write_configuration = partial(_configure, installation.write_configuration, receivers)
     with tempfile.TemporaryDirectory() as folder:
         os.chdir(folder)
         try:
@@ -171,7 +198,6 @@ def _play(name):
 
 def main(words):
     load_product()
-    installation.write_configuration = partial(_with_approval, installation.write_configuration)
     names = _SIDES if words == ["--pin"] else words or STORIES
     with multiprocessing.get_context("fork").Pool(1, maxtasksperchild=1) as pool:
         seen = dict(pool.imap(_play, names))

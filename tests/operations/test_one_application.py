@@ -149,3 +149,10 @@ def test_both_lists_of_alerts_show_the_acknowledgement_the_owner_and_the_runbook
         assert row[field] == triage["dashboard alerts"][0][field]
     for text in (row["acknowledged"]["owner"], "payments", "https://wiki.example.com/load"):
         assert text in triage["alerts"]["out"]
+
+
+def test_after_a_410_a_receiver_gets_no_job_alert_no_change_and_no_system_alert(seen):
+    gone = seen["gone receiver"]
+    assert gone["before"] == ["CHANGE", "VIOLATED"]
+    assert gone["witness"] == ["CHANGE", "SYSTEM", "VIOLATED"]
+    assert gone["requests"] == 1

@@ -68,6 +68,7 @@ THREADS = {
     "runtime/telemetry/serve_pages.py": "answers about a loop must come while that loop hangs",
     "features/self_monitoring/monitor.py": "it must report an outage while its component waits for Kafka",
     "features/alerts/postman.py": "a receiver of alerts may take its time, and nothing else waits for it",
+    "features/alerts/sender.py": "locks: the validator and the monitor share the sender of a receiver",
     "api/http/shared_slots.py": "a lock: requests in several threads take and return slots",
     "api/operations/actions.py": "a lock: of two decisions about one request, the second is rejected",
     "api/operations/series.py": "a lock: two changes to one series must not overwrite each other",

@@ -9,10 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
-from hashlib import sha256
 from time import monotonic
-
-import msgspec
 
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.errors import DependencyError
@@ -30,15 +27,16 @@ from finality.features.alerts.outbox.machine import Outbox
 from finality.features.alerts.outbox.receipts import Receiver
 from finality.features.alerts.outbox.records import CLOSINGS, MISSES, miss_of
 from finality.features.alerts.problem import CAUSES, ENDINGS, Problem
-from finality.features.alerts.progress import MARKS, UNWANTED, Mark, Unwanted
+from finality.features.alerts.progress import MARKS, Mark
 from finality.features.alerts.receivers.chosen import kind_of
 from finality.features.alerts.redacted import redacted_news
+from finality.features.alerts.sender import Senders
 from finality.features.alerts.silences import Silence, silences_of
 from finality.features.alerts.standing import ALERTS, Standing, Told, short_name
 from finality.features.series.registry import Registry
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.set_aside import SetAside, report_item
-from finality.settings import AlertOptions, ReceiverOptions
+from finality.settings import AlertOptions
 
 __all__ = ["GIVEN_UP_MS", "Alerting"]
 
@@ -57,6 +55,7 @@ class Alerting:
         notes: Followed,
         clock: Clock,
         top_cause: Callable[[Standing], str] = lambda alert: "",
+        senders: Senders | None = None,
     ) -> None:
         """The notes are closed along with this. Raises `UsageError` for an unusable receiver key or CA file."""
         self._options, self._followed, self._notes, self._clock = options, notes, notes.notes, clock
@@ -64,9 +63,11 @@ class Alerting:
         self._quiet = parse_written_duration(options.quiet) // 10**6
         self._unknown: set[str] = set()  # receivers of routes that were reported as missing
         self._failed = SetAside("the alert", clock)
+        self.senders = senders or Senders()
         route = receiver_route(options)
+        kinds = {name: kind_of(name, row) for name, row in options.receivers.items()}
         self._lines = [
-            Line(name, row, kind_of(name, row), options.link, SERVICE_LOG, clock, route, top_cause)
+            Line(name, row, kinds[name], options.link, SERVICE_LOG, clock, route, top_cause, self.senders)
             for name, row in options.receivers.items()
         ]
         self._outbox: Outbox | None = None
@@ -260,13 +261,8 @@ class Alerting:
         return active
 
     def _follow_disabled(self) -> None:
-        now = self._clock.wall_ns()
         for line in self._lines:
-            if (found := UNWANTED.get(self._notes, line.name, now)) is not None or line.is_gone:
-                own = Unwanted(_settings(self._options.receivers[line.name]))
-                if line.is_gone and found != own:
-                    UNWANTED.put(self._notes, line.name, own, now)
-                line.is_gone = line.is_gone or found == own
+            line.channel.share_disabled_state(self._notes, self._clock.wall_ns())
 
     def _notes_revision(self) -> int:
         return ALERTS.changes(self._notes) + MISSES.changes(self._notes)
@@ -296,10 +292,3 @@ class Alerting:
             if stored.get(partition) != mark:
                 MARKS.put(self._notes, str(partition), mark, self._clock.wall_ns())
         self._safe_cursors, self._cursors_at = dict(self._cursors), self._clock.monotonic_ns()
-
-
-def _settings(options: ReceiverOptions) -> str:
-    """Newer settings are left out, so that the hash is the one that earlier releases stored."""
-    newer = ("sender", "recipients", "plugin", "owners", "labels")
-    hashed = {name: value for name, value in msgspec.to_builtins(options).items() if name not in newer}
-    return sha256(msgspec.json.encode(hashed)).hexdigest()

@@ -18,6 +18,7 @@ from finality.features.alerts.http_post import receiver_route
 from finality.features.alerts.line import GIVEN_UP_MS, Line, ReceiverHealth
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.receivers.chosen import kind_of
+from finality.features.alerts.sender import Senders
 from finality.features.alerts.standing import Standing
 from finality.features.self_monitoring.findings import Finding
 from finality.options import AlertOptions
@@ -43,10 +44,13 @@ SYSTEM_ALERTS = Collection(
 class Notifier:
     """It exists while its monitor is the site's sender. `current` has the findings of the open alerts, by group."""
 
-    def __init__(self, site: str, options: AlertOptions, notes: Notes, clock: Clock) -> None:
+    def __init__(self, site: str, options: AlertOptions, notes: Notes, clock: Clock, senders: Senders) -> None:
+        self._senders = senders
         self.options = options
         self.current: dict[str, Finding] = {}
-        self._site, self._notes, self._clock = site, notes, clock
+        self._site = site
+        self._notes = notes
+        self._clock = clock
         self._alerts: dict[str, Standing] = {}
         self._first_seen: dict[str, int] = {}
         self._last_seen: dict[str, int] = {}
@@ -82,6 +86,7 @@ class Notifier:
         if self._lines is None and self._alerts:
             self._lines = self._connect()
         for line in self._lines or ():
+            line.channel.share_disabled_state(self._notes, self._clock.wall_ns())
             for group in line.step(self._alerts_for(line), self._clock.wall_ns() // 10**6, ()):
                 self._save(group)
 
@@ -115,7 +120,7 @@ class Notifier:
                 continue
             try:
                 kind, route = kind_of(name, row), receiver_route(options)
-                lines.append(Line(name, row, kind, options.link, self._log, self._clock, route))
+                lines.append(Line(name, row, kind, options.link, self._log, self._clock, route, senders=self._senders))
             except UsageError as error:  # An API of its own may lack the validator's key files.
                 SERVICE_LOG.event("monitor_failing", f"this process cannot send system alerts: {error}", "error")
         return lines
