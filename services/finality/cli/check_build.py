@@ -42,7 +42,8 @@ def check_build(
     from finality.site.status import tips_of
 
     handle = chosen_site(ctx, site)
-    total, tips = handle.genesis.partitions, tips_of(handle)
+    total = handle.genesis.partitions
+    tips = tips_of(handle)
     results: list[PartitionResult] = []
     for share, partitions in waves(total):
         for one in partitions:

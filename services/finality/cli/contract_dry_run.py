@@ -87,7 +87,8 @@ def dry_run(
 
     Example: finality contracts dry-run borg.yaml job-events.csv.gz --fail-on VIOLATED,UNPROVEN
     """
-    wanted, allowed = _outcomes(fail_on), allowed_gaps(allow)
+    wanted = _outcomes(fail_on)
+    allowed = allowed_gaps(allow)
     check_input(files, history, target.has_options, bool(source or mapping or zone))
     tenant_of = cache(partial(_tenant_at_api, target)) if history and target.client else tenants_of(target.ctx)
     contracts = load_all([contract_file], tenant_of)
@@ -131,7 +132,8 @@ def _on_files(contracts: Sequence[Contract], records: FileRecords, limit: int, a
     with Bar("folding") as bar:
         rehearsal.read(records, bar.show)
     results = rehearsal.results()
-    counts, objectives = rehearsal.count(results), objectives_of(contracts, results)
+    counts = rehearsal.count(results)
+    objectives = objectives_of(contracts, results)
     rejected = rehearsal.rejected + records.refused.total()
     notes = [*rehearsal.schedules.notes, *left_out_of_files(contracts)]
     if as_json:

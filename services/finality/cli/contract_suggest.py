@@ -137,7 +137,8 @@ def _summarize(found: Suggestions, has_runs: bool) -> None:
     if not has_runs:
         note(f"{counted(len(found.contracts), 'contract')} suggested; the crontab was not changed")
         return
-    runs, flagged = sum(one.runs for one in found.contracts), sum(one.flagged for one in found.contracts)
+    runs = sum(one.runs for one in found.contracts)
+    flagged = sum(one.flagged for one in found.contracts)
     missed = sum(one.missed_runs for one in found.contracts)
     note(
         f"{counted(len(found.contracts), 'contract')} suggested, which would have flagged {flagged:,} of "

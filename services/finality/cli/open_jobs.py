@@ -41,7 +41,8 @@ def close(
     Example: finality jobs close --older-than 7d --tenant acme --dry-run
     """
     found = target.run(operations.close_jobs, key, older_than, tenant, dry_run, wait)
-    jobs, closed = found.jobs, found.closed
+    jobs = found.jobs
+    closed = found.closed
     show_notes(found.notes)
     if json:
         show_json({"closed": closed, "dry_run": dry_run, "jobs": jobs, "skipped": found.skipped})

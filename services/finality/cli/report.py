@@ -83,8 +83,10 @@ def _period(month: str, since: str, until: str) -> tuple[int, int]:
         match = _MONTH.fullmatch(month)
         if match is None or since or until:
             raise UsageError("--month takes a month such as 2026-05, and cannot be combined with --since or --until")
-        year, number = int(match[1]), int(match[2])
-        since, until = f"{month}-01", f"{year + number // 12:04}-{number % 12 + 1:02}-01"
+        year = int(match[1])
+        number = int(match[2])
+        since = f"{month}-01"
+        until = f"{year + number // 12:04}-{number % 12 + 1:02}-01"
     now = (time.time_ns() // 10**9 + 1) * 10**9
     first, last = (moment_of(text, now) if text else None for text in (since, until))
     return period_of(first, last, now)

@@ -23,7 +23,8 @@ __all__ = ["check_report"]
 
 def check_report(ctx: typer.Context, site: str, path: Path, as_json: bool) -> None:
     """Print the result. Raises `IntegrityFault` (REPORT_DIFFERS) with the first difference."""
-    report, now = read_report(path), time.time_ns()
+    report = read_report(path)
+    now = time.time_ns()
     with ExitStack() as resources, Bar("reading the certified log") as bar:
         backend = DirectBackend(ctx, site, resources)
         notes = backend.notes.records

@@ -196,7 +196,8 @@ def _list_shared_series(client: Finality) -> list[SharedSeries]:
 
 
 def _show(series: SeriesSettings, as_json: bool) -> None:
-    period, state = series.retired or series.paused, "active"
+    period = series.retired or series.paused
+    state = "active"
     if period is not None:
         state = f"paused until {period.until}" if period.until else f"retired at {period.at}"
         state += f" by {period.by}" + (f": {period.reason}" if period.reason else "")
@@ -213,7 +214,9 @@ def _show(series: SeriesSettings, as_json: bool) -> None:
 
 
 def _row(series: Series) -> tuple[str, ...]:
-    run, rate, typical = series.status_run or series.last_run, series.success_rate, series.typical_duration_s
+    run = series.status_run or series.last_run
+    rate = series.success_rate
+    typical = series.typical_duration_s
     unit = 10**9 if typical and typical >= 1 else 10**6
     state = "retired" if series.retired else "paused" if series.paused else ""
     remark = "excused" if run.excuse else run.state * bool(series.note)

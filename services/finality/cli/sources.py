@@ -36,7 +36,10 @@ from finality.sources.suggesting.identity import RunIdentity
 __all__ = ["Zone", "app", "check_files", "name_gap", "source_names"]
 
 app = typer.Typer(no_args_is_help=True, help="List the supported source formats and check files against them.")
-_CODES, _KINDS, _METRICS = 5, 5, 6  # shown to people
+# shown to people
+_CODES = 5
+_KINDS = 5
+_METRICS = 6
 
 Zone = Annotated[str, typer.Option(help="Time zone for times that have none, such as UTC or Europe/Berlin.")]
 
@@ -170,7 +173,9 @@ def _check(records: FileRecords) -> dict[str, Any]:
     words: Counter[str] = Counter()
     seen: set[bytes] = set()  # hashes, for a file may be larger than the memory
     unknown = duplicates = 0
-    fold, position, identity = _rehearsal(), 1, RunIdentity()
+    fold = _rehearsal()
+    position = 1
+    identity = RunIdentity()
     with Bar("reading") as bar:
         for reading, mapped in records:
             digest = sha256(reading.value).digest()

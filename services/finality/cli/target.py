@@ -152,7 +152,8 @@ def with_target(*, site: bool = True, had_api: bool = False) -> Callable[[_Comma
             for name, (kind, default) in options.items()
         ]
         parameters = [first.replace(name="ctx", annotation=typer.Context), *own, *added]
-        command.__name__, command.__doc__ = function.__name__, function.__doc__
+        command.__name__ = function.__name__
+        command.__doc__ = function.__doc__
         command.__annotations__ = {row.name: row.annotation for row in parameters}
         vars(command)["__signature__"] = inspect.Signature(parameters)
         return command
@@ -162,7 +163,8 @@ def with_target(*, site: bool = True, had_api: bool = False) -> Callable[[_Comma
 
 def _command_error(error: Refused | Unavailable, otherwise: int) -> FinalityError:
     """The API's error with the message and the exit code that the command has with direct access."""
-    text, code = str(error), error.exit_code
+    text = str(error)
+    code = error.exit_code
     if isinstance(error, Refused):
         code = error.command_exit_code or (UsageError.exit_code if error.status in (400, 404) else otherwise)
         if error.status == 401:

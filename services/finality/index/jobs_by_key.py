@@ -86,7 +86,8 @@ def _ids(base: Database, where: Where, order: str, limit: int) -> list[int]:
 def _kinds(wanted: JobFilter, origins: list[tuple[str, str]], ended_only: bool) -> Where:
     """Unlike `kind_where`, this includes reruns."""
     taken = [row for row in origins if wanted.takes_origin(*row)]
-    tenants, sources = sorted({row[0] for row in taken}), sorted({row[1] for row in taken})
+    tenants = sorted({row[0] for row in taken})
+    sources = sorted({row[1] for row in taken})
     sql = f"tenant in ({placeholders(tenants)}) and source in ({placeholders(sources)})"
     sql += " and outcome != ''" * ended_only + " and outcome = ?" * (wanted.outcome is not None)
     return Where(sql, (*tenants, *sources, *([] if wanted.outcome is None else [wanted.outcome])))

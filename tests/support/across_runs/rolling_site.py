@@ -26,7 +26,7 @@ from finality.features.rollouts import commands
 from finality.features.rollouts.controller import RolloutController, RolloutSite
 from finality.features.rollouts.documents import BundleConsumer, RolloutPlan
 from finality.features.rollouts.ledger import Ledger
-from finality.features.rollouts.status import CONSUMERS, rollout_notes, status_of
+from finality.features.rollouts.status import CONSUMERS, status_of
 from finality.runtime.telemetry.serve_pages import Address
 from finality.site.audit.actor import actor
 from finality.site.audit.control_tail import GivenCommand
@@ -106,7 +106,9 @@ class RollingSite(IndexedSite):
 
     @property
     def rollout(self):
-        return status_of(self.ledger.standing(), rollout_notes(self.notes, self.time), lambda _: True).rollouts[0]
+        store = NoteStore()
+        store.take(self.notes, self.time)
+        return status_of(self.ledger.standing(), store.rollouts, lambda _: True).rollouts[0]
 
 
 @contextmanager

@@ -124,7 +124,8 @@ class Gate:
 
         That is when the caller's own token or sign-in ends. For the issuer's users, `issuer_ns` can replace it.
         """
-        register, now = self._keeper.register, self.now()
+        register = self._keeper.register
+        now = self.now()
         if (authorization := headers.get("authorization")) is not None:
             text = authorization.partition(" ")[2].strip()
             if (found := register.token(text, now)) is not None:
@@ -147,7 +148,8 @@ class Gate:
         Raises `DependencyError` where it cannot be kept.
         """
         now = self._clock.wall_ns()
-        made, ends = make(), now + _LONGEST_NS
+        made = make()
+        ends = now + _LONGEST_NS
         found = self._keeper.register.token(text, now)
         if found is not None:
             visitor = visitor_of(found[1])

@@ -84,7 +84,8 @@ def _rehearse(contracts: Sequence[Contract], asked: RehearsalAsked, rules: RuleS
     with TemporaryDirectory(prefix="finality-api-") as folder:
         file = Path(folder) / "events"
         file.write_text(asked.events or "", "utf-8")
-        fold, records = Fold(contracts), FileRecords([file], asked.source, asked.zone, rules=rules)
+        fold = Fold(contracts)
+        records = FileRecords([file], asked.source, asked.zone, rules=rules)
         try:
             fold.read(records, lambda *_: None)
         except UsageError as error:

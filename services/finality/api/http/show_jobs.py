@@ -182,7 +182,8 @@ def order_of(ident: str, done: Done) -> OrderRow:
 
 
 def _approval(asked: Approval) -> ApprovalRow:
-    at, expires = time_of_ms(asked.at) if asked.at else "", time_of_ms(asked.expires)
+    at = time_of_ms(asked.at) if asked.at else ""
+    expires = time_of_ms(asked.expires)
     return ApprovalRow(decision=asked.decision, expires=expires, by=asked.by, at=at, comment=asked.comment)
 
 

@@ -59,14 +59,17 @@ def series_page(
 
 def series_of(row: SeriesRuns, overview: Overview) -> Series:
     """A series with the figures of its recent runs."""
-    registry, managed = overview.registry, overview.managed_fields(row.tenant, row.name, row)
-    latest, worst = with_excuse(job_of(row.latest), registry), row.worst.run
+    registry = overview.registry
+    managed = overview.managed_fields(row.tenant, row.name, row)
+    latest = with_excuse(job_of(row.latest), registry)
+    worst = row.worst.run
     judged = [run.state == "succeeded" for run in row.runs if run.is_miss or run.state in ("succeeded", "failed")]
     timed = [(run.state, run.took) for run in row.runs if run.took is not None]
     durations = [took for state, took in timed if state == "succeeded"] or [took for _, took in timed]
     expected, basis = _next_run(overview.contracts.get((row.tenant, latest.contract)), row.runs, registry.now())
     if managed.keys() & {"paused", "retired"}:
-        expected, basis = None, ""
+        expected = None
+        basis = ""
     return Series(
         tenant=row.tenant,
         name=row.name,
@@ -101,7 +104,8 @@ def _is_excused(run: RecentRun, overview: Overview) -> bool:
 
 def member_of_row(row: Row, overview: Overview) -> SeriesMember:
     """The member to which this run gives its status."""
-    (instance, labels), run = row.run.member, with_excuse(job_of(row), overview.registry)
+    (instance, labels) = row.run.member
+    run = with_excuse(job_of(row), overview.registry)
     return SeriesMember(instance=instance, labels=dict(labels), status=STATUS_OF[overview.state_of(row.run)], run=run)
 
 

@@ -41,7 +41,8 @@ def sites_for(documents: Sequence[Mapping[str, Any]], visitor: Visitor, here: st
 
 def partition_of_row(row: dict[str, Any]) -> Partition:
     """See `Partition`."""
-    folded, published = row["folded"], row["published"]
+    folded = row["folded"]
+    published = row["published"]
     return Partition(
         partition=row["partition"],
         leader=row["leader"] or "",

@@ -33,7 +33,9 @@ __all__ = ["Admission", "refusals"]
 
 _BEARER = {"WWW-Authenticate": "Bearer"}
 _BASIC = {"WWW-Authenticate": 'Basic realm="Finality pings", Bearer'}
-_FEW, _FEW_BYTES = 16, 65_536  # Signing this much costs less than handing it to a thread.
+# Signing this much costs less than handing it to a thread.
+_FEW = 16
+_FEW_BYTES = 65_536
 
 
 class _WouldBlockError(Exception):

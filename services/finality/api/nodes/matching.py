@@ -24,7 +24,8 @@ _STEM = 58  # Kubernetes cuts the generated part of a name to this length, and a
 
 def find_job(jobs: IndexReader, sender: Visitor, report: JobReport, instance: str) -> Run | None:
     """The job's latest entry, or None if the sender's tenants have no such job, or several."""
-    reference, source = report.reference, _SOURCES[report.reference.kind]
+    reference = report.reference
+    source = _SOURCES[report.reference.kind]
     if report.key:
         parts = parse_job_key(report.key) if is_job_key(report.key) else None
         row = jobs.job(report.key) if parts and sender.sees(parts.tenant) and parts.source == source else None

@@ -45,7 +45,8 @@ def take_report(
     if not report.jobs:
         return [], []
     contracts = {(row.contract.tenant, row.contract.name): row.contract for row in backend.contracts.applied()}
-    answers, records = [], []
+    answers = []
+    records = []
     for job in report.jobs:
         if (run := find_job(backend.runs.index, sender, job, report.instance)) is None:
             answers.append(JobAnswer())
@@ -114,7 +115,8 @@ def _store_node(backend: ServedBackend, sender: Visitor, state: NodeReport, now:
 
 
 def _store_decisions(backend: ServedBackend, record: Interventions, now: int) -> None:
-    ident, notes = interventions_id(record.job, record.node, "agent"), backend.notes.records
+    ident = interventions_id(record.job, record.node, "agent")
+    notes = backend.notes.records
     if INTERVENTIONS.get(notes, ident, now) == record:
         return
     share = 0.5 if all(one.action in ("limit", "release") for one in record.decisions) else 1.0

@@ -119,7 +119,8 @@ def node_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/nodes", summary="List nodes", responses=may_answer(), sync_to_thread=True)
     def list_nodes(request: _Ask) -> list[NodeRow]:
         """Lists the nodes that have reported in the last day. Shared nodes need access to all tenants."""
-        visitor, now = visitor_of(request), time.time_ns()
+        visitor = visitor_of(request)
+        now = time.time_ns()
         found = [(_tenants_of(ident), report) for ident, report in backend.notes.nodes.items()]
         rows = [_row(report, tenants, now) for tenants, report in found if _sees(visitor, tenants)]
         return sorted(rows, key=lambda row: (row.node, row.tenants))

@@ -127,5 +127,6 @@ def _policy_of(asked: PolicyAsked, backend: ServedBackend) -> Policy:
 
 
 def _row(policy: Policy, warnings: list[str]) -> PolicyRow:
-    spec, (tenant, name) = policy.spec, policy.key
+    spec = policy.spec
+    (tenant, name) = policy.key
     return PolicyRow(spec.scope, spec.constraints, spec.actions, policy_id=name, tenant=tenant, warnings=warnings)

@@ -56,23 +56,23 @@ def placement_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     @get("/placements", summary="List placement decisions", responses=may_answer(), sync_to_thread=True)
     def placements(request: Ask, tenant: Word = "", limit: _Limit = 50) -> list[Placement]:
         """Lists the caller's decisions among the latest 2,000, newest first."""
-        visitor, found = visitor_of(request), backend.placer.recent() if backend.placer is not None else []
+        visitor = visitor_of(request)
+        found = backend.placer.recent() if backend.placer is not None else []
         return [row for row in found if visitor.sees(row.tenant) and tenant in ("", row.tenant)][:limit]
 
     @get("/quotas", summary="Get quotas and their use", responses=may_answer(), sync_to_thread=False)
     def quotas(request: Ask) -> QuotaReport:
         """Returns each tenant's quota and use, and the use of each zone."""
-        visitor, status = visitor_of(request), status_in(backend.notes.records, time.time_ns())
+        visitor = visitor_of(request)
+        status = status_in(backend.notes.records, time.time_ns())
         if status is None:
             return QuotaReport()
         own = [row for row in status.quotas if visitor.sees(row.tenant)]
         found = QuotaReport(at=status.at, advise=status.advise, trouble=status.trouble, quotas=own)
         if visitor.tenants is None:
-            found.zones, found.fragmentation, found.rebalancings = (
-                status.zones,
-                status.fragmentation,
-                status.rebalancings,
-            )
+            found.zones = status.zones
+            found.fragmentation = status.fragmentation
+            found.rebalancings = status.rebalancings
         return found
 
     return [placements, quotas, *_claim_routes(backend)]

@@ -36,7 +36,8 @@ _LONGEST_WAIT_S = 120
 _MAX_OUTAGE_S = 60.0  # An old bundle could replace a newer one that a consumer got from another site.
 _POLL_S = 0.5
 _RENEW_MS = 300_000
-_LABELS, _TEXT = 8, 100
+_LABELS = 8
+_TEXT = 100
 Ask = Request[Any, Any, Any]
 Tenant = Annotated[str, Parameter(max_length=63, pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]*$")]
 
@@ -73,7 +74,8 @@ def opa_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     async def opa_bundle(request: Ask, tenant: Tenant) -> Response[bytes]:
         """Returns the contracts and policies as a signed OPA bundle. With `If-None-Match` and `Prefer: wait=SECONDS`,
         the response waits for a change, for at most 120 seconds."""
-        signed, known = require_access(request, tenant), request.headers.get("if-none-match", "").removeprefix("W/")
+        signed = require_access(request, tenant)
+        known = request.headers.get("if-none-match", "").removeprefix("W/")
         wait = _WAIT.search(request.headers.get("prefer", ""))
         over = time.monotonic() + min(int(wait[1]) if wait else 0, _LONGEST_WAIT_S)
 
@@ -127,7 +129,9 @@ def _consumer(tenant: str, by: str, data: OpaStatus) -> BundleConsumer:
 
 def _acknowledge(backend: ServedBackend, new: BundleConsumer) -> None:
     """OPA reports after every poll, so a report that says nothing new is stored only now and then."""
-    ident, notes, now = f"{new.tenant}/{new.id}", backend.notes.records, new.seen_ms * 10**6
+    ident = f"{new.tenant}/{new.id}"
+    notes = backend.notes.records
+    now = new.seen_ms * 10**6
     old = CONSUMERS.get(notes, ident, now)
     if old and msgspec.structs.replace(old, seen_ms=new.seen_ms) == new and new.seen_ms - old.seen_ms < _RENEW_MS:
         return

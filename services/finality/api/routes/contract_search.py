@@ -71,7 +71,9 @@ def contract_search_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]
         cursor: _Cursor = None,
     ) -> ContractPage:
         """Lists one page of the applied contracts by name, with their schedules and error budgets."""
-        visitor, words, first = visitor_of(request), set(text.casefold().split()), int(cursor or 0)
+        visitor = visitor_of(request)
+        words = set(text.casefold().split())
+        first = int(cursor or 0)
         visible = [row.contract for row in backend.contracts.applied() if visitor.sees(row.contract.tenant)]
         found = [one for one in visible if tenant in ("", one.tenant) and name in ("", one.name) and _has(one, words)]
         found.sort(key=lambda one: (one.name not in words, one.name, one.tenant))

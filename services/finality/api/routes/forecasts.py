@@ -40,7 +40,8 @@ def forecast_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         nonlocal kept, kept_until
         if time.monotonic() >= kept_until:
             applied = contracts()
-            now, began = backend.runs.log_time_ns(backend.now_ns()), time.monotonic()
+            now = backend.runs.log_time_ns(backend.now_ns())
+            began = time.monotonic()
             found = [risk for _, risk in Forecast(backend.runs.index, now).at_risk(applied)]
             kept = sorted(found, key=lambda risk: (not risk.due, risk.due, risk.key))
             kept_until = began + min(_MAX_AGE_S, _DUTY * (time.monotonic() - began))

@@ -62,7 +62,8 @@ def objective_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         kind: Chosen = "json",
     ) -> Stream:
         """Reports how each contract fared in a period, by default the last 30 days and at most 400."""
-        visitor, span = visitor_of(request), period_of(moment("since", since), moment("until", until), time.time_ns())
+        visitor = visitor_of(request)
+        span = period_of(moment("since", since), moment("until", until), time.time_ns())
         require_current(backend.runs.index.catching_up)
         history = backend.contracts.history()
 
@@ -79,7 +80,8 @@ def objective_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
             raise TooManyRequestsException(
                 "too many reports are in progress; retry later", headers={"Retry-After": "10"}
             )
-        body, (name, media_type) = parts(), FILES[kind]
+        body = parts()
+        (name, media_type) = FILES[kind]
         headers = {"Content-Disposition": f'attachment; filename="{name}"', "Cache-Control": "no-store"}
         return Stream(chain((next(body),), body), media_type=media_type, headers=headers)
 

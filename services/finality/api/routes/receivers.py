@@ -40,7 +40,8 @@ _Request = Request[Any, Any, Any]
 
 def receiver_routes(gate: Gate, options: Callable[[], AlertOptions]) -> Router:
     """`/api/v1/receivers`. `options` returns the current settings, which a reload can change."""
-    starting, free = Lock(), SharedSlots(_AT_ONCE)
+    starting = Lock()
+    free = SharedSlots(_AT_ONCE)
 
     @get("/", summary="List receivers", responses=may_answer(403), sync_to_thread=True)
     def list_receivers(request: _Request) -> ReceiverList:
@@ -51,7 +52,8 @@ def receiver_routes(gate: Gate, options: Callable[[], AlertOptions]) -> Router:
     @post("/test", summary="Test a receiver", responses=may_answer(403, 404, 413), status_code=200, sync_to_thread=True)
     def test_receiver(request: _Request, data: JSONBody[ReceiverTestRequest]) -> ReceiverTestResult:
         """Sends a test alert and resolves it, at most once a minute. Requires the admin role."""
-        visitor, current = visitor_of(request), options()
+        visitor = visitor_of(request)
+        current = options()
         must_be(visitor, "admin")
         if data.receiver not in (known := routable(current, visitor.tenants)):
             advice = f"use one of {', '.join(known)}" if known else "ask the site's administrator to add it"
@@ -81,7 +83,8 @@ def _listing(gate: Gate, options: AlertOptions, visitor: Visitor) -> ReceiverLis
     }
     rows = []
     for name, receiver in routable(options, visitor.tenants).items():
-        is_own, last = all(map(visitor.sees, receiver.tenants or ("",))), deliveries.last.get(name)
+        is_own = all(map(visitor.sees, receiver.tenants or ("",)))
+        last = deliveries.last.get(name)
         row = ReceiverRow(
             name=name,
             kind=receiver.kind,

@@ -48,7 +48,8 @@ def scaling_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         """Counts the jobs that met their contract among those that ended or were due. All sites agree on it."""
         until = _until(backend, moment("at", at))
         found = backend.runs.index.achieved(until - _seconds(window), until)
-        visitor, wanted = visitor_of(request), JobKind(tenant, source, contract)
+        visitor = visitor_of(request)
+        wanted = JobKind(tenant, source, contract)
         rows = [
             _row(kind, row)
             for kind, row in sorted(found.items())

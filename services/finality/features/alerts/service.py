@@ -41,7 +41,8 @@ from finality.settings import AlertOptions
 __all__ = ["GIVEN_UP_MS", "Alerting"]
 
 _CURSOR_NS = 5 * 10**9
-_CLOSE_S, _HANDOVER_S = 5.0, 2.0
+_CLOSE_S = 5.0
+_HANDOVER_S = 2.0
 _CALM_S = 30.0
 _NOTHING = Backlog()
 
@@ -58,7 +59,10 @@ class Alerting:
         senders: Senders | None = None,
     ) -> None:
         """The notes are closed along with this. Raises `UsageError` for an unusable receiver key or CA file."""
-        self._options, self._followed, self._notes, self._clock = options, notes, notes.notes, clock
+        self._options = options
+        self._followed = notes
+        self._notes = notes.notes
+        self._clock = clock
         self.registry = Registry(notes.notes, clock.wall_ns)
         self._quiet = parse_written_duration(options.quiet) // 10**6
         self._unknown: set[str] = set()  # receivers of routes that were reported as missing
@@ -128,7 +132,8 @@ class Alerting:
 
     def only(self, cause: str, jobs: Collection[str], unknown: Collection[tuple[str, str]] = ()) -> None:
         """Only these jobs still have this condition. The alerts of the contracts in `unknown` stay as they are."""
-        names, now = {short_name(job) for job in jobs}, self.now()
+        names = {short_name(job) for job in jobs}
+        now = self.now()
         self.outbox.clear_conditions(
             cause, lambda alert: (alert.tenant, alert.contract) not in unknown and alert.keep_only(names, now)
         )
@@ -204,7 +209,8 @@ class Alerting:
 
     def close(self) -> None:
         """Wait some seconds for outstanding responses, store the state, and release the connections."""
-        end, outbox = monotonic() + _CLOSE_S, self._outbox
+        end = monotonic() + _CLOSE_S
+        outbox = self._outbox
         for line in self._lines:
             if outbox is not None:
                 outbox.delivered(line.take(outbox.alerts, self.now(), max(0.0, end - monotonic())))
@@ -220,7 +226,8 @@ class Alerting:
     def _stand_by(self, now: int) -> None:
         """Record the last responses, so that a switchover repeats nothing, unless a successor has already written."""
         is_last_writer = self._revision == self._notes_revision() and self.is_sending
-        outbox, end = self._outbox if is_last_writer else None, monotonic() + _HANDOVER_S
+        outbox = self._outbox if is_last_writer else None
+        end = monotonic() + _HANDOVER_S
         for line in self._lines:
             if outbox is None:
                 line.take({}, now)
@@ -228,7 +235,9 @@ class Alerting:
                 outbox.delivered(line.take(outbox.alerts, now, max(0.0, end - monotonic())))
         if outbox is not None and self._store():
             self._followed.follow()
-        self._outbox, self._cursors, self._safe_cursors = None, {}, {}
+        self._outbox = None
+        self._cursors = {}
+        self._safe_cursors = {}
 
     def _prepare(self, line: Line, outbox: Outbox, now: int) -> None:
         def backlog(ident: str) -> Backlog:
@@ -269,7 +278,8 @@ class Alerting:
 
     def _store(self) -> bool:
         """Write what has changed, and return whether anything had."""
-        outbox, now = self._outbox, self._clock.wall_ns()
+        outbox = self._outbox
+        now = self._clock.wall_ns()
         if outbox is None or not (outbox.changed or outbox.misses.changed):
             return False
         for key, miss in outbox.misses.changed.items():
@@ -291,4 +301,5 @@ class Alerting:
         for partition, mark in self._safe_cursors.items():
             if stored.get(partition) != mark:
                 MARKS.put(self._notes, str(partition), mark, self._clock.wall_ns())
-        self._safe_cursors, self._cursors_at = dict(self._cursors), self._clock.monotonic_ns()
+        self._safe_cursors = dict(self._cursors)
+        self._cursors_at = self._clock.monotonic_ns()

@@ -60,7 +60,8 @@ class Notifier:
 
     def update(self, findings: Mapping[str, Finding], is_complete: bool) -> None:
         """Open and end alerts. If some checks could not run, the absence of a finding ends nothing."""
-        now, elapsed = self._clock.wall_ns() // 10**6, self._clock.monotonic_ns() // 10**6
+        now = self._clock.wall_ns() // 10**6
+        elapsed = self._clock.monotonic_ns() // 10**6
         self._first_seen = {group: self._first_seen.get(group, elapsed) for group in findings}
         self.current = {}
         self._load()
@@ -68,8 +69,10 @@ class Notifier:
             alert = self._alerts.get(group) or Standing(SYSTEM_TENANT, f"{self._site}/{group}", _CAUSE)
             lasted = elapsed - self._first_seen[group]
             if alert.is_open or lasted >= finding.wait_s * 1_000:
-                self._alerts[group], self.current[group] = alert, finding
-                text, since = f"Finality at {self._site}: {finding.text}", (now - lasted) * 10**6
+                self._alerts[group] = alert
+                self.current[group] = finding
+                text = f"Finality at {self._site}: {finding.text}"
+                since = (now - lasted) * 10**6
                 problem = Problem(_CAUSE, alert.tenant, alert.contract, finding.name, {}, {}, since, text=text)
                 if not alert.count and alert.add(problem, now, _FLAPPING_MS):
                     self._save(group)
@@ -114,12 +117,14 @@ class Notifier:
         return {group: row for group, row in self._alerts.items() if group != f"receiver/{line.name}"}
 
     def _connect(self) -> list[Line]:
-        lines, options = [], self.options
+        lines = []
+        options = self.options
         for name, row in options.receivers.items():
             if mismatch(name, row, SYSTEM_TENANT, "", _CAUSE, ()):
                 continue
             try:
-                kind, route = kind_of(name, row), receiver_route(options)
+                kind = kind_of(name, row)
+                route = receiver_route(options)
                 lines.append(Line(name, row, kind, options.link, self._log, self._clock, route, senders=self._senders))
             except UsageError as error:  # An API of its own may lack the validator's key files.
                 SERVICE_LOG.event("monitor_failing", f"this process cannot send system alerts: {error}", "error")
