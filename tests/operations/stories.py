@@ -160,12 +160,27 @@ def gone_receiver(site):
     return seen
 
 
+def standby(site):
+    """The API of the standby site is asked before and after the active site's Kafka has become unreachable."""
+    site.installation.sites["dr"].is_quiet = False
+    site.wait(120)
+    site.asked_site = "dr"
+    lines = ("jobs list", f"jobs show {FAILED}", "alerts list", "contracts list", "rollouts status", "audit")
+    seen = {"before": {line: site.command(line) for line in lines}}
+    site.installation.begin_fault(_KAFKA_DOWN)
+    site.wait(OUTAGE_S)
+    seen["during"] = {line: site.command(line) for line in lines}
+    seen["dashboard"] = site.request("reader", "GET", "jobs").headers.get(STALE_HEADER)
+    return seen
+
+
 STORIES = {
     "dashboard": partial(answers, side="dashboard"),
     "command": partial(answers, side="command"),
     "calls": calls,
     "outage": outage,
     "triage": triage,
+    "standby": standby,
     "gone receiver": gone_receiver,
 }
 
@@ -189,7 +204,7 @@ def _play(name):
     with tempfile.TemporaryDirectory() as folder:
         os.chdir(folder)
         try:
-            site = TeamSite(Path(folder))
+            site = TeamSite(Path(folder), has_standby=name == "standby")
             site.populate()
             return name, STORIES[name](site)
         except MissingSubstitute as error:  # The pool would wait forever for a worker that dies of it.

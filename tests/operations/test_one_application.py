@@ -125,6 +125,16 @@ def test_commands_warn_of_old_data_and_a_check_does_not_use_it(seen):
     assert "history is unavailable" in shown["err"]
 
 
+def test_a_standby_answers_from_its_copy_with_a_warning_while_the_active_site_is_down(seen):
+    before = seen["standby"]["before"]
+    during = seen["standby"]["during"]
+    assert [line for line, done in before.items() if done["code"] or "warning" in done["err"]] == []
+    for line in before.keys() - {"audit"}:
+        assert (during[line]["code"], "load" in during[line]["out"] or "sync" in during[line]["out"]) == (0, True), line
+        assert "cannot refresh its data" in during[line]["err"], line
+    assert int(seen["standby"]["dashboard"]) >= 295
+
+
 def test_changes_are_rejected_while_kafka_is_down_and_never_take_effect(seen):
     during = seen["outage"]["during"]
     assert {answer["status"] for name, answer in during.items() if name.partition(",")[0] in CHANGES} == {503}

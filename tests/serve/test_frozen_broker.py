@@ -8,6 +8,7 @@ WARNING = "warning: the API cannot refresh its data"
 def test_queries_answer_with_their_age_and_changes_are_rejected(teams, stack1):
     acme = teams.populate("acme")
     assert teams.remote("rollouts start acme-next.yaml").code == 0
+    assert "payroll" in teams.remote("rollouts status").out
     expected = {
         "jobs list": acme["job"],
         f"jobs show {acme['job']}": "VIOLATED",

@@ -65,10 +65,11 @@ class KeptAnswer(Generic[T]):
         return self._renew(self._generation)
 
     def renew_if_older(self, age_s: float) -> None:
-        """Start a renewal in the background if the answer has reached this age."""
+        """Start a renewal in the background if the answer has reached this age, or was expired."""
         with self._lock:
             now_s = self._now_s()
-            if now_s >= self._renew_at_s and (not self._known or now_s - self._known_at_s >= age_s):
+            is_due = self._is_suspect or not self._known or now_s - self._known_at_s >= age_s
+            if is_due and now_s >= self._renew_at_s:
                 self._start_renewal()
 
     def expire(self) -> None:

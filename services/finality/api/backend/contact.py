@@ -1,28 +1,31 @@
-"""Tells whether the API is in contact with its site's Kafka, and how long it has been without."""
+"""Tells whether the API is in contact with a site's Kafka, and how long it has been without."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from contextlib import suppress
 
 from finality.clock import NS_PER_S, SystemClock
 from finality.core.errors import DependencyError, FinalityError
-from finality.index.job_index import JobIndex
-from finality.kafka.client.read_to_end import end_offsets
 
 __all__ = ["KafkaContact"]
 
-_QUIET_S = 3.0  # The index hears from the brokers every second. After this long without, they are probed.
+_QUIET_S = 3.0  # After a silence of this length, the brokers are probed.
 _PROBE_S = 3.0
 _OUTAGE_S = 10.0  # A silence of this length is an outage, even if no probe has failed yet.
 
 
 class KafkaContact:
-    """Any thread may use it. It sends no requests of its own while the job index hears from the brokers."""
+    """Any thread may use it. `ask` sends a small request with a timeout in seconds, and raises if that fails.
 
-    def __init__(self, index: JobIndex, pool: Executor) -> None:
-        self._clock = SystemClock()  # The index uses this clock for `heard_s`.
-        self._index = index
+    `heard_s` returns when another client last heard from the brokers. While that is recent, no request is needed.
+    """
+
+    def __init__(self, ask: Callable[[float], object], pool: Executor, heard_s: Callable[[], float] = float) -> None:
+        self._clock = SystemClock()  # The job index uses this clock for its `heard_s`.
+        self._ask = ask
+        self._other_heard_s = heard_s
         self._pool = pool
         self._heard_s = self._now_s()
         self._failed_s = 0.0
@@ -51,7 +54,7 @@ class KafkaContact:
         return self._clock.monotonic_ns() / NS_PER_S
 
     def _silence_s(self) -> float:
-        self._heard_s = max(self._heard_s, self._index.heard_s())
+        self._heard_s = max(self._heard_s, self._other_heard_s())
         return self._now_s() - self._heard_s
 
     def _answers(self) -> bool:
@@ -61,9 +64,8 @@ class KafkaContact:
         return False
 
     def _probe(self) -> None:
-        site = self._index.opened()
         try:
-            end_offsets(site.kafka, site.names.topic("log"), range(site.genesis.partitions), timeout_s=_PROBE_S)
+            self._ask(_PROBE_S)
         except DependencyError:
             self._failed_s = self._now_s()
             raise

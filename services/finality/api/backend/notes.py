@@ -79,18 +79,18 @@ class NoteStore:
 
     def __init__(self, write: Write = read_only) -> None:
         self.write = write  # It stores one note. Pass it as `via` to code that writes through a collection.
-        self._catch_up: Callable[[Freshness], None] = lambda freshness: None
+        self._read: Callable[[Freshness], Notes] | None = None
         self._state = _State(Notes(), 0)
 
     def take(self, notes: Notes, now: int) -> None:
         """Read from these notes, and treat those that end by `now`, in ns UTC, as expired."""
         self._state.take(notes, now)
 
-    def connected(self, write: Write, catch_up: Callable[[Freshness], None] = lambda freshness: None) -> NoteStore:
-        """Return a store on the same notes with another writer. `catch_up` brings the notes up to date."""
+    def connected(self, write: Write, read: Callable[[Freshness], Notes] | None = None) -> NoteStore:
+        """Return a store on the same notes with another writer, and with a function that implements `read`."""
         store = copy(self)
         store.write = write
-        store._catch_up = catch_up
+        store._read = read
         return store
 
     @property
@@ -100,8 +100,7 @@ class NoteStore:
 
     def read(self, freshness: Freshness) -> Notes:
         """Return the notes of all sites once they are as current as required."""
-        self._catch_up(freshness)
-        return self.records
+        return self.records if self._read is None else self._read(freshness)
 
     def of_this_site(self) -> Notes:
         """Return the notes without waiting for another site, which may be down."""

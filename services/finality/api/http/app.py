@@ -76,7 +76,7 @@ def build_app(backend: ServedBackend, access: Access, more: Sequence[Any] = (), 
     return KeyPaths(
         [Router(ROOT, route_handlers=handlers, guards=[doorkeeper(access)]), policies, *public, *more],
         exception_handlers=HANDLERS,
-        middleware=[partial(StaleHeader, outage_s=backend.outage_s)],
+        middleware=[partial(StaleHeader, outage_s=backend.stale_s)],
         on_startup=[backend.changes.attach],
         openapi_config=OpenAPIConfig(
             title="Finality",

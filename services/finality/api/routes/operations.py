@@ -16,15 +16,13 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.params import Body, QueryParameter
 
 from finality.api.analysis.guarded import run_guarded
-from finality.api.backend.freshness import report_stale
 from finality.api.backend.served import ServedBackend
 from finality.api.declarations.operation import Operation, all_operations
 from finality.api.http.limits import HEAVY_OPERATIONS, OPERATION_BODY, OPERATIONS, OPERATIONS_OF_CALLER
 from finality.api.http.problems import may_answer, operation_problem
 from finality.api.http.visitors import caller_of
 from finality.api.operations.caller import Caller
-from finality.clock import MS_PER_S
-from finality.core.errors import DependencyError, FinalityError
+from finality.core.errors import FinalityError
 from finality.core.fair_share import has_room
 
 __all__ = ["operation_routes"]
@@ -43,16 +41,8 @@ def operation_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
 def _run(
     home: ServedBackend, site: str, operation: Operation[..., Any], caller: Caller, arguments: dict[str, Any]
 ) -> Any:
-    """If the active site is another one and unreachable, a query gets what this site has copied from it."""
-    backend = home.at(site)
-    try:
-        return run_guarded(home.checks, operation, caller, backend, arguments)
-    except DependencyError:
-        if backend is home or site or not operation.may_be_stale:
-            raise
-    newest_ms = max((at_ms for _, at_ms in home.runs.index.marks().values()), default=0)
-    report_stale(max(0, home.now_ms() - newest_ms) / MS_PER_S)
-    return run_guarded(home.checks, operation, caller, home, arguments)
+    backend = home.at(site, may_be_stale=operation.may_be_stale)
+    return run_guarded(home.checks, operation, caller, backend, arguments)
 
 
 def _route(backend: ServedBackend, operation: Operation[..., Any], running: _Running) -> HTTPRouteHandler:
