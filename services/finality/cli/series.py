@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from itertools import islice
-from typing import Annotated, Any
+from typing import Annotated, Any, get_args
 
 import msgspec
 import typer
 
 from finality.api.declarations import series as operations
 from finality.api.documents import Series, SeriesPage
+from finality.api.documents.series import SeriesStatus
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.target import Target, routed, with_target
 from finality.client import Finality
@@ -18,12 +19,12 @@ from finality.core.contracts.quantity import format_duration
 from finality.core.errors import UsageError
 from finality.features.series.documents import SeriesSettings, SharedSeries
 from finality.features.series.profile import parse_labels
-from finality.index.series_table import STATUSES
 
 __all__ = ["app"]
 
 app = typer.Typer(no_args_is_help=True, help="List, describe, pause, retire and share recurring jobs.")
 
+_STATUSES = get_args(SeriesStatus)
 _MOST = 1_000_000  # series
 _COLUMNS = ("series", "tenant", "status", "last run (UTC)", "success", "typical", "next run (UTC)", "message")
 _Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
@@ -55,8 +56,8 @@ def list_series(
 
     Example: finality series list billing --status failing
     """
-    if status not in ("", *STATUSES):
-        raise UsageError(f"--status {status!r} is not a valid status; use one of {', '.join(STATUSES)}")
+    if status not in ("", *_STATUSES):
+        raise UsageError(f"--status {status!r} is not a valid status; use one of {', '.join(_STATUSES)}")
     most = limit or _MOST
     labels = parse_labels(label or ())
     found = target.run(
