@@ -100,7 +100,6 @@ def test_both_routes_reach_one_function(seen, name, function):
         assert function in seen["calls"]["functions"][f"{name}, {side}"]
 
 
-@pytest.mark.xfail(strict=True, reason="The list of dead letters reads the Sources itself.")
 def test_no_query_reads_the_notes_topic_from_its_start(seen):
     assert seen["calls"]["rereads"] == []
 

@@ -12,6 +12,7 @@ from finality.api.backend.freshness import Freshness, report_stale
 from finality.api.backend.notes import NoteStore
 from finality.core.errors import FinalityError
 from finality.core.results.dead_letter import Letter
+from finality.features.topics.catalog import Catalog
 from finality.features.topics.located import ExistingTopics
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.greet import greet
@@ -76,7 +77,9 @@ class StatusStore:
 
     def existing_topics(self) -> ExistingTopics:
         """Return the topics that Sources read or once read."""
-        return ExistingTopics(self._open_site())
+        settings = self._settings()
+        catalog = self._notes.catalog(settings, Freshness.CURRENT) if settings.topics.allow else Catalog((), ())
+        return ExistingTopics(self._open_site(), catalog)
 
     def source_topics(self) -> dict[str, str]:
         """Return the names of Finality's own source topics by ID."""
