@@ -185,12 +185,12 @@ STORIES = {
 }
 
 
-def _configure(write_configuration, receivers, folder, sites, url, quiet):
+def _configure(write_configuration, receivers, folder, sites, url, *further):
     """The action `ticket` needs approval, and the further receivers get every kind of message."""
     for name in receivers:
         sites += f'[alerts.receivers.{name}]\nkind = "webhook"\nurl = "{url}/receivers/{name}"\n'
         sites += f'key = "whsec_{"A" * 32}"\ncauses = ["VIOLATED", "CHANGE", "SYSTEM"]\n'
-    path = write_configuration(folder, sites, url, quiet)
+    path = write_configuration(folder, sites, url, *further)
     ticket = folder / "actions" / "acme-ticket.yaml"
     action = json.loads(ticket.read_text())
     action["spec"]["approval"] = {"expires": "30m"}
