@@ -65,7 +65,6 @@ BENCHES = {
     "release-paths": "bench_paths:paths",
     "release-serve": "bench_whole:release_serve",
     "sizes": "bench_sizes:sizes",
-    "clients": "bench_clients:clients",
     "large": "bench_sizes:large",
     "postgres": "bench_postgres:postgres",
     "release-copy": "bench_release:release_copy",
@@ -91,7 +90,6 @@ USUAL = (
     "agent",
     "placement",
     "sizes",
-    "clients",
     "release-serve",
     "release-paths",
     "release-line",
@@ -99,7 +97,7 @@ USUAL = (
 EVIDENCE = (  # The word `evidence` runs these, which are all that docs/reference/EVIDENCE.md reports.
     *("failover", "storm", "copy", "distance", "line", "realistic", "voters", "sizes", "serve", "quiet", "recovery"),
     *("sources", "names", "exec", "kubernetes", "workflows", "validator", "tenants", "causes", "agent"),
-    *("year", "api", "placement", "large", "postgres", "clients"),
+    *("year", "api", "placement", "large", "postgres"),
 )
 LIMIT_S = 3_600.0  # of one bench: it ends what hangs, and leaves time for slow machines
 

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from finality.index.database import Database, sql_list
 from finality.index.packed_entries import unpack
 from finality.index.redaction import hide_entry
-from finality.index.runs import Run, decode_run
+from finality.index.said import Said, decode_said
 
 __all__ = ["COLUMNS", "LATEST", "Row", "read_rows", "rows_by_id", "rows_by_key"]
 
@@ -34,14 +34,9 @@ class Row(NamedTuple):
     inherited: bytes | None = None
 
     @property
-    def run(self) -> Run:
+    def said(self) -> Said:
         """The entry, with the name, series and other fields that only earlier entries had."""
-        return decode_run(self.entry, self.inherited)
-
-    @property
-    def said(self) -> Run:
-        """The released name of `run`."""
-        return self.run
+        return decode_said(self.entry, self.inherited)
 
 
 def read_rows(base: Database, found: Iterable[Sequence[Any]]) -> list[Row]:

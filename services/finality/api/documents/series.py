@@ -9,19 +9,7 @@ import msgspec
 from finality.api.documents.jobs import Job, OrderRow, RunState
 from finality.features.series.documents import SeriesBreak
 
-__all__ = [
-    "Limit",
-    "Series",
-    "SeriesAction",
-    "SeriesDay",
-    "SeriesDetail",
-    "SeriesMember",
-    "SeriesPage",
-    "SeriesRun",
-    "SeriesStatus",
-]
-
-SeriesStatus = Literal["failing", "late", "running", "ok"]
+__all__ = ["Limit", "Series", "SeriesAction", "SeriesDay", "SeriesDetail", "SeriesMember", "SeriesPage", "SeriesRun"]
 
 
 class SeriesRun(msgspec.Struct, kw_only=True):
@@ -48,7 +36,7 @@ class Series(msgspec.Struct, kw_only=True):
 
     tenant: str
     name: str
-    status: SeriesStatus
+    status: Literal["failing", "late", "running", "ok"]
     note: str
     last_run: Job
     success_rate: float | None
@@ -74,7 +62,7 @@ class SeriesMember(msgspec.Struct, kw_only=True):
 
     instance: str
     labels: dict[str, str]
-    status: SeriesStatus
+    status: Literal["failing", "late", "running", "ok"]
     run: Job
 
 
