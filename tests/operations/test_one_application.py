@@ -73,7 +73,7 @@ def test_the_comparison_finds_changed_answers(answer, count):
     assert len(list(differences({"a": [1, "2026-03-10T02:30:00Z"]}, answer))) == count
 
 
-@pytest.mark.xfail(strict=True, reason="The two applications disagree.")
+@pytest.mark.xfail(strict=True, reason="During an outage, a query returns 503, or old data without its age.")
 def test_queries_answer_with_their_age_while_kafka_is_down(seen):
     for name in QUERIES_IN_OUTAGE:
         for side in ("dashboard", "command"):
@@ -83,7 +83,7 @@ def test_queries_answer_with_their_age_while_kafka_is_down(seen):
     assert {(answer["status"], answer["stale_s"]) for answer in seen["outage"]["after"].values()} == {(200, None)}
 
 
-@pytest.mark.xfail(strict=True, reason="The two applications disagree.")
+@pytest.mark.xfail(strict=True, reason="Commands fail during an outage instead of warning of old data.")
 def test_commands_warn_of_old_data_and_a_check_does_not_use_it(seen):
     commands = dict(seen["outage"]["commands"])
     assert commands.pop("report --check")["code"] == 3
@@ -95,14 +95,14 @@ def test_commands_warn_of_old_data_and_a_check_does_not_use_it(seen):
     assert "history is unavailable" in shown["err"]
 
 
-@pytest.mark.xfail(strict=True, reason="A rejected change is stored later.")
+@pytest.mark.xfail(strict=True, reason="In an outage, some changes get no 503, and a rejected one is stored later.")
 def test_changes_are_rejected_while_kafka_is_down_and_never_take_effect(seen):
     during = seen["outage"]["during"]
     assert {answer["status"] for name, answer in during.items() if name.partition(",")[0] in CHANGES} == {503}
     assert seen["outage"]["changes"] == 0
 
 
-@pytest.mark.xfail(strict=True, reason="The two applications disagree.")
+@pytest.mark.xfail(strict=True, reason="The table of jobs is not sorted by time.")
 def test_the_table_of_jobs_starts_with_the_newest_and_json_keeps_its_order(seen):
     triage = seen["triage"]
     assert triage["table"]["out"].splitlines()[1].startswith(triage["dashboard jobs"][0]["key"])
@@ -110,7 +110,7 @@ def test_the_table_of_jobs_starts_with_the_newest_and_json_keeps_its_order(seen)
     assert keys == [f"acme/canonical/prod/run/a-{number:02}" for number in range(50)]
 
 
-@pytest.mark.xfail(strict=True, reason="The two applications disagree.")
+@pytest.mark.xfail(strict=True, reason="The command's list lacks the acknowledgement, owner and runbook.")
 def test_both_lists_of_alerts_show_the_acknowledgement_the_owner_and_the_runbook(seen):
     triage = seen["triage"]
     (row,) = json.loads(triage["alerts json"]["out"])["alerts"]
