@@ -9,7 +9,11 @@ from typing import Literal
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.errors import UsageError
 
-__all__ = ["SystemClock", "moment_of", "rfc3339", "show_moment"]
+__all__ = ["MS_PER_S", "NS_PER_MS", "NS_PER_S", "SystemClock", "moment_of", "rfc3339", "show_moment"]
+
+MS_PER_S = 1_000
+NS_PER_MS = 1_000_000
+NS_PER_S = 1_000_000_000
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 

@@ -17,7 +17,7 @@ from finality.accelerator import ACCELERATOR
 from support.cases.running import Running
 from support.tree import ROOT
 
-__all__ = ["FAST", "PYTHON", "RELEASE", "Build", "builds_in"]
+__all__ = ["FAST", "PYTHON", "RELEASE", "Build", "builds_in", "unpack_source"]
 
 RELEASE = "5c6b0b2b"
 PYTHON = "Python alone"
@@ -44,15 +44,21 @@ class Build(NamedTuple):
         return Running(self.name, command, config.with_suffix(".log"), variables=self.variables, fresh=True)
 
 
+def unpack_source(commit: str, folder: Path) -> Path:
+    """Write the source of a commit below the folder, and return its root."""
+    words = ["git", "archive", commit, "services", "deploy/rights"]
+    with tarfile.open(fileobj=io.BytesIO(subprocess.check_output(words, cwd=ROOT))) as archive:
+        archive.extractall(folder / commit, filter="data")
+    return folder / commit
+
+
 def builds_in(folder: Path, needs_accelerator: bool = True) -> list[Build]:
     """The release, which is unpacked into the folder, and this checkout without and with the accelerator.
 
     The release refuses this checkout's accelerator, so its own is compiled, once, if this one exists. A benchmark of
     code that the release does not accelerate can save that minute with `needs_accelerator`.
     """
-    words, release = ["git", "archive", RELEASE, "services", "deploy/rights"], folder / RELEASE
-    with tarfile.open(fileobj=io.BytesIO(subprocess.check_output(words, cwd=ROOT))) as archive:
-        archive.extractall(release, filter="data")
+    release = unpack_source(RELEASE, folder)
     if needs_accelerator and ACCELERATOR.module is not None:
         if not (_COMPILED / "finality_fast").exists():
             install = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--target", _COMPILED]

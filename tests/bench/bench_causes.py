@@ -23,7 +23,7 @@ from bench.bench_rows import Row, Table
 from finality.api.http.limits import CAUSES_RUNS
 from finality.features.causes.from_index import indexed_report
 from finality.features.causes.report import report_of_table
-from finality.features.causes.table import Miss, Run, RunTable
+from finality.features.causes.table import Miss, Observation, RunTable
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
 from support.api.written_runs import index_runs
@@ -53,8 +53,8 @@ class _Generator:
         self._commits = commits
         self.seconds = 0.0
 
-    def __iter__(self) -> Iterator[Run]:
-        dice, parts = Random(1), list[list[Run]]()
+    def __iter__(self) -> Iterator[Observation]:
+        dice, parts = Random(1), list[list[Observation]]()
         values = {name: [f"{name}-{number}" for number in range(count)] for name, count in _VALUES.items()}
         for first in range(0, _RUNS, _AT_ONCE):
             began = time.process_time()
@@ -65,7 +65,7 @@ class _Generator:
                 labels = dict(zip(values, row, strict=True), commit=f"{number % self._commits:012x}")
                 has_missed = dice.random() < (0.3 if labels["node"] == "node-3" else 0.03)
                 miss = Miss(f"acme/canonical/prod/run/{number}", "ERROR", "exit code 1") if has_missed else None
-                part.append(Run(START + number * SECOND, f"series-{dice.randrange(200)}", labels, miss))
+                part.append(Observation(START + number * SECOND, f"series-{dice.randrange(200)}", labels, miss))
             self.seconds += time.process_time() - began
             yield from part
 

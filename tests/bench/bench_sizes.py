@@ -30,7 +30,7 @@ from finality.site.replay import send_files
 from serve.served import request
 from support.waiting import until
 
-__all__ = ["OVERVIEW", "large", "sizes"]
+__all__ = ["OVERVIEW", "filled_sites", "large", "sizes"]
 
 _ROUNDS = 3
 _DAY_S = 86_400
@@ -44,9 +44,9 @@ class _Site:
     def __init__(self, stack: Stack, series: int, days: int, slot_s: int) -> None:
         self.series, self._slot_s, self._folder = series, slot_s, stack.home / f"size{series}"
         self._folder.mkdir()
-        self.site, self._config = new_site(stack, self._folder.name, partitions=8, log_time="ticks")
+        self.site, self.config = new_site(stack, self._folder.name, partitions=8, log_time="ticks")
         self.index, self._changes, self.runs = self._folder / "index.sqlite", count(1), 0
-        self.served = start(self._folder, "serve", "--config", str(self._config), "serve", "--index", str(self.index))
+        self.served = start(self._folder, "serve", "--config", str(self.config), "serve", "--index", str(self.index))
         self._days, self.idle, self.import_s = days, 0.0, 0.0
 
     def fill(self) -> None:
@@ -73,7 +73,7 @@ class _Site:
         self.command("contracts", "apply", "contracts.yaml", "--wait", "600")
 
     def command(self, *words: str) -> None:
-        command = [sys.executable, "-m", "finality", "--config", str(self._config), *words]
+        command = [sys.executable, "-m", "finality", "--config", str(self.config), *words]
         done = subprocess.run(command, cwd=self._folder, capture_output=True, text=True, timeout=900, check=False)
         assert done.returncode == 0, done.stderr[-500:]
 
@@ -135,7 +135,7 @@ _REQUESTS: dict[str, tuple[Callable[[_Site], None], int]] = {
 }
 
 
-def _filled(opened: ExitStack, shapes: list[tuple[int, int]]) -> tuple[Path, list[_Site]]:
+def filled_sites(opened: ExitStack, shapes: list[tuple[int, int]]) -> tuple[Path, list[_Site]]:
     home = Path(opened.enter_context(tempfile.TemporaryDirectory(prefix="finality-bench-")))
     stack = opened.enter_context(Stack.start(home, "bench", with_dr=False, jvm=LARGE_JVM, tied=True))
     slot_s, sites = (int(time.time()) // 60 + 2) * 60, []
@@ -166,7 +166,7 @@ def _footprint(home: Path, site: _Site) -> list[Row]:
 def sizes() -> list[Table]:
     """200 contracts and 4,000 runs beside ten times as many. A ratio is the large site's cost over the small one's."""
     with ExitStack() as opened:
-        home, sites = _filled(opened, [(200, 20), (2_000, 20)])
+        home, sites = filled_sites(opened, [(200, 20), (2_000, 20)])
         tables = [Table(f"A site with {site.series:,} contracts", _footprint(home, site)) for site in sites]
         for site in sites:
             site.measure_idle()
@@ -184,6 +184,6 @@ def sizes() -> list[Table]:
 def large() -> list[Table]:
     """One site with 5,000 contracts and 300,000 runs, after its overview was opened."""
     with ExitStack() as opened:
-        home, (site,) = _filled(opened, [(5_000, 60)])
+        home, (site,) = filled_sites(opened, [(5_000, 60)])
         site.get(*OVERVIEW)
         return [Table("A site with 5,000 contracts and 300,000 runs", _footprint(home, site))]

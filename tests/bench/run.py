@@ -65,6 +65,7 @@ BENCHES = {
     "release-paths": "bench_paths:paths",
     "release-serve": "bench_whole:release_serve",
     "sizes": "bench_sizes:sizes",
+    "clients": "bench_clients:clients",
     "large": "bench_sizes:large",
     "postgres": "bench_postgres:postgres",
     "release-copy": "bench_release:release_copy",
@@ -90,6 +91,7 @@ USUAL = (
     "agent",
     "placement",
     "sizes",
+    "clients",
     "release-serve",
     "release-paths",
     "release-line",
@@ -97,7 +99,7 @@ USUAL = (
 EVIDENCE = (  # The word `evidence` runs these, which are all that docs/reference/EVIDENCE.md reports.
     *("failover", "storm", "copy", "distance", "line", "realistic", "voters", "sizes", "serve", "quiet", "recovery"),
     *("sources", "names", "exec", "kubernetes", "workflows", "validator", "tenants", "causes", "agent"),
-    *("year", "api", "placement", "large", "postgres"),
+    *("year", "api", "placement", "large", "postgres", "clients"),
 )
 LIMIT_S = 3_600.0  # of one bench: it ends what hangs, and leaves time for slow machines
 

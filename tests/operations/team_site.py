@@ -16,12 +16,15 @@ from urllib.error import HTTPError
 import httpx
 import msgspec
 
+from finality.api.backend import status as status_store
 from finality.cli.main import command_line
 from finality.client import server
 from finality.core.errors import FinalityError
 from finality.formats.document_files import DocumentFile
 from finality.kafka import resend
 from finality.site import roles
+from finality.site.roles import statuses_of
+from promises.model import Fault
 from promises.virtual.installation import VirtualInstallation
 
 BEGIN_S = 1_700_038_800  # 09:00 UTC
@@ -65,15 +68,17 @@ def _rebind(function, replacement):
 class TeamSite:
     """`received` has the receiver's name and the body of every notification. `statuses` overrides their responses."""
 
-    def __init__(self, folder):
-        company = SimpleNamespace(seed=1, begin=BEGIN_S, quiet="", faults=[])
+    def __init__(self, folder, has_standby=False):
+        faults = [Fault("switchover", "", 0, 0)] if has_standby else []  # This creates the site, but never happens.
+        company = SimpleNamespace(seed=1, begin=BEGIN_S, quiet="", faults=faults)
+        self.asked_site = "primary"
         self.installation = VirtualInstallation(company, folder, False)
         self.installation.serve = self._receive
         self.wait = self.installation.wait
-        self.kafka = self.installation.sites["primary"].kafka
         self.received = []
         self.statuses = {}
         roles.status_of = lambda context, name: dict(_STATUS)
+        status_store.statuses_of = statuses_of
         _rebind(resend.source_topics, lambda settings, prefix: {})
         server.build_opener = lambda *_: SimpleNamespace(open=self._open)
         self.tokens = {name: self._token(name, *access) for name, access in CALLERS.items()}
@@ -142,7 +147,7 @@ class TeamSite:
         return self.statuses.get(name, 200), b""
 
     def _forward(self, request):
-        (api,) = self.installation.sites["primary"].named("api")
+        (api,) = self.installation.sites[self.asked_site].named("api")
 
         async def call():
             response = await httpx.ASGITransport(api.app).handle_async_request(request)

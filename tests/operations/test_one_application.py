@@ -21,6 +21,27 @@ QUERIES_IN_OUTAGE = (
     "contracts expected",
     "rollouts status",
 )
+# The lists and the streams of jobs are two queries on one index, because their released filters and cursors differ.
+SHARED_FUNCTIONS = {
+    "jobs show": "jobs.find_run",
+    "jobs rerun": "jobs.request_rerun",
+    "alerts list": "alerts.list_job_alerts",
+    "alerts why": "alerts.explain_notifications",
+    "alerts silences": "alerts.list_silences",
+    "alerts silence": "alerts.create_silence",
+    "alerts unsilence": "alerts.remove_silence",
+    "alerts close": "alerts.close_job_alert",
+    "contracts apply": "contracts.store_contracts",
+    "contracts list": "contracts.visible_contracts",
+    "contracts expected": "contracts.find_expected_runs",
+    "rollouts status": "rollouts.list_rollouts",
+    "rollouts promote": "rollouts.promote_rollout",
+    "rollouts abort": "rollouts.abort_rollout",
+    "actions list": "actions.find_action_requests",
+    "actions decide": "actions.decide_action_request",
+    "dead-letters list": "dead_letters.visible_dead_letters",
+    "site status": "site.show_site_status",
+}
 _TIME = re.compile(r"\d{4}-\d\d-\d\d(.)\d\d:\d\d(:\d\d(?:\.\d+)?)?|\b17\d{11}(\d{6})?\b")
 _DEPEND_ON_TICKS = ("position", "block_offset")
 
@@ -73,7 +94,16 @@ def test_the_comparison_finds_changed_answers(answer, count):
     assert len(list(differences({"a": [1, "2026-03-10T02:30:00Z"]}, answer))) == count
 
 
-@pytest.mark.xfail(strict=True, reason="During an outage, a query returns 503, or old data without its age.")
+@pytest.mark.parametrize(("name", "function"), SHARED_FUNCTIONS.items())
+def test_both_routes_reach_one_function(seen, name, function):
+    for side in ("dashboard", "command"):
+        assert function in seen["calls"]["functions"][f"{name}, {side}"]
+
+
+def test_no_query_reads_the_notes_topic_from_its_start(seen):
+    assert seen["calls"]["rereads"] == []
+
+
 def test_queries_answer_with_their_age_while_kafka_is_down(seen):
     for name in QUERIES_IN_OUTAGE:
         for side in ("dashboard", "command"):
@@ -83,7 +113,6 @@ def test_queries_answer_with_their_age_while_kafka_is_down(seen):
     assert {(answer["status"], answer["stale_s"]) for answer in seen["outage"]["after"].values()} == {(200, None)}
 
 
-@pytest.mark.xfail(strict=True, reason="Commands fail during an outage instead of warning of old data.")
 def test_commands_warn_of_old_data_and_a_check_does_not_use_it(seen):
     commands = dict(seen["outage"]["commands"])
     assert commands.pop("report --check")["code"] == 3
@@ -95,26 +124,44 @@ def test_commands_warn_of_old_data_and_a_check_does_not_use_it(seen):
     assert "history is unavailable" in shown["err"]
 
 
-@pytest.mark.xfail(strict=True, reason="In an outage, some changes get no 503, and a rejected one is stored later.")
+def test_a_standby_answers_from_its_copy_with_a_warning_while_the_active_site_is_down(seen):
+    before = seen["standby"]["before"]
+    during = seen["standby"]["during"]
+    assert [line for line, done in before.items() if done["code"] or "warning" in done["err"]] == []
+    for line in before.keys() - {"audit"}:
+        assert (during[line]["code"], "load" in during[line]["out"] or "sync" in during[line]["out"]) == (0, True), line
+        assert "cannot refresh its data" in during[line]["err"], line
+    assert int(seen["standby"]["dashboard"]) >= 295
+
+
 def test_changes_are_rejected_while_kafka_is_down_and_never_take_effect(seen):
     during = seen["outage"]["during"]
     assert {answer["status"] for name, answer in during.items() if name.partition(",")[0] in CHANGES} == {503}
     assert seen["outage"]["changes"] == 0
 
 
-@pytest.mark.xfail(strict=True, reason="The table of jobs is not sorted by time.")
 def test_the_table_of_jobs_starts_with_the_newest_and_json_keeps_its_order(seen):
     triage = seen["triage"]
     assert triage["table"]["out"].splitlines()[1].startswith(triage["dashboard jobs"][0]["key"])
     keys = [job["key"] for job in json.loads(triage["json"]["out"])["jobs"]]
+    newest = json.loads(triage["newest json"]["out"])["jobs"]
+    assert newest == json.loads(triage["newest of pattern"]["out"])["jobs"]
+    assert [newest[0]["display_name"], newest[-1]["outcome"]] == [triage["dashboard jobs"][0]["display_name"], ""]
     assert keys == [f"acme/canonical/prod/run/a-{number:02}" for number in range(50)]
 
 
-@pytest.mark.xfail(strict=True, reason="The command's list lacks the acknowledgement, owner and runbook.")
 def test_both_lists_of_alerts_show_the_acknowledgement_the_owner_and_the_runbook(seen):
     triage = seen["triage"]
+    assert [triage[name]["code"] for name in ("as reader", "as stranger", "acknowledge")] == [2, 2, 0]
     (row,) = json.loads(triage["alerts json"]["out"])["alerts"]
     for field in ("acknowledged", "owner", "runbook"):
         assert row[field] == triage["dashboard alerts"][0][field]
     for text in (row["acknowledged"]["owner"], "payments", "https://wiki.example.com/load"):
         assert text in triage["alerts"]["out"]
+
+
+def test_after_a_410_a_receiver_gets_no_job_alert_no_change_and_no_system_alert(seen):
+    gone = seen["gone receiver"]
+    assert gone["before"] == ["CHANGE", "VIOLATED"]
+    assert gone["witness"] == ["CHANGE", "SYSTEM", "VIOLATED"]
+    assert gone["requests"] == 1

@@ -7,6 +7,8 @@ The fields in braces come from `TeamSite.populate`. A line with [--json] runs wi
 QUERIES = """
 0 jobs list [--json]
 0 jobs list --limit 1 --outcome violated
+0 jobs list --order newest --json
+0 jobs list --order key
 0 jobs list absent
 2 jobs list --outcome BROKEN
 2 jobs list --site absent
@@ -42,6 +44,7 @@ QUERIES = """
 0 alerts list [--json]
 0 alerts why {job} [--json]
 0 alerts silences [--json]
+2 alerts acknowledge absent
 2 alerts close absent
 2 alerts test absent
 0 actions list [--json]
@@ -81,6 +84,7 @@ SEQUENCE = """
 0 actions resume
 0 alerts silence --tenant {team} --contract payroll --for 1h --reason disks
 0 alerts unsilence {silence}
+0 alerts acknowledge {alert} --comment mine
 0 alerts close {alert}
 0 alerts test {team}
 0 jobs redact {job} --reason password

@@ -82,6 +82,7 @@ def _job_changes(ids):
         Case("alerts/silence", "operator", SITE, {"silence": {**silence, "tenant": "x*"}}),
         Case("alerts/silence", "operator", DENIED, {"silence": {**silence, "tenant": "beta", "alert": ids["alert"]}}),
         Case("alerts/unsilence", "operator", DENIED, {"silence": ids["silence"]}),
+        Case("alerts/acknowledge", "operator", DENIED, {"alert": ids["alert"]}),
         Case("alerts/close", "operator", DENIED, {"alert": ids["alert"]}),
         Case("POST /job-alerts/{ident}/close", "operator", DENIED, {}),
         Case("jobs/redact", "operator", DENIED, {"key": ids["open"]}),

@@ -1,6 +1,6 @@
 """The HTTP API: what is known of jobs, for whoever has no way to Kafka.
 
-`documents.py` has the shape of every answer; OpenAPI is made from it. Lists come from the job index in
-`finality.index`. `access/` knows who may see what. `http/` binds both to addresses. `pages/` is the dashboard: files
-that use this API like everybody else.
+`routes/` parses requests and formats responses. It calls `operations/`, which holds the rules and reads the site
+through `backend/`. `declarations/` and `documents/` define the requests and responses, and `access/` authenticates the
+callers. `pages/` is the dashboard, which uses this API like any other client.
 """

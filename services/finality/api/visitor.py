@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Literal, NamedTuple, Protocol
+from urllib.parse import unquote
 
 __all__ = ["EVERYBODY", "Access", "Role", "Visitor"]
 
@@ -35,6 +36,14 @@ class Visitor(NamedTuple):
     def sees(self, tenant: str) -> bool:
         """The jobs of a tenant exist for this one."""
         return self.tenants is None or tenant in self.tenants
+
+    def sees_job(self, key: str) -> bool:
+        """Whether the job belongs to one of the caller's tenants."""
+        return self.tenants is None or unquote(key.partition("/")[0]) in self.tenants
+
+    def shown_trouble(self, reason: str) -> str:
+        """Why the job table was not used. The reason can name servers and other tenants' jobs."""
+        return reason if self.tenants is None or not reason else "it is unavailable"
 
 
 EVERYBODY = Visitor("local", "admin", None)  # on 127.0.0.1, while there are no tokens

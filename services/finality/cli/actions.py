@@ -9,8 +9,8 @@ from typing import Annotated
 import typer
 from msgspec.structs import replace
 
-from finality.api.operations import actions as operations
-from finality.api.operations.scope import checked_key
+from finality.api.declarations import actions as operations
+from finality.api.declarations.jobs import checked_key
 from finality.cli.context import context_of
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.target import Target, with_target
@@ -22,7 +22,6 @@ from finality.features.actions.http_client import Away
 from finality.features.actions.namespaces import namespace_owners
 from finality.features.actions.order import Order
 from finality.features.actions.scope import scope_warning
-from finality.features.actions.service import actions_of
 from finality.features.actions.targets import Means, carry_out
 
 __all__ = ["app"]
@@ -78,6 +77,8 @@ def try_out(
 
     Example: finality actions try rerun-step --job acme/canonical/prod/nightly/7
     """
+    from finality.features.actions.service import actions_of
+
     context = context_of(ctx)
     order = Order(action, 1, ("", ""), str(10**12), "0" * 32, checked_key(job), str(time.time_ns()))
     order = _described(order, values or [])

@@ -7,24 +7,40 @@ from typing import Annotated
 import msgspec
 import typer
 
-from finality.api.operations import alerts as operations
+from finality.api.declarations import alerts as operations
 from finality.cli.output import note, plain, show_json, show_table
-from finality.cli.target import Target, with_target
-from finality.clock import SystemClock, moment_of
+from finality.cli.target import Target, routed, with_target
+from finality.client import Finality
+from finality.clock import NS_PER_MS, SystemClock, moment_of
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.contracts.quantity import format_duration
 from finality.core.errors import Failed, UsageError
 from finality.features.alerts.listing import silence_row
 from finality.features.alerts.news import iso
 from finality.features.alerts.silences import Silence
-from finality.features.alerts.try_receivers import Tried, try_receivers
+from finality.features.alerts.try_receivers import Tried
 from finality.features.series.profile import parse_labels
 
 __all__ = ["app"]
 
-app = typer.Typer(no_args_is_help=True, help="List, explain, test, silence and close job alerts.")
+app = typer.Typer(no_args_is_help=True, help="List, explain, acknowledge, silence, close and test job alerts.")
 
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
+_Id = Annotated[str, typer.Argument(metavar="ID", help="ID of the job alert.")]
+_OPTIONAL_COLUMNS = ("acknowledged by", "owner", "runbook")  # These are left out if no alert has a value.
+_COLUMNS = (
+    "id",
+    "cause",
+    "tenant",
+    "contract",
+    "series",
+    "jobs",
+    "opened",
+    "silence",
+    "notified",
+    *_OPTIONAL_COLUMNS,
+    "latest error",
+)
 
 
 @app.command("list")
@@ -38,18 +54,22 @@ def show(target: Target, as_json: AsJson = False) -> None:
     """
     rows = target.run(operations.list_job_alerts)
     if as_json:
-        show_json({"alerts": rows})
+        show_json({"alerts": msgspec.to_builtins(rows)})
         return
-    names = ("id", "cause", "tenant", "contract", "series", "jobs", "opened", "silence", "notified", "latest error")
-    cells = [
-        {
-            **row,
-            "notified": ", ".join(row["told"]),
-            "latest error": row["error"],
-        }
-        for row in rows
-    ]
-    show_table(names, [[row.get(name, "") for name in names] for row in cells])
+    cells = list(map(_alert_cells, rows))
+    columns = [name for name in _COLUMNS if name not in _OPTIONAL_COLUMNS or any(row[name] for row in cells)]
+    show_table(columns, [[row[name] for name in columns] for row in cells])
+
+
+def _alert_cells(alert: operations.ListedAlert) -> dict[str, object]:
+    acknowledged = alert.get("acknowledged")
+    return {
+        **dict.fromkeys(_COLUMNS, ""),
+        **alert,
+        "notified": ", ".join(alert["told"]),
+        "acknowledged by": acknowledged.owner if acknowledged else "",
+        "latest error": alert["error"],
+    }
 
 
 @app.command()
@@ -74,9 +94,25 @@ def why(
 
 @app.command()
 @with_target(site=False)
+def acknowledge(
+    target: Target,
+    ident: _Id,
+    comment: Annotated[str, typer.Option(help="A remark for others who look at the alert.")] = "",
+    owner: Annotated[str, typer.Option(help="Who is handling it. Default: the current user.")] = "",
+) -> None:
+    """Record that you are handling a job alert. Its reminders stop, and it stays open.
+
+    Example: finality alerts acknowledge 5b0c7c2f9d0e4a1b8c3d2e1f --comment "restoring the input"
+    """
+    acknowledged = target.run(operations.acknowledge_job_alert, ident, comment, owner)
+    note(plain(f"job alert {ident} is acknowledged by {acknowledged.owner}"))
+
+
+@app.command()
+@with_target(site=False)
 def close(
     target: Target,
-    ident: Annotated[str, typer.Argument(metavar="ID", help="ID of the job alert.")],
+    ident: _Id,
     comment: Annotated[str, typer.Option(help="Reason, for the audit trail.")] = "",
 ) -> None:
     """End a job alert although its jobs have not recovered. Their next miss opens it again.
@@ -102,7 +138,7 @@ def try_out(
 
     Example: finality alerts test oncall
     """
-    tried = _test_receivers(target, receiver)
+    tried = target.run(_send_test_alerts, receiver)
     if as_json:
         show_json({"answers": [row._asdict() for row in tried]})
     else:
@@ -147,7 +183,7 @@ def silence(
     Example: finality alerts silence --contract nightly --reason "new disks" --for 2h
     """
     try:
-        span = parse_written_duration(lasts) // 10**6
+        span = parse_written_duration(lasts) // NS_PER_MS
     except ValueError as error:
         raise UsageError(f"--for {lasts!r} {error}") from None
     if not (contract or series or alert or series_owner or label):
@@ -157,8 +193,8 @@ def silence(
     if until and not every:
         raise UsageError("--until requires --every; use --for to set the length of a single silence")
     now = SystemClock().wall_ns()
-    start = (moment_of(begins, now, forwards=True) if begins else now) // 10**6
-    ends = (moment_of(until, now, forwards=True) // 10**6 if until else 0) if every else start + span
+    start = (moment_of(begins, now, forwards=True) if begins else now) // NS_PER_MS
+    ends = (moment_of(until, now, forwards=True) // NS_PER_MS if until else 0) if every else start + span
     made = Silence(
         tenant,
         contract or "*",
@@ -185,7 +221,7 @@ def silences(target: Target, as_json: AsJson = False) -> None:
 
     Example: finality alerts silences
     """
-    now = SystemClock().wall_ns() // 10**6
+    now = SystemClock().wall_ns() // NS_PER_MS
     found = target.run(operations.list_silences).items()
     if as_json:
         rows = [silence_row(ident, row, now) for ident, row in found]
@@ -227,9 +263,8 @@ def unsilence(target: Target, ident: Annotated[str, typer.Argument(metavar="ID",
     note(f"silence {plain(ident)} has ended")
 
 
-def _test_receivers(target: Target, receiver: str) -> list[Tried]:
-    if (client := target.client) is None:
-        return list(try_receivers(target.scope.context.alerts, receiver))
+@routed("alerts:send_test_alerts")
+def _send_test_alerts(client: Finality, receiver: str) -> list[Tried]:
     names = [receiver] if receiver else [row.name for row in client.receivers().receivers]
     if not names:
         raise UsageError("no receiver for job alerts is configured; add a table [alerts.receivers.NAME]")
@@ -241,4 +276,4 @@ def _when(row: Silence) -> str:
     ends = f"until {iso(row.ends)}" if row.ends else ""
     if not row.every:
         return f"from {iso(row.begins)} {ends}"
-    return " ".join(filter(None, (f"{row.every} {row.zone} for {format_duration(row.lasts * 10**6)}", ends)))
+    return " ".join(filter(None, (f"{row.every} {row.zone} for {format_duration(row.lasts * NS_PER_MS)}", ends)))

@@ -8,10 +8,10 @@ from typing import Annotated
 import msgspec
 import typer
 
-from finality.api.access.administer import ALL, Tokens
-from finality.api.documents.settings import TokenRequest
+from finality.api.documents.settings import ALL, CreatedToken, TokenList, TokenRequest
 from finality.cli.output import note, plain, show_json, show_table
-from finality.cli.target import Target, with_target
+from finality.cli.target import Target, routed, with_target
+from finality.client import Finality
 
 __all__ = ["app"]
 
@@ -50,10 +50,7 @@ def add(
 
     Example: finality api token add --role reader --tenant acme --name grafana --expires 90d
     """
-    if target.client:
-        made = target.client.create_token(name, role.value, tenant, expires)
-    else:
-        made = _direct(target).create(TokenRequest(name, role.value, tenant, expires))
+    made = target.run(_create_token, TokenRequest(name, role.value, tenant, expires))
     if made.ends and not expires:
         note(f"this token expires together with your own access, at {made.ends}")
     if as_json:
@@ -70,7 +67,7 @@ def show(target: Target, as_json: AsJson = False) -> None:
 
     Example: finality api token list
     """
-    found = target.client.tokens() if target.client else _direct(target).listing()
+    found = target.run(_list_tokens)
     rows = msgspec.to_builtins(found.tokens)
     if as_json:
         show_json({"tokens": rows})
@@ -86,15 +83,20 @@ def remove(target: Target, name: Annotated[str, typer.Argument(help="Name or ID 
 
     Example: finality api token remove grafana
     """
-    if target.client:
-        target.client.revoke_token(name)
-    else:
-        _direct(target).remove(name)
+    target.run(_revoke_token, name)
     note(f"token {plain(name)} was removed")
 
 
-def _direct(target: Target) -> Tokens:
-    tokens = Tokens(target.scope.context)
-    for site, error in tokens.away.items():
-        note(f"site {site} is unreachable and will receive the change later: {error}")
-    return tokens
+@routed("tokens:create_token")
+def _create_token(client: Finality, request: TokenRequest) -> CreatedToken:
+    return client.create_token(request.name, request.role, request.tenants, request.expires)
+
+
+@routed("tokens:list_tokens")
+def _list_tokens(client: Finality) -> TokenList:
+    return client.tokens()
+
+
+@routed("tokens:revoke_token")
+def _revoke_token(client: Finality, name: str) -> None:
+    client.revoke_token(name)

@@ -3,23 +3,21 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import Annotated, Any
 
 import typer
 from msgspec.structs import astuple
 
+from finality.api.declarations.sources import SourceChange, apply_sources, list_sources, remove_source
 from finality.cli.output import plain, show_json, show_table
 from finality.cli.target import Target, with_target
 from finality.clock import rfc3339
 from finality.core.contracts.write_yaml import write_yaml
 from finality.core.errors import UsageError
 from finality.core.plurals import counted
+from finality.features.topics.catalog import Version
 from finality.formats.document_files import read_files
 from finality.runtime.notes import note
-
-if TYPE_CHECKING:
-    from finality.api.operations.sources import SourceChange
-    from finality.features.topics.catalog import Version
 
 __all__ = ["add_commands"]
 
@@ -47,8 +45,6 @@ def apply(
 
     Example: finality sources apply payments.yaml
     """
-    from finality.api.operations.sources import apply_sources
-
     if not files and not more:
         raise UsageError("specify a file with a Source document; 'finality sources suggest' writes one")
     documents = read_files((*(files or ()), *(more or ())), "a file with a Source document")
@@ -68,8 +64,6 @@ def remove(
 
     Example: finality sources remove payments --tenant acme
     """
-    from finality.api.operations.sources import remove_source
-
     _show_changes(target.run(remove_source, name, tenant), as_json)
 
 
@@ -84,8 +78,6 @@ def show(
 
     Example: finality sources show payments
     """
-    from finality.api.operations.sources import list_sources
-
     versions = target.run(list_sources, name, tenant)
     if as_json:
         show_json({"sources": [_row(version) for version in versions]})

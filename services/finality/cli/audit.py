@@ -8,7 +8,7 @@ from typing import Annotated
 import msgspec
 import typer
 
-from finality.api.operations.site import list_changes
+from finality.api.declarations.site import list_changes
 from finality.cli.output import note, plain, show_json
 from finality.cli.target import Target, with_target
 from finality.core.plurals import counted

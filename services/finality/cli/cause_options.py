@@ -18,7 +18,7 @@ from finality.core.errors import UsageError
 from finality.core.plurals import counted
 from finality.features.causes.from_files import Recording
 from finality.features.causes.timing import MOST_THRESHOLD_MS
-from finality.features.contracts.apply import load_all
+from finality.features.contracts.files import load_all
 from finality.sources.files import FileRecords
 
 __all__ = ["AsJson", "Contracts", "Files", "Offline", "Source", "Threshold", "threshold_of"]

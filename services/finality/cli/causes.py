@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from typing import Annotated
 
 import msgspec
@@ -14,18 +14,17 @@ from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.source_documents import MappingFile
 from finality.cli.sources import Zone
-from finality.cli.target import Target, with_target
-from finality.clock import moment_of
+from finality.cli.target import Target, routed, with_target
+from finality.client import Finality
+from finality.clock import NS_PER_MS, moment_of
 from finality.core.errors import UsageError
 from finality.features.causes.documents import CauseReport, iso_time
-from finality.features.causes.from_index import entries_of
-from finality.features.causes.report import MOST_RUNS, report_of
+from finality.features.causes.report import MOST_RUNS, counted_runs, report_of
 from finality.index.job_query import JobQuery
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["causes"]
 
-_MOST_S = 3_600.0
 _BAR = 10  # characters
 _COLUMNS = ("cause", "share of misses", "missed", "miss rate", "without it", "risk ratio", "began (UTC)")
 
@@ -64,15 +63,9 @@ def causes(
     if (
         recording := Offline(files, contracts, source, zone, mapping).recording(target.ctx, target.site, target.api)
     ) is not None:
-        report = _analysed((said for said in recording.latest() if _matches(query, said)), threshold)
-    elif target.client:
-        filters = {"tenant": tenant, "source": source, "contract": contract, "series": series}
-        times = {"since": iso_time(first), "until": iso_time(last)}
-        report = target.client.causes(**filters, **times, drift_threshold_ms=threshold // 10**6)
-        report.heat_map = None
+        report = _analysed((run for run in recording.latest() if _matches(query, run)), threshold)
     else:
-        with entries_of(target.scope.jobs, query, _MOST_S) as entries:
-            report = _analysed(entries, threshold)
+        report = target.run(_find_causes, query, threshold)
     if as_json:
         show_json(msgspec.to_builtins(report))
     else:
@@ -81,29 +74,37 @@ def causes(
         note(f"only {report.jobs:,} runs were analysed; narrow the selection with --since, --contract or --series")
 
 
-def _matches(query: JobQuery, said: Said) -> bool:
-    if query.since is not None and (said.ended is None or said.ended < query.since):
+def _matches(query: JobQuery, run: Run) -> bool:
+    if query.since is not None and (run.ended is None or run.ended < query.since):
         return False
-    if query.until is not None and (said.ended is None or said.ended >= query.until):
+    if query.until is not None and (run.ended is None or run.ended >= query.until):
         return False
     wanted = (
-        (query.tenant, said.job.partition("/")[0]),
-        (query.contract, said.contract[0]),
-        (query.series, said.group),
+        (query.tenant, run.job.partition("/")[0]),
+        (query.contract, run.contract[0]),
+        (query.series, run.group),
     )
     return all(asked in ("", found) for asked, found in wanted)
 
 
-def _analysed(entries: Iterable[Said], threshold: int) -> CauseReport:
+@routed("analyses:find_causes")
+def _find_causes(client: Finality, query: JobQuery, threshold_ns: int) -> CauseReport:
+    report = client.causes(
+        tenant=query.tenant,
+        source=query.source,
+        contract=query.contract,
+        series=query.series,
+        since=iso_time(query.since),
+        until=iso_time(query.until),
+        drift_threshold_ms=threshold_ns // NS_PER_MS,
+    )
+    report.heat_map = None
+    return report
+
+
+def _analysed(runs: Iterable[Run], threshold_ns: int) -> CauseReport:
     with Bar("analysing") as bar:
-
-        def counting() -> Iterator[Said]:
-            for number, said in enumerate(entries):
-                if number % 5_000 == 0:
-                    bar.show(number, f"{number:,} jobs")
-                yield said
-
-        return report_of(counting(), MOST_RUNS, threshold)
+        return report_of(counted_runs(runs, bar.show), MOST_RUNS, threshold_ns)
 
 
 def _share(share: float) -> str:

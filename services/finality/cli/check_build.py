@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import msgspec
 import typer
 
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.progress import Bar
-from finality.cli.site_option import chosen_site
 from finality.core.errors import FinalityError
 from finality.core.plurals import counted
-from finality.features.rollouts.builds import PartitionResult, check_partition, waves
-from finality.site.status import tips_of
+
+if TYPE_CHECKING:
+    from finality.features.rollouts.builds import PartitionResult
 
 __all__ = ["check_build"]
 
@@ -37,8 +37,13 @@ def check_build(
 
     Example: finality rollouts check-build
     """
+    from finality.cli.site_option import chosen_site
+    from finality.features.rollouts.builds import check_partition, waves
+    from finality.site.status import tips_of
+
     handle = chosen_site(ctx, site)
-    total, tips = handle.genesis.partitions, tips_of(handle)
+    total = handle.genesis.partitions
+    tips = tips_of(handle)
     results: list[PartitionResult] = []
     for share, partitions in waves(total):
         for one in partitions:

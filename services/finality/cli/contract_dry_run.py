@@ -10,6 +10,7 @@ from typing import Annotated, Any
 import msgspec
 import typer
 
+from finality.api.declarations.contracts import resolve_namespace
 from finality.cli.dry_run_gate import Findings, allowed_gaps, failures
 from finality.cli.namespaces import tenants_of
 from finality.cli.output import note, plain, show_json, show_table
@@ -24,9 +25,9 @@ from finality.core.contracts.write_yaml import write_yaml
 from finality.core.errors import DependencyError, UsageError
 from finality.core.jobs.outcome import OUTCOMES
 from finality.core.plurals import counted
-from finality.features.contracts.apply import applied_contracts, load_all
 from finality.features.contracts.coverage import left_out_of_files, objectives_of
 from finality.features.contracts.documents import Comparison, ObjectiveResult
+from finality.features.contracts.files import load_all
 from finality.features.contracts.preview import NONE, Preview, preview
 from finality.features.contracts.rehearsal import OPEN, Rehearsal
 from finality.features.contracts.stored_runs import Effort, period_of
@@ -86,7 +87,8 @@ def dry_run(
 
     Example: finality contracts dry-run borg.yaml job-events.csv.gz --fail-on VIOLATED,UNPROVEN
     """
-    wanted, allowed = _outcomes(fail_on), allowed_gaps(allow)
+    wanted = _outcomes(fail_on)
+    allowed = allowed_gaps(allow)
     check_input(files, history, target.has_options, bool(source or mapping or zone))
     tenant_of = cache(partial(_tenant_at_api, target)) if history and target.client else tenants_of(target.ctx)
     contracts = load_all([contract_file], tenant_of)
@@ -130,7 +132,8 @@ def _on_files(contracts: Sequence[Contract], records: FileRecords, limit: int, a
     with Bar("folding") as bar:
         rehearsal.read(records, bar.show)
     results = rehearsal.results()
-    counts, objectives = rehearsal.count(results), objectives_of(contracts, results)
+    counts = rehearsal.count(results)
+    objectives = objectives_of(contracts, results)
     rejected = rehearsal.rejected + records.refused.total()
     notes = [*rehearsal.schedules.notes, *left_out_of_files(contracts)]
     if as_json:
@@ -148,8 +151,6 @@ def _on_files(contracts: Sequence[Contract], records: FileRecords, limit: int, a
 
 
 def _tenant_at_api(target: Target, namespace: str) -> str:
-    from finality.api.operations.contracts import resolve_namespace
-
     try:
         return target.run(resolve_namespace, namespace)
     except Refused as error:
@@ -162,8 +163,9 @@ def preview_history(target: Target, contracts: Sequence[Contract], history: str)
     """Evaluate contracts on the stored runs, and count the outcomes."""
     if target.client:
         return preview_from_api(target.client, contracts, history)
-    period = period_of(history, target.scope.site.genesis.parameters.log_time != "events")
-    applied, jobs = [row.contract for row in applied_contracts(target.scope.site).values()], target.scope.jobs
+    period = period_of(history, target.backend.runs.has_ticks())
+    applied = [row.contract for row in target.backend.contracts.applied()]
+    jobs = target.backend.runs.index
     with Bar("dry run") as bar:
         found = preview(jobs, contracts, applied, period, Effort(MOST_RUNS, MOST_S, bar.show))
     return found, Rehearsal.count(found.results)

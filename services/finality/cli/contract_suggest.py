@@ -10,22 +10,22 @@ from typing import Annotated
 import msgspec
 import typer
 
-from finality.cli.contract_dry_run import MOST_RUNS, MOST_S, EventFiles, History, Source, check_input
+from finality.cli.contract_dry_run import MOST_RUNS, EventFiles, History, Source, check_input
 from finality.cli.namespaces import tenants_of
 from finality.cli.output import note, plain, show_json
 from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import rules_of
 from finality.cli.source_documents import MappingFile, declared_source, show_mapping_notes
-from finality.cli.target import Target, with_target
+from finality.cli.target import Target, routed, with_target
+from finality.client import Finality
 from finality.core.errors import UsageError
 from finality.core.event import Event
 from finality.core.plurals import counted
-from finality.features.contracts.apply import applied_contracts
 from finality.features.contracts.crontab import suggest_from_crontab
 from finality.features.contracts.documents import Suggestions
 from finality.features.contracts.lineage import Lineage
-from finality.features.contracts.stored_runs import Effort, period_of
-from finality.features.contracts.suggest import suggest_from_events, suggest_from_index, zone_of
+from finality.features.contracts.stored_runs import Effort
+from finality.features.contracts.suggest import suggest_from_events, zone_of
 from finality.sources.files import FileRecords
 
 __all__ = ["suggest"]
@@ -76,11 +76,8 @@ def suggest(
         declared = declared_source(mapping, source, tenants_of(target.ctx))
         records = FileRecords(files, source, zone, rules=rules_of(target.ctx), mapping=declared)
         found = _from_files(records, tenant, preferred, Lineage() if dependencies else None)
-    elif target.client:
-        with Bar("waiting for the API"):
-            found = target.client.suggest_contracts(history, tenant=tenant, zone=zone)
     else:
-        found = _from_index(target, history, tenant, preferred)
+        found = target.run(_suggest_contracts, history, tenant, zone)
     if output is not None:
         _write(found, output)
     if as_json:
@@ -106,14 +103,10 @@ def _from_files(records: FileRecords, tenant: str, zone: str, lineage: Lineage |
     return found
 
 
-def _from_index(target: Target, history: str, tenant: str, zone: str) -> Suggestions:
-    site = target.scope.site
-    period = period_of(history, site.genesis.parameters.log_time != "events")
-    applied = [row.contract for row in applied_contracts(site).values()]
-    jobs = target.scope.jobs
-    with Bar("suggesting") as bar:
-        tenants = frozenset({tenant}) if tenant else None
-        return suggest_from_index(jobs, tenants, applied, period, zone, Effort(MOST_RUNS, MOST_S, bar.show))
+@routed("analyses:suggest_contracts")
+def _suggest_contracts(client: Finality, history: str, tenant: str, zone: str) -> Suggestions:
+    with Bar("waiting for the API"):
+        return client.suggest_contracts(history, tenant=tenant, zone=zone)
 
 
 def _write(found: Suggestions, folder: Path) -> None:
@@ -144,7 +137,8 @@ def _summarize(found: Suggestions, has_runs: bool) -> None:
     if not has_runs:
         note(f"{counted(len(found.contracts), 'contract')} suggested; the crontab was not changed")
         return
-    runs, flagged = sum(one.runs for one in found.contracts), sum(one.flagged for one in found.contracts)
+    runs = sum(one.runs for one in found.contracts)
+    flagged = sum(one.flagged for one in found.contracts)
     missed = sum(one.missed_runs for one in found.contracts)
     note(
         f"{counted(len(found.contracts), 'contract')} suggested, which would have flagged {flagged:,} of "

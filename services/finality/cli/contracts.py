@@ -13,7 +13,7 @@ from typing import Annotated, Any
 import msgspec
 import typer
 
-from finality.api.operations import contracts as operations
+from finality.api.declarations import contracts as operations
 from finality.cli.contract_dry_run import dry_run
 from finality.cli.contract_suggest import suggest
 from finality.cli.namespaces import tenants_of
@@ -23,18 +23,13 @@ from finality.core.contracts.contract import Contract, Fault
 from finality.core.contracts.write_yaml import write_yaml
 from finality.core.errors import DependencyError
 from finality.core.plurals import counted
-from finality.features.contracts.apply import (
-    FileContract,
-    apply_contract,
-    contract_files,
-    read_all,
-)
+from finality.features.contracts.files import FileContract, contract_files, read_all
 from finality.features.placement.admission import impossibility_of
 from finality.features.schedules.calendar.in_words import next_runs_in_words
 from finality.formats.document_files import Readable
 from finality.runtime.notes import note
 
-__all__ = ["app", "apply_contract"]
+__all__ = ["app"]
 
 app = typer.Typer(no_args_is_help=True, help="Check, apply and inspect contracts, which define what jobs must achieve.")
 
@@ -127,7 +122,7 @@ def apply(target: Target, files: Files, wait: Wait = 30, as_json: AsJson = False
         raise _not_everywhere(wait, "so earlier events are evaluated without it")
 
 
-def _note_processed(what: str, row: dict[str, Any], total: int) -> None:
+def _note_processed(what: str, row: operations.ContractCommand, total: int) -> None:
     note(f"{what}: command {row['number']}, processed by {len(row['partitions'])} of {counted(total, 'partition')}")
 
 

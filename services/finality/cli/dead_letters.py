@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from finality.api.operations import dead_letters as operations
+from finality.api.declarations import dead_letters as operations
 from finality.cli.output import plain, show_json, show_table
 from finality.cli.target import Target, with_target
 from finality.core.errors import DependencyError, Failed
@@ -41,13 +41,12 @@ def list_letters(
     Example: finality dead-letters list --code BAD_ROW
     """
     found = target.run(operations.list_dead_letters, code, topic, limit)
-    origins = [row.pop("origin") for row in found.letters]
     if json:
-        show_json({"letters": found.letters, "total": found.total})
+        show_json({"letters": list(map(_document, found.letters)), "total": found.total})
         return
     rows = [
-        (row["place"], row["code"], row["job"] or origin, row["detail"], row["published"], row["length"])
-        for row, origin in zip(found.letters, origins, strict=True)
+        (row["place"], row["code"], row["job"] or row["origin"], row["detail"], row["published"], row["length"])
+        for row in found.letters
     ]
     show_table(("place", "cause", "job or source", "what is wrong", "published", "bytes"), rows)
     if len(rows) < found.total:
@@ -67,7 +66,7 @@ def show(
     Example: finality dead-letters show 2:1043 --save record.bin
     """
     letter = target.run(operations.show_dead_letter, place)
-    origin, commands, value = letter.pop("origin"), letter.pop("commands"), base64.b64decode(letter["value"])
+    value = base64.b64decode(letter["value"])
     if save is not None:
         try:
             save.write_bytes(value)
@@ -75,13 +74,13 @@ def show(
             raise DependencyError(f"{save} cannot be written: {error.strerror}") from None
         note(f"{counted(len(value), 'byte')} written to {save}")
     if json:
-        show_json(letter)
+        show_json(_document(letter))
         return
     typer.echo(f"{letter['place']}  {letter['code']}, {letter['job'] or 'job unknown'}")
-    typer.echo(f"  from {origin}, published {letter['published']}, {counted(len(value), 'byte')}")
+    typer.echo(f"  from {letter['origin']}, published {letter['published']}, {counted(len(value), 'byte')}")
     if letter["detail"]:
         typer.echo(plain(f"  {letter['detail']}"))
-    for line in (letter["remedy"], *commands):
+    for line in (letter["remedy"], *letter["commands"]):
         typer.echo(f"  {line}")
     text = value[:_SHOWN].decode("utf-8", "backslashreplace")
     typer.echo("\n".join(plain(line) for line in text.splitlines()))
@@ -118,3 +117,8 @@ def replay(
         show_table(("letters", "topic", "what was done"), rows)
     if done and all(row["why"] for row in done):
         raise Failed(f"no record was replayed ({len(done)} selected): {done[0]['why']}")
+
+
+def _document(letter: operations.ListedDeadLetter) -> dict[str, object]:
+    """The JSON output lacks the fields that only repeat others in words."""
+    return {name: value for name, value in letter.items() if name not in ("origin", "commands")}

@@ -7,7 +7,7 @@ from typing import Annotated
 import msgspec
 import typer
 
-from finality.api.operations.series import excuse_job, withdraw_excuse
+from finality.api.declarations.series import excuse_job, withdraw_excuse
 from finality.cli.output import plain, show_json
 from finality.cli.target import Target, with_target
 

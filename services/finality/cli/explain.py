@@ -8,23 +8,19 @@ from typing import Annotated
 import msgspec
 import typer
 
+from finality.api.declarations.jobs import unknown_job_text
 from finality.cli.cause_options import AsJson, Contracts, Files, Offline, Source, Threshold, threshold_of
 from finality.cli.output import plain, show_json, show_table
 from finality.cli.placements import show_placement
-from finality.cli.site_index import site_index
 from finality.cli.source_documents import MappingFile
 from finality.cli.sources import Zone
-from finality.cli.target import Target, with_target
-from finality.client import Refused
+from finality.cli.target import Target, routed, with_target
+from finality.client import Finality, Refused
+from finality.clock import NS_PER_MS
 from finality.core.errors import UsageError
 from finality.core.job_key import is_job_key
 from finality.features.causes.documents import Explanation, Stretch
-from finality.features.causes.graph import explain as graph_of
 from finality.features.causes.timing import span_text
-from finality.features.placement.history import placements_of
-from finality.index.redaction import hide_history
-from finality.site.jobs import history_of
-from finality.site.open_site import OpenSite
 
 __all__ = ["explain"]
 
@@ -54,34 +50,20 @@ def explain(
     if (recording := offline.recording(target.ctx, target.site, target.api)) is not None:
         if (found := recording.explain(key, threshold)) is None:
             raise UsageError(f"job {key} is not in these files; 'finality sources check' lists their jobs")
-    elif target.client:
-        try:
-            found = target.client.explain(key, threshold // 10**6)
-        except Refused as error:
-            raise (_unknown(key) if error.status == 404 else error) from None
     else:
-        found = _at_site(target.scope.site, key, threshold)
+        found = target.run(_explain_run, key, threshold)
     if as_json:
         show_json(msgspec.to_builtins(found))
     else:
         _show(found)
 
 
-def _unknown(key: str) -> UsageError:
-    return UsageError(f"job {key} is not in the certified log; run 'finality jobs list' to list the jobs")
-
-
-def _at_site(site: OpenSite, key: str, threshold: int) -> Explanation:
-    with site_index(site) as jobs:
-        row = jobs.job(key)
-        if row is None:
-            raise _unknown(key)
-        history = history_of(site, key, [row.partition])[1]
-        history = hide_history(history) if key in jobs.redacted() else history
-        found = graph_of(jobs, row, [one.entry for one in history], threshold)
-        if site.context.placement.enabled:
-            found.placements = placements_of(site.kafka, site.names, key, row.said.began)
-        return found
+@routed("analyses:explain_run")
+def _explain_run(client: Finality, key: str, threshold_ns: int) -> Explanation:
+    try:
+        return client.explain(key, threshold_ns // NS_PER_MS)
+    except Refused as error:
+        raise (UsageError(unknown_job_text(key)) if error.status == 404 else error) from None
 
 
 def _show(found: Explanation) -> None:

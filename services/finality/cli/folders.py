@@ -9,7 +9,7 @@ from typing import Annotated
 import msgspec
 import typer
 
-from finality.api.operations.folders import FolderChanges, apply_folder, compare_folder
+from finality.api.declarations.folders import FolderChanges, apply_folder, compare_folder
 from finality.cli.output import note, plain, show_json, show_notes
 from finality.cli.target import Target, with_target
 from finality.core.errors import DependencyError

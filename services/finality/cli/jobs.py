@@ -1,12 +1,12 @@
-"""`finality jobs`: outcomes and proofs, from the table of jobs as far as it is true, else from the certified log
-itself."""
+"""`finality jobs`: lists jobs, shows their outcomes and proofs, and quarantines and reruns them."""
 
 from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import closing
+from enum import StrEnum
 from json import dumps
 from math import inf
 from typing import Annotated, Any
@@ -14,9 +14,8 @@ from typing import Annotated, Any
 import typer
 from msgspec.structs import replace
 
-from finality.api.operations import jobs as operations
-from finality.api.operations.jobs import JobSelection, proof_of
-from finality.api.operations.scope import checked_key
+from finality.api.declarations import jobs as operations
+from finality.api.declarations.jobs import JobSelection, ListedJob, checked_key
 from finality.cli.excuses import excuse
 from finality.cli.explain import explain
 from finality.cli.open_jobs import close as close_jobs
@@ -24,8 +23,8 @@ from finality.cli.open_jobs import limit as limit_jobs
 from finality.cli.output import plain, show_json, show_notes, show_table
 from finality.cli.recorded_jobs import first_line, show_filled
 from finality.cli.redact import redact
-from finality.cli.site_option import chosen_site
 from finality.cli.target import Target, with_target
+from finality.client import Refused
 from finality.clock import SystemClock, moment_of, rfc3339, show_moment
 from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.errors import UsageError
@@ -34,17 +33,19 @@ from finality.core.jobs.outcome import OUTCOMES
 from finality.core.plurals import counted
 from finality.core.results.job_filter import OPEN, find_jobs
 from finality.index.advice import what_to_send
-from finality.runtime.build_projector import read_model_writer_of
 from finality.runtime.notes import note
 from finality.runtime.run_loop import patiently
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
-from finality.site.jobs import JobFeed, latest_entries
-from finality.site.open_site import read_model_of
 
-__all__ = ["app", "checked_key", "proof_of"]
+__all__ = ["app", "checked_key"]
 
 app = typer.Typer(no_args_is_help=True, help="List and inspect jobs: outcomes, unmet requirements and proofs.")
 _COLUMNS = ("job", "ended (UTC)", "phase", "outcome", "not met")
+
+
+class _Order(StrEnum):
+    KEY = "key"
+    NEWEST = "newest"
 
 
 def _outcome_names(begin: str) -> list[str]:
@@ -74,21 +75,27 @@ def list_jobs(
     json: Annotated[
         bool, typer.Option("--json", help="Print one JSON document, or one per line with --follow.")
     ] = False,
+    order: Annotated[
+        _Order | None,
+        typer.Option(help="By key, or by end with open jobs last. Default: newest in the table, key with --json."),
+    ] = None,
 ) -> None:
-    """List jobs and their outcomes.
+    """List jobs and their outcomes. The table starts with the job that ended last.
 
     Example: finality jobs list 'acme/*/training/*' --outcome VIOLATED --since 1d
     """
     moment = moment_of(since, SystemClock().wall_ns()) if since else 0
     selection = JobSelection(pattern, tenant, source, outcome, moment, name)
     if follow:
+        if order is not None:
+            raise UsageError("--follow prints outcomes as they arrive; omit --follow or --order")
         if outcome.upper() == OPEN:
             raise UsageError("--follow shows new outcomes, and open jobs have none; omit --follow or --outcome OPEN")
         for job in (_follow_api if target.client else _follow_log)(target, selection, limit):
             sys.stdout.write((dumps(job, sort_keys=True) if json else _line(job)) + "\n")
             sys.stdout.flush()
         return
-    found = target.run(operations.list_jobs_by_key, selection, limit)
+    found = _listing(target, selection, limit, order or (_Order.KEY if json else None))
     if json:
         show_json({"jobs": found.jobs, "read_model": found.read_model, "total": found.total})
         return
@@ -99,23 +106,34 @@ def list_jobs(
     show_notes(found.notes)
 
 
-def _names(job: dict[str, Any]) -> dict[str, str]:
+def _listing(target: Target, selection: JobSelection, limit: int, order: _Order | None) -> operations.JobListing:
+    """Without an order, the newest come first, unless the API is of an earlier release and only knows keys."""
+    if order is not _Order.KEY:
+        try:
+            return target.run(operations.list_jobs_by_key, selection, limit, order="newest")
+        except Refused as error:
+            if order is not None or "unknown field `order`" not in error.detail:
+                raise
+    return target.run(operations.list_jobs_by_key, selection, limit)
+
+
+def _names(job: ListedJob) -> dict[str, str]:
     return {"name": job["name"] or job["series"], "message": job["message"]}
 
 
-def _row(job: dict[str, Any]) -> tuple[str, str, str, str, str]:
+def _row(job: ListedJob) -> tuple[str, str, str, str, str]:
     """The time is shown to the minute, which leaves more space for the key."""
     ended = show_moment(int(job["ended"]))[: len("2026-03-10 02:30")] if job["ended"] else "-"
     return job["key"], ended, job["phase"], _standing(job), ", ".join(job["delta"]) or "-"
 
 
-def _line(job: dict[str, Any]) -> str:
+def _line(job: ListedJob) -> str:
     key, ended, _, outcome, unmet = _row(job)
     details = "  ".join(filter(None, (unmet, job["name"] or job["series"], first_line(job["message"]))))
     return plain(f"{ended:<16}  {outcome:<9}  {key}  {details}")
 
 
-def _follow_api(target: Target, selection: JobSelection, limit: int) -> Iterator[dict[str, Any]]:
+def _follow_api(target: Target, selection: JobSelection, limit: int) -> Iterator[ListedJob]:
     found = target.run(operations.list_jobs_by_key, selection, limit, ended_only=True)
 
     def poll() -> operations.JobListing:
@@ -130,22 +148,27 @@ def _follow_api(target: Target, selection: JobSelection, limit: int) -> Iterator
             time.sleep(1)
 
 
-def _follow_log(target: Target, selection: JobSelection, limit: int) -> Iterator[dict[str, Any]]:
+def _follow_log(target: Target, selection: JobSelection, limit: int) -> Iterator[ListedJob]:
     """With Kafka at hand, the command follows the log itself and needs no job index."""
-    wanted, coming, site = selection.compiled(), replace(selection, since=0).compiled(), target.scope.site
+    from finality.api.operations.jobs import job_document
+    from finality.site.jobs import JobFeed, latest_entries
+
+    wanted = selection.compiled()
+    coming = replace(selection, since=0).compiled()
+    site = target.backend.opened()
     latest = latest_entries(site)
     ended = [job for job in find_jobs(latest.jobs, wanted) if job.word.outcome]
-    yield from map(operations.job_document, ended[: limit or None])
+    yield from map(job_document, ended[: limit or None])
     feed = target.resources.enter_context(closing(JobFeed(site, latest)))
     tell_troubles("kafka_away", site.name, feed.reader)
     while True:
         for job in patiently(lambda: feed.poll(0.5), SERVICE_LOG, inf):
             if job.word.outcome and coming.takes(job.key, job.word):
-                yield operations.job_document(job)
+                yield job_document(job)
         SERVICE_LOG.look()
 
 
-def _standing(job: dict[str, Any]) -> str:
+def _standing(job: Mapping[str, Any]) -> str:
     """How a job ended, for people."""
     return job["outcome"] or ("quarantined" if "QUARANTINED" in job["marks"] else "open")
 
@@ -178,6 +201,10 @@ def rebuild(
 
     Example: finality jobs rebuild --site primary
     """
+    from finality.cli.site_option import chosen_site
+    from finality.runtime.build_projector import read_model_writer_of
+    from finality.site.open_site import read_model_of
+
     handle = chosen_site(ctx, site)
     with closing(read_model_of(handle)) as model:
         model.forget(range(handle.genesis.partitions))
@@ -190,7 +217,7 @@ def rebuild(
     note(f"the job table of {handle.name} is up to date; {counted(writer.counts['rows'], 'row')} written")
 
 
-def _print_job(answer: dict[str, Any]) -> None:
+def _print_job(answer: Mapping[str, Any]) -> None:
     for field in NAMING:
         for number, line in enumerate(answer[field].strip().splitlines()):
             typer.echo(plain(f"{'' if number else field:8} {line}"))
@@ -288,7 +315,7 @@ def rerun(
     note(f"the rerun is requested; to follow it, run: finality jobs show {key}")
 
 
-def _show_command(done: dict[str, Any], wait: float, json: bool) -> None:
+def _show_command(done: operations.JobCommand, wait: float, json: bool) -> None:
     if json:
         show_json(done)
         return

@@ -75,10 +75,12 @@ PANELS: Mapping[str, Mapping[str, tuple[str, str]]] = {
 }
 COMMANDS: Mapping[str, tuple[str, str]] = {name: place for panel in PANELS.values() for name, place in panel.items()}
 
+# This command works through the API, but the module of its group loads the clients of Kafka and Redis.
+_OWN_MODULES = {("site", "status"): "site_status"}
 
-def command_line(only: str = "") -> typer.Typer:
-    """All commands, or that one where its name is known: clients of Kafka and Redis take a second to load, and
-    `finality sources check` needs none of them."""
+
+def command_line(only: str = "", subcommand: str = "") -> typer.Typer:
+    """All commands, or only the one whose name is given, because the clients of Kafka and Redis are slow to load."""
     import typer
 
     from finality.cli.root import root
@@ -87,6 +89,7 @@ def command_line(only: str = "") -> typer.Typer:
     for name, (module, attribute) in COMMANDS.items():
         if only in COMMANDS and name != only:
             continue
+        module = _OWN_MODULES.get((only, subcommand), module)
         found = getattr(import_module(f"finality.cli.{module}"), attribute)
         panel = next(title for title, names in PANELS.items() if name in names)
         if isinstance(found, typer.Typer):
@@ -108,7 +111,7 @@ def run() -> None:
     if isinstance(sys.stdout, TextIOWrapper):
         sys.stdout.reconfigure(errors=_escaped.__name__)
     try:
-        code = _loaded(_first_word(sys.argv[1:]))(standalone_mode=False, prog_name="finality") or 0
+        code = _loaded(*_command_words(sys.argv[1:]))(standalone_mode=False, prog_name="finality") or 0
         sys.stdout.flush()
     except FinalityError as error:
         code = _say(str(error), error.exit_code)
@@ -148,12 +151,12 @@ def _exec_directly(words: Sequence[str]) -> None:
             sys.exit(130)
 
 
-def _loaded(only: str) -> typer.Typer:
+def _loaded(only: str, subcommand: str) -> typer.Typer:
     """The command line. What is imported stays to the end, so nobody searches it for garbage: not while it is loaded,
     and not at the exit. That is a fifth of a short command's time."""
     gc.disable()
     try:
-        return command_line(only)
+        return command_line(only, subcommand)
     finally:
         gc.freeze()
         gc.enable()
@@ -167,15 +170,15 @@ def _escaped(error: UnicodeError) -> tuple[str, int]:
     return "".join(f"\\u{units[place : place + 4]}" for place in range(0, len(units), 4)), error.end
 
 
-def _first_word(words: Sequence[str]) -> str:
-    """The command's name behind the global options, "" where help or an unknown option comes first."""
+def _command_words(words: Sequence[str]) -> tuple[str, str]:
+    """The two words after the global options. They are empty if help or an unknown option comes first."""
     rest = iter(words)
     for word in rest:
         if word == "--config":
             next(rest, "")
         elif word not in ("--debug", "--no-color") and not word.startswith("--config="):
-            return "" if word.startswith("-") else word
-    return ""
+            return ("", "") if word.startswith("-") else (word, next(rest, ""))
+    return "", ""
 
 
 def _say(line: str, code: int) -> int:

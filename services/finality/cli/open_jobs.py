@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from finality.api.operations import open_jobs as operations
+from finality.api.declarations import open_jobs as operations
 from finality.cli.output import plain, show_json, show_notes, show_table
 from finality.cli.target import Target, with_target
 from finality.core.contracts.quantity import format_duration
@@ -41,7 +41,8 @@ def close(
     Example: finality jobs close --older-than 7d --tenant acme --dry-run
     """
     found = target.run(operations.close_jobs, key, older_than, tenant, dry_run, wait)
-    jobs, closed = found.jobs, found.closed
+    jobs = found.jobs
+    closed = found.closed
     show_notes(found.notes)
     if json:
         show_json({"closed": closed, "dry_run": dry_run, "jobs": jobs, "skipped": found.skipped})
@@ -82,7 +83,9 @@ def limit(
     if json:
         show_json({"limits": rows})
     elif rows:
-        columns = ("tenant", "open_jobs", "per_partition")
-        show_table(("tenant", "open jobs", "per partition"), [[row[column] for column in columns] for row in rows])
+        show_table(
+            ("tenant", "open jobs", "per partition"),
+            [(row["tenant"], row["open_jobs"], row["per_partition"]) for row in rows],
+        )
     else:
         note(f"tenant {plain(tenant)} has no limit on open jobs" if tenant else "no tenant has a limit on open jobs")

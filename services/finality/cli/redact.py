@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from finality.api.operations.redactions import redact_job, undo_redaction
+from finality.api.declarations.redactions import redact_job, undo_redaction
 from finality.cli.output import note, plain
 from finality.cli.target import Target, with_target
 

@@ -12,18 +12,16 @@ import msgspec
 import typer
 from msgspec.structs import asdict
 
-from finality.api.operations.reports import open_report
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.target import Target, with_target
 from finality.clock import moment_of
-from finality.core.errors import UsageError
+from finality.core.errors import DependencyError, UsageError
 from finality.features.objectives.compliance import iso, period_of
 from finality.features.objectives.documents import ComplianceReport, RunCounts
 from finality.features.objectives.report_files import Format
 from finality.features.objectives.report_notes import contract_notes, uncovered_text
 from finality.features.objectives.report_page import coverage_note, percent
-from finality.site.contract_commands import contract_history
 
 __all__ = ["report", "show_figures"]
 
@@ -58,9 +56,15 @@ def report(
         filters = {"tenant": tenant, "contract": contract}
         found = _write(lambda kind: client.report(kind, since=iso(span[0]), until=iso(span[1]), **filters), files)
     else:
-        scope, site = target.scope, target.scope.site
-        with open_report(scope, site.name, contract_history(site), span, tenant, contract, _MOST_S) as write:
+        from finality.api.operations.reports import open_report
+
+        backend = target.backend
+        site = backend.opened()
+        history = backend.contracts.history()
+        with open_report(target.caller, backend, site.name, history, span, tenant, contract, _MOST_S) as write:
             found = _write(lambda kind: write(kind, site.context.alerts.link), files)
+    if check and target.stale_s is not None:
+        raise DependencyError("--check needs current data, but the API cannot reach Kafka; retry when it can")
     if as_json:
         show_json(msgspec.to_builtins(found))
     else:
@@ -79,8 +83,10 @@ def _period(month: str, since: str, until: str) -> tuple[int, int]:
         match = _MONTH.fullmatch(month)
         if match is None or since or until:
             raise UsageError("--month takes a month such as 2026-05, and cannot be combined with --since or --until")
-        year, number = int(match[1]), int(match[2])
-        since, until = f"{month}-01", f"{year + number // 12:04}-{number % 12 + 1:02}-01"
+        year = int(match[1])
+        number = int(match[2])
+        since = f"{month}-01"
+        until = f"{year + number // 12:04}-{number % 12 + 1:02}-01"
     now = (time.time_ns() // 10**9 + 1) * 10**9
     first, last = (moment_of(text, now) if text else None for text in (since, until))
     return period_of(first, last, now)

@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import typer
 
-from finality.cli.direct_scope import DirectScope
+from finality.cli.direct_access import DirectBackend
 from finality.cli.output import plain, show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.report import show_figures
@@ -23,12 +23,14 @@ __all__ = ["check_report"]
 
 def check_report(ctx: typer.Context, site: str, path: Path, as_json: bool) -> None:
     """Print the result. Raises `IntegrityFault` (REPORT_DIFFERS) with the first difference."""
-    report, now = read_report(path), time.time_ns()
+    report = read_report(path)
+    now = time.time_ns()
     with ExitStack() as resources, Bar("reading the certified log") as bar:
-        scope = DirectScope(ctx, site, resources)
-        notices = notices_in(scope.notes, now)
+        backend = DirectBackend(ctx, site, resources)
+        notes = backend.notes.records
+        notices = notices_in(notes, now)
         result = verify_report(
-            report, scope.site, scope.notes, notices, now, lambda count: bar.show(count, f"{count:,} entries")
+            report, backend.opened(), notes, notices, now, lambda count: bar.show(count, f"{count:,} entries")
         )
     if as_json:
         show_json(msgspec.to_builtins(result))

@@ -9,14 +9,14 @@ from typing import Annotated
 import msgspec
 import typer
 
-from finality.api.operations import rollouts as operations
+from finality.api.declarations import rollouts as operations
 from finality.cli.check_build import check_build
 from finality.cli.output import note, show_json, show_notes
 from finality.cli.rollout_backtest import backtest
 from finality.cli.rollout_report import show_status
 from finality.cli.target import Target, with_target
 from finality.core.contracts.contract import compile_contract
-from finality.features.rollouts.measure import MOST_RUNS
+from finality.features.rollouts.documents import MOST_RUNS
 from finality.formats.document_files import read_files
 
 __all__ = ["app"]

@@ -3,29 +3,28 @@
 from __future__ import annotations
 
 from itertools import islice
-from typing import Annotated
+from typing import Annotated, Any, get_args
 
 import msgspec
 import typer
 
-from finality.api.documents import Series
-from finality.api.http.show_series import series_page
-from finality.api.operations import series as operations
+from finality.api.declarations import series as operations
+from finality.api.documents import Series, SeriesPage
+from finality.api.documents.series import SeriesStatus
 from finality.cli.output import note, plain, show_json, show_table
-from finality.cli.target import Target, with_target
+from finality.cli.target import Target, routed, with_target
+from finality.client import Finality
 from finality.core.contracts.profile_fields import PROFILE_FIELDS
 from finality.core.contracts.quantity import format_duration
 from finality.core.errors import UsageError
 from finality.features.series.documents import SeriesSettings, SharedSeries
-from finality.features.series.overview import Selection
 from finality.features.series.profile import parse_labels
-from finality.index.find_series import SeriesQuery
-from finality.index.series_table import STATUSES
 
 __all__ = ["app"]
 
 app = typer.Typer(no_args_is_help=True, help="List, describe, pause, retire and share recurring jobs.")
 
+_STATUSES = get_args(SeriesStatus)
 _MOST = 1_000_000  # series
 _COLUMNS = ("series", "tenant", "status", "last run (UTC)", "success", "typical", "next run (UTC)", "message")
 _Json = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
@@ -57,16 +56,13 @@ def list_series(
 
     Example: finality series list billing --status failing
     """
-    if status not in ("", *STATUSES):
-        raise UsageError(f"--status {status!r} is not a valid status; use one of {', '.join(STATUSES)}")
-    most, selection = limit or _MOST, Selection(owner, parse_labels(label or ()), retired)
-    if target.client:
-        found = list(
-            islice(target.client.series(tenant=tenant, status=status, text=text, **selection._asdict()), most + 1)
-        )
-    else:
-        query = SeriesQuery(None, tenant, status=status, text=text)
-        found = series_page(operations.overview_of(target.scope), query, selection, most + 1).series
+    if status not in ("", *_STATUSES):
+        raise UsageError(f"--status {status!r} is not a valid status; use one of {', '.join(_STATUSES)}")
+    most = limit or _MOST
+    labels = parse_labels(label or ())
+    found = target.run(
+        _list_series, most + 1, tenant=tenant, status=status, text=text, owner=owner, labels=labels, retired=retired
+    ).series
     if as_json:
         show_json({"series": msgspec.to_builtins(found[:most]), "more": len(found) > most})
         return
@@ -183,18 +179,26 @@ def shared(target: Target, as_json: _Json = False) -> None:
 
     Example: finality series shared
     """
-    if target.client:
-        found = target.client.request("GET", "/series/shared", list[SharedSeries])
-    else:
-        found = operations.overview_of(target.scope).shared(None)
+    found = target.run(_list_shared_series)
     if as_json:
         show_json({"series": msgspec.to_builtins(found)})
     else:
         show_table(_COLUMNS[:3], [(row.name, row.tenant, row.status or "-") for row in found])
 
 
+@routed("series:list_series")
+def _list_series(client: Finality, /, limit: int, **filters: Any) -> SeriesPage:
+    return SeriesPage(series=list(islice(client.series(**filters), limit)), next=None, counts={}, unproven=0)
+
+
+@routed("series:list_shared_series")
+def _list_shared_series(client: Finality) -> list[SharedSeries]:
+    return client.request("GET", "/series/shared", list[SharedSeries])
+
+
 def _show(series: SeriesSettings, as_json: bool) -> None:
-    period, state = series.retired or series.paused, "active"
+    period = series.retired or series.paused
+    state = "active"
     if period is not None:
         state = f"paused until {period.until}" if period.until else f"retired at {period.at}"
         state += f" by {period.by}" + (f": {period.reason}" if period.reason else "")
@@ -211,7 +215,9 @@ def _show(series: SeriesSettings, as_json: bool) -> None:
 
 
 def _row(series: Series) -> tuple[str, ...]:
-    run, rate, typical = series.status_run or series.last_run, series.success_rate, series.typical_duration_s
+    run = series.status_run or series.last_run
+    rate = series.success_rate
+    typical = series.typical_duration_s
     unit = 10**9 if typical and typical >= 1 else 10**6
     state = "retired" if series.retired else "paused" if series.paused else ""
     remark = "excused" if run.excuse else run.state * bool(series.note)

@@ -3,34 +3,32 @@
 from __future__ import annotations
 
 import time
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 from msgspec.structs import replace
 
-from finality.api.operations.site import show_site_status
 from finality.cli import site_changes
 from finality.cli.context import context_of
-from finality.cli.output import plain, show_json, show_table
+from finality.cli.output import show_json, show_table
 from finality.cli.site_failback import failback
 from finality.cli.site_fork import fork
 from finality.cli.site_option import chosen_site
+from finality.cli.site_status import status
 from finality.cli.site_takeover import failover, switchover, takeover
 from finality.cli.site_watch import watch
-from finality.cli.target import Target, with_target
-from finality.core.errors import DependencyError, Failed, IntegrityFault, UsageError
+from finality.core.errors import DependencyError, Failed, UsageError
 from finality.core.log.commands import CommandRecord
 from finality.core.log.genesis import FOLD_VERSIONS, Voters
 from finality.core.plurals import counted
 from finality.runtime.notes import note
 from finality.site.await_command import await_command
-from finality.site.changes.processes import restart_line
 from finality.site.lag import lag_of
 from finality.site.leading import give_command, leading_site
 from finality.site.open_site import OpenSite, open_site
-from finality.site.status import idle_line, known_fold, rows_of, tips_of
+from finality.site.status import known_fold, rows_of, tips_of
 
-__all__ = ["app", "judge", "lag", "lag_of"]
+__all__ = ["app", "lag", "lag_of"]
 
 app = typer.Typer(no_args_is_help=True, help="Show site status, change sites and voters, and switch the active site.")
 app.command("fork")(fork)
@@ -48,15 +46,6 @@ Wait = Annotated[
 ]
 Name = Annotated[str, typer.Option(help="Site to use. Default: the active site.")]
 Blind = Annotated[bool, typer.Option("--blind", help="Skip the check that the voters are ready.")]
-
-_CORRECTED_IN_4 = """\
-Fold version 4 corrects these wrong results. Upgrade all processes, and then run 'finality site fold 4'.
-  - A run that ends after its deadline can be SATISFIED.
-  - A run can be judged by an earlier attempt's metrics, or by an outdated metric or label.
-  - A run that reports only its ending meets every latency limit.
-  - A run that hangs or is cancelled beyond its runTime or latency is not a miss.
-  - A run can escape its contract through a late name, an empty rerun label or a rollout.
-  - Importing old runs can start actions."""
 
 
 @app.command()
@@ -91,99 +80,7 @@ def lag(
     )
 
 
-@app.command()
-@with_target(site=False)
-def status(
-    target: Target,
-    site: Annotated[str, typer.Option(help="Only this site. Default: all sites.")] = "",
-    json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
-) -> None:
-    """Show partition progress, voter health, the settings of each process, and open system alerts.
-
-    Exits with 4 if a replica is quarantined, 3 if Kafka or Redis is unreachable, and 1 for any other problem: a
-    system alert, a site without a quorum of running voters, a standby that is far behind, a reader that retention
-    will soon overtake, lasting settings drift, a failed reload or a failing plugin.
-
-    Example: finality site status
-    """
-    found = target.run(show_site_status, site)
-    if json:
-        show_json({"sites": found})
-    else:
-        for document in found:
-            _show(document)
-    judge(found)
-
-
-def judge(found: list[dict[str, Any]]) -> None:
-    """Raise what the documents of sites amount to, the gravest first."""
-    alerts = [alert for document in found for alert in document["alerts"]]
-    away = [line for document in found for line in document["unreachable"]]
-    problems = [*filter(None, map(idle_line, found)), *(line for row in found for line in row.get("problems", ()))]
-    for line in problems[0 if alerts or away else 1 :]:
-        note(line)
-    grave = [alert for alert in alerts if alert["name"] == "QUARANTINED"]
-    if grave:
-        raise IntegrityFault(
-            "QUARANTINED",
-            f"{counted(len(grave), 'open system alert')}; first: {grave[0]['text'].removeprefix('QUARANTINED: ')}",
-        )
-    if away:
-        raise DependencyError(f"{counted(len(away), 'status request')} failed; first: {away[0]}")
-    if alerts:
-        raise Failed(f"{counted(len(alerts), 'open system alert')}; first: {alerts[0]['text']}")
-    if problems:
-        raise Failed(problems[0])
-    debts = [debt for document in found for debt in document.get("debts", ())]
-    if debts:
-        raise Failed(f"{debts[0]['what']}; {debts[0]['why']}")
-
-
-def _show(document: dict[str, Any]) -> None:
-    """One site for people."""
-    role = document["role"]
-    if document["active"] is None:
-        typer.echo(f"{document['site']}: {role}")
-    else:
-        of = len(document["voters"])
-        rule = f"quorum {document['quorum']} of {counted(of, 'voter')}, fold version {document['fold']}"
-        typer.echo(f"{document['site']}: {role}, epoch {document['epoch']}, {rule}")
-    columns = ("partition", "leader", "term", "input", "position", "folded", "attested", "published")
-    if document["partitions"]:
-        show_table(columns, [[_cell(row[column]) for column in columns] for row in document["partitions"]])
-        rows = [
-            (row["voter"], {True: "yes", False: "NO", None: "?"}[row["lives"]], len(row["leads"]), _cell(row["behind"]))
-            for row in document["voters"]
-        ]
-        show_table(("voter", "running", "leads", "entries behind"), rows)
-    _show_processes(document)
-    if document["fold"] and document["fold"] < 4:
-        typer.echo(_CORRECTED_IN_4)
-    for alert in document["alerts"]:
-        typer.echo(f"system alert: {alert['text']}")
-    for debt in document["debts"]:
-        typer.echo(f"{debt['what']}; {debt['why']}")
-    for line in document["unreachable"]:
-        typer.echo(f"unavailable: {line}")
-
-
-def _show_processes(document: dict[str, Any]) -> None:
-    processes = document.get("processes", ())
-    if processes:
-        rows = [
-            (row["process"], row["fingerprint"], "FAILED" if row["reload_error"] else "ok", ", ".join(row["plugins"]))
-            for row in processes
-        ]
-        show_table(("process", "settings", "reload", "plugins"), rows)
-    for line in filter(None, map(restart_line, processes)):
-        typer.echo(plain(line))
-    for row in document.get("drift", ()):
-        sides = "; ".join(f"{fingerprint} in {', '.join(names)}" for fingerprint, names in row["fingerprints"].items())
-        typer.echo(plain(f"settings drift in {row['section']}: {sides}"))
-
-
-def _cell(value: object) -> object:
-    return "?" if value is None else value
+app.command()(status)
 
 
 @app.command()

@@ -7,6 +7,7 @@ from typing import Annotated
 
 import typer
 
+from finality.api.declarations.sources import suggest_from_topic
 from finality.cli.output import note, plain
 from finality.cli.target import Target, with_target
 from finality.core.contracts.resource_form import TenantOf
@@ -85,8 +86,6 @@ def suggest(
             raise UsageError("--cluster and --registry apply only to --topic; remove them to read a file")
         typer.echo(suggest_for_file(file, name, tenant or "default", encoding), nl=False)
         return
-    from finality.api.operations.sources import suggest_from_topic
-
     typer.echo(target.run(suggest_from_topic, topic, cluster, registry, name, tenant)["document"], nl=False)
 
 

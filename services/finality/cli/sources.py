@@ -10,6 +10,7 @@ from typing import Annotated, Any
 import msgspec
 import typer
 
+from finality.api.declarations.sources import close_source_gap
 from finality.cli.applied_sources import add_commands
 from finality.cli.namespaces import tenants_of
 from finality.cli.output import plain, show_json
@@ -35,7 +36,10 @@ from finality.sources.suggesting.identity import RunIdentity
 __all__ = ["Zone", "app", "check_files", "name_gap", "source_names"]
 
 app = typer.Typer(no_args_is_help=True, help="List the supported source formats and check files against them.")
-_CODES, _KINDS, _METRICS = 5, 5, 6  # shown to people
+# shown to people
+_CODES = 5
+_KINDS = 5
+_METRICS = 6
 
 Zone = Annotated[str, typer.Option(help="Time zone for times that have none, such as UTC or Europe/Berlin.")]
 
@@ -142,8 +146,6 @@ def close_gap(
 
     Example: finality sources close-gap dbt 3
     """
-    from finality.api.operations.sources import close_source_gap
-
     gap = target.run(close_source_gap, source, partition)
     if as_json:
         show_json(gap)
@@ -158,9 +160,8 @@ def close_gap(
 
 def name_gap(ctx: typer.Context, site: str, source: str, partition: int) -> dict[str, Any]:
     """The document that `close-gap --json` prints. Errors as `finality.site.close_gap`."""
-    from finality.api.operations.sources import close_source_gap
-
-    return Target(ctx, site).run(close_source_gap, source, partition)
+    gap = Target(ctx, site).run(close_source_gap, source, partition)
+    return dict(gap)
 
 
 def check_files(files: list[Path], source: str = "", zone: str = "") -> dict[str, Any]:
@@ -172,7 +173,9 @@ def _check(records: FileRecords) -> dict[str, Any]:
     words: Counter[str] = Counter()
     seen: set[bytes] = set()  # hashes, for a file may be larger than the memory
     unknown = duplicates = 0
-    fold, position, identity = _rehearsal(), 1, RunIdentity()
+    fold = _rehearsal()
+    position = 1
+    identity = RunIdentity()
     with Bar("reading") as bar:
         for reading, mapped in records:
             digest = sha256(reading.value).digest()

@@ -6,24 +6,27 @@ import inspect
 import os
 from collections.abc import Callable
 from contextlib import ExitStack
+from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, ParamSpec, TypeVar
+from pkgutil import resolve_name
+from typing import TYPE_CHECKING, Annotated, Any, Concatenate, Generic, ParamSpec, TypeVar
 
 import msgspec
 import typer
 
-from finality.cli.output import plain, show_notes
+from finality.cli.output import note, plain, show_notes
 from finality.client import Finality, Refused, Unavailable
+from finality.client.server import stale_text
 from finality.core.errors import FinalityError, UsageError
 from finality.features.scripts.api_endpoint import urls_in
 from finality.settings import CONFIG_VARIABLE, CURRENT
 
 if TYPE_CHECKING:
-    from finality.api.operations.definition import Operation
-    from finality.cli.direct_scope import DirectScope
+    from finality.api.declarations.operation import Operation
+    from finality.cli.direct_access import DirectBackend, DirectCaller
 
-__all__ = ["Target", "with_target"]
+__all__ = ["RoutedOperation", "Target", "routed", "with_target"]
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
@@ -37,11 +40,28 @@ _OPTIONS: dict[str, tuple[Any, Any]] = {
 }
 
 
+@dataclass(frozen=True)
+class RoutedOperation(Generic[_P, _R]):
+    """An operation that the API serves at a route of its own, which an API of an earlier release has too."""
+
+    implementation: str  # This is `MODULE:NAME`.
+    send: Callable[Concatenate[Finality, _P], _R]
+
+
+def routed(implementation: str) -> Callable[[Callable[Concatenate[Finality, _P], _R]], RoutedOperation[_P, _R]]:
+    """Pair a function that sends the request with the one in `api/operations/` that takes the same arguments."""
+    return lambda send: RoutedOperation(f"finality.api.operations.{implementation}", send)
+
+
 class Target:
     """Where a command does its work. `site`, `api` and `token_file` are the options as the user gave them."""
 
     def __init__(self, ctx: typer.Context, site: str = "", api: str = "", token_file: Path | None = None) -> None:
-        self.ctx, self.site, self.api, self.token_file = ctx, site, api, token_file
+        self.ctx = ctx
+        self.site = site
+        self.api = api
+        self.token_file = token_file
+        self.stale_s: int | None = None  # This is the age of the oldest stale answer that the API has given.
         self.resources = ExitStack()
 
     @property
@@ -61,25 +81,41 @@ class Target:
         A configured or local site takes precedence over FINALITY_URL, which many hosts set only for `finality exec`.
         """
         url = self.api or ("" if self.has_site else os.environ.get("FINALITY_URL", "").strip())
-        return Finality(*urls_in(url), token=self._token()) if url else None
+        return Finality(*urls_in(url), token=self._token(), on_stale=self._warn_of_stale_data) if url else None
 
     @cached_property
-    def scope(self) -> DirectScope:
+    def backend(self) -> DirectBackend:
         """Direct access to the site, for when there is no client."""
-        from finality.cli.direct_scope import DirectScope  # Commands that only read files need no Kafka client.
+        from finality.cli.direct_access import DirectBackend  # A command with a URL needs no Kafka client.
 
-        return DirectScope(self.ctx, self.site, self.resources)
+        return DirectBackend(self.ctx, self.site, self.resources)
 
-    def run(self, operation: Operation[_P, _R], /, *args: _P.args, **kwargs: _P.kwargs) -> _R:
+    @cached_property
+    def caller(self) -> DirectCaller:
+        """The caller of the operations that run in this process."""
+        from finality.cli.direct_access import DirectCaller
+
+        return DirectCaller()
+
+    def run(self, operation: Operation[_P, _R] | RoutedOperation[_P, _R], /, *args: _P.args, **kwargs: _P.kwargs) -> _R:
         """Run an operation through the API or in this process. The result and the errors are the same."""
         if self.client is None:
             try:
-                return operation(self.scope, *args, **kwargs)
+                result: _R = resolve_name(operation.implementation)(self.caller, self.backend, *args, **kwargs)
+                return result
             finally:
-                self.scope.flush()
+                self.backend.notes.flush()
+        if isinstance(operation, RoutedOperation):
+            return operation.send(self.client, *args, **kwargs)
         fields = msgspec.to_builtins(operation.request_type(*args, **kwargs))
         kind: type[_R] = operation.result_type
         return self.client.call(operation.path, fields, kind, site=self.site, read_only=operation.role == "reader")
+
+    def _warn_of_stale_data(self, age_s: int) -> None:
+        """A command with several requests warns once."""
+        if self.stale_s is None:
+            note(f"warning: {stale_text(age_s)}")
+        self.stale_s = max(age_s, self.stale_s or 0)
 
     def _token(self) -> str:
         if self.token_file is None:
@@ -116,7 +152,8 @@ def with_target(*, site: bool = True, had_api: bool = False) -> Callable[[_Comma
             for name, (kind, default) in options.items()
         ]
         parameters = [first.replace(name="ctx", annotation=typer.Context), *own, *added]
-        command.__name__, command.__doc__ = function.__name__, function.__doc__
+        command.__name__ = function.__name__
+        command.__doc__ = function.__doc__
         command.__annotations__ = {row.name: row.annotation for row in parameters}
         vars(command)["__signature__"] = inspect.Signature(parameters)
         return command
@@ -126,7 +163,8 @@ def with_target(*, site: bool = True, had_api: bool = False) -> Callable[[_Comma
 
 def _command_error(error: Refused | Unavailable, otherwise: int) -> FinalityError:
     """The API's error with the message and the exit code that the command has with direct access."""
-    text, code = str(error), error.exit_code
+    text = str(error)
+    code = error.exit_code
     if isinstance(error, Refused):
         code = error.command_exit_code or (UsageError.exit_code if error.status in (400, 404) else otherwise)
         if error.status == 401:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import ssl
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack
 from datetime import datetime
 from typing import Any, Literal, TypeVar
@@ -59,7 +59,8 @@ class Finality(Operations):
     """The API at one address, or at one for each site: `Finality("https://one:8443", "https://two:8443", token=…)`.
 
     token: as `finality api token add` gave it. tls: for certificates of a CA of your own. timeout: seconds for each
-    step of a connection. patience: seconds for which `wait` and `changes` go on while no site answers.
+    step of a connection. patience: seconds for which `wait` and `changes` go on while no site answers. on_stale: gets
+    the age in seconds of each answer that the API could not refresh; by default, that is logged as a warning.
 
     A call raises `Refused` when the API says no, `Unavailable` when nobody answers now. Threads may share it.
     """
@@ -71,10 +72,11 @@ class Finality(Operations):
         tls: ssl.SSLContext | None = None,
         timeout: float = 30.0,
         patience: float = 60.0,
+        on_stale: Callable[[int], None] | None = None,
     ) -> None:
         if not urls:
             raise UsageError("specify the URL of the API, such as https://finality.example.com:8443")
-        self._leader = Leader([Server(url, token, tls) for url in urls])
+        self._leader = Leader([Server(url, token, tls, on_stale) for url in urls])
         self._timeout = timeout
         self._patience = patience
 

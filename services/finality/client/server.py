@@ -7,8 +7,9 @@ reaches no server but the one that was named.
 from __future__ import annotations
 
 import http.client
+import logging
 import ssl
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 from urllib.error import HTTPError, URLError
@@ -17,11 +18,11 @@ from urllib.request import HTTPRedirectHandler, HTTPSHandler, Request, build_ope
 
 import msgspec
 
-from finality.api.documents import Problem
+from finality.api.documents import STALE_HEADER, Problem
 from finality.client.errors import Refused, Unavailable
 from finality.core.errors import UsageError
 
-__all__ = ["Server"]
+__all__ = ["Server", "stale_text"]
 
 _MOST_ERROR = 1_000_000  # bytes that are read of an error
 _NONE: Mapping[str, str] = {}
@@ -36,7 +37,10 @@ class _NoRedirects(HTTPRedirectHandler):
 class Server:
     """Raises `UsageError` for an address or a token that cannot be one."""
 
-    def __init__(self, url: str, token: str, tls: ssl.SSLContext | None) -> None:
+    def __init__(
+        self, url: str, token: str, tls: ssl.SSLContext | None, on_stale: Callable[[int], None] | None = None
+    ) -> None:
+        self._on_stale = on_stale or _log_stale
         self.url = _checked(url)
         self._headers = {"Accept": "application/json", "User-Agent": "finality-client"}
         if token := token.strip():
@@ -45,7 +49,9 @@ class Server:
                     "the token contains invalid characters; use it exactly as 'finality api token add' printed it"
                 )
             self._headers["Authorization"] = f"Bearer {token}"
-        self._opener = build_opener(_NoRedirects(), HTTPSHandler(context=tls or ssl.create_default_context()))
+        # Loading the system's certificates takes longer than a whole request, so only an HTTPS URL does it.
+        secure = [HTTPSHandler(context=tls or ssl.create_default_context())] if self.url[:6].lower() == "https:" else []
+        self._opener = build_opener(_NoRedirects(), *secure)
 
     def ask(
         self, path: str, timeout: float, method: str = "GET", body: bytes | None = None, media: str = "application/json"
@@ -70,9 +76,12 @@ class Server:
         request = Request(f"{self.url}/api/v1{path}", body, {**self._headers, **headers}, method=method)
         try:
             with self._opener.open(request, timeout=timeout) as answer:
+                self._report_age(answer.headers.get(STALE_HEADER))
                 yield answer
         except HTTPError as error:
             with error:
+                if error.code in (400, 404):  # What the API does not know may have happened since.
+                    self._report_age(error.headers.get(STALE_HEADER))
                 raise self._refused(error) from None
         except URLError as error:
             unreachable = Unavailable(f"{self.url} cannot be reached: {_reason(error.reason)}")
@@ -80,6 +89,10 @@ class Server:
             raise unreachable from None
         except (OSError, http.client.HTTPException) as error:
             raise Unavailable(f"the connection to {self.url} was interrupted: {_reason(error)}") from None
+
+    def _report_age(self, header: str | None) -> None:
+        if header and header.isascii() and header.isdecimal():
+            self._on_stale(int(header[:9]))
 
     def _refused(self, error: HTTPError) -> Refused | Unavailable:
         said = Problem(title="", status=error.code)
@@ -101,6 +114,17 @@ class Server:
         for line in said.notes:
             found.add_note(line)
         return found
+
+
+def stale_text(age_s: int) -> str:
+    """Return the warning about an answer that the API could not refresh."""
+    minutes, seconds = divmod(age_s, 60)
+    age = f"{minutes}m{seconds}s" if minutes else f"{seconds}s"
+    return f"the API cannot refresh its data, so this answer is from {age} ago; check 'finality site status'"
+
+
+def _log_stale(age_s: int) -> None:
+    logging.getLogger("finality.client").warning("%s", stale_text(age_s))
 
 
 def _checked(url: str) -> str:

@@ -17,14 +17,13 @@ from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.client.read_to_end import read_to_end
 from finality.kafka.intake_beats import BEAT_S, IntakeBeat
 from finality.settings import Context
-from finality.settings.scrubbing import secrets_of
-from finality.sources.event_rules import RuleSettings
 
 try:
     from finality.api.access.issuer_routes import issuer_routes
     from finality.api.access.keeper import repeat
     from finality.api.access.session_routes import session_routes
     from finality.api.access.token_routes import token_routes
+    from finality.api.backend.served import FollowingBackend
     from finality.api.intake.admission import Admission
     from finality.api.intake.open_runs import OpenRuns
     from finality.api.intake.outbox import Outbox
@@ -32,9 +31,9 @@ try:
     from finality.api.intake.routes import intake_routes
     from finality.api.intake.script_routes import script_routes
     from finality.api.nodes.routes import agent_routes
-    from finality.api.routes.alerts import alert_routes
+    from finality.api.routes.alerts import job_alert_routes
     from finality.api.routes.receivers import receiver_routes
-    from finality.api.service import ApiOptions, ApiService
+    from finality.api.service import HttpService
     from finality.components.gate import gate_of
 except ModuleNotFoundError as error:
     raise UsageError(f"the API needs the package {error.name}: install finality[api]") from None
@@ -42,42 +41,39 @@ except ModuleNotFoundError as error:
 __all__ = ["api_of", "build"]
 
 
-def build(launch: Launch) -> ApiService:
-    """The API. Raises `UsageError` for an address that it cannot or must not serve."""
-    shared, context = launch.shared, launch.shared.context
+def build(launch: Launch) -> HttpService:
+    """Build the API. Raises `UsageError` for an address that it cannot or must not serve."""
+    shared = launch.shared
+    context = shared.context
+    clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
+    names = Names.of(context.namespace)
     address, gate = gate_of(launch)
-    closing = ExitStack()
-    closing.callback(gate.close)
-    try:
-        clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
-        names = Names.of(context.namespace)
+    with ExitStack() as on_failure:
+        on_failure.callback(gate.close)
         outbox = Outbox(clusters, names, shared.active_site().name)
+        backend = FollowingBackend(shared, gate.notes, gate.has_read, partial(past_drills, launch.drills or REPORTS))
+        on_failure.callback(backend.close)
+        on_failure.callback(backend.stop_work)
         runs = OpenRuns(partial(read_to_end, clusters[shared.site], names.notes, 0), gate.say)
         buckets = RateBuckets(context.tenants)
-        rules = RuleSettings(context.redact, context.sources, secrets_of(context))
-        more = [
+        by_root = {name for name, row in context.sources.items() if row.partition_by == "root"}
+        routes = [
             session_routes(gate),
             token_routes(gate, context.api.oidc.token_lifetime),
             receiver_routes(gate, lambda: shared.context.alerts),
             issuer_routes(gate, gate.issuer, context.api.oidc.callback, context.api.oidc.session),
             intake_routes(context, gate, outbox, buckets),
-            script_routes(Admission(gate, outbox, buckets), runs, rules),
-            alert_routes(gate, gate.noted.listing, gate),
+            script_routes(Admission(gate, outbox, buckets), runs, backend.rules),
+            job_alert_routes(backend, gate),
+            agent_routes(backend, Admission(gate, outbox, buckets), by_root),
         ]
-        drills = partial(past_drills, launch.drills or REPORTS)
-        options = ApiOptions(
-            address, gate.noted, launch.cert, launch.key, None, drills, more, closing.close, buckets.figures, gate.say
-        )
-        by_root = {name for name, row in context.sources.items() if row.partition_by == "root"}
-        admission = Admission(gate, outbox, buckets)
-        options = options._replace(more_for=lambda given: [agent_routes(given, admission, by_root)])
-        service = ApiService(context, shared.site, gate, options, shared)
-    except BaseException:
-        gate.close()
-        raise
+        service = HttpService(backend, gate, routes, address, launch.cert, launch.key)
+        on_failure.pop_all()
+    service.more_figures = buckets.figures
     heartbeat = IntakeBeat(clusters[shared.site], names.processes)
-    closing.callback(heartbeat.close)
-    closing.callback(repeat(heartbeat.beat, BEAT_S, "intake-beat").set)
+    service.closing.callback(gate.close)
+    service.closing.callback(heartbeat.close)
+    service.closing.callback(repeat(heartbeat.beat, BEAT_S, "intake-beat").set)
     launch.announce(service.url)
     service.monitor = Monitor(shared, "api", SystemClock())
     return service
@@ -85,6 +81,6 @@ def build(launch: Launch) -> ApiService:
 
 def api_of(
     context: Context, site: str, listen: str, cert: str, key: str, file: Path | None, drills: Path | None = None
-) -> ApiService:
+) -> HttpService:
     """The API without a host. `file` holds its job index, and `drills` the drill reports."""
     return build(Launch(Shared(context, site, file), listen=listen, cert=cert, key=key, drills=drills))

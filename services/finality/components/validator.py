@@ -15,6 +15,7 @@ from finality.core.figures import Figure
 from finality.core.interfaces import Clock
 from finality.core.notes import Followed
 from finality.features.alerts.receivers.chosen import kind_of
+from finality.features.alerts.sender import Senders
 from finality.features.alerts.service import Alerting
 from finality.features.alerts.top_causes import TopCauses
 from finality.features.self_monitoring.monitor import Monitor
@@ -96,7 +97,8 @@ def check(context: Context) -> None:
 
 
 def _alerting(shared: Shared, notes: Followed, clock: Clock) -> Alerting:
-    alerting = Alerting(shared.context.alerts, notes, clock, TopCauses(lambda: shared.index().jobs))
+    top_causes = TopCauses(lambda: shared.index().jobs)
+    alerting = Alerting(shared.context.alerts, notes, clock, top_causes, shared.singleton(Senders))
     alerting.retry_refused(shared.renewed)
     return alerting
 
@@ -126,7 +128,7 @@ def _with_stream(launch: Launch, look_s: float) -> ValidatorService:
         notes = shared.notes()
         on_failure.callback(notes.close)
         alerting = _alerting(shared, notes, clock)
-        options = ValidatorOptions(address, launch.cert, launch.key, None, look_s, gate.close, gate.noted.redacted)
+        options = ValidatorOptions(address, launch.cert, launch.key, None, look_s, gate.close, gate.notes.redacted)
         service = ValidatorService(shared.context, shared.site, gate, alerting, notes, options, clock, shared)
         on_failure.pop_all()
     service.monitor = Monitor(shared, "validator", clock)

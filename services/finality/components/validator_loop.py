@@ -62,7 +62,7 @@ class _Inbox(Subscriber):
     def written(self, changes: Sequence[Change], numbers: Mapping[int, int], epoch: int) -> None:
         """See `Subscriber`."""
         if (evidence := self.evidence) is not None:
-            evidence.notice([change.said for change in changes])
+            evidence.notice([change.run for change in changes])
 
 
 class Validator:

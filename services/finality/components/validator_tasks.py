@@ -102,7 +102,9 @@ class ActiveTasks:
         ledger, trail = Ledger(), Trail(site)
         rollouts = RolloutSite(jobs, partial(ledger.read, site), partial(send, site, ledger), known_until)
         self._rollouts = RolloutController(rollouts, notes.notes, clock, pool)
-        self._changes = ChangeSender(options, notes.notes, clock, lambda: trail.changes(notes.notes, clock.wall_ns()))
+        self._changes = ChangeSender(
+            options, notes.notes, clock, lambda: trail.changes(notes.notes, clock.wall_ns()), alerting.senders
+        )
         self._approvals = Approvals(options, jobs, alerting, notes.notes, clock, self._problems.problem)
         self._table = TaskTable("validator", self._tasks(drift, every_s), clock)
 

@@ -93,6 +93,11 @@ class Notes:
             for keys in self._unchecked.values():
                 keys[key] = None
 
+    def values(self) -> dict[bytes, bytes]:
+        """The latest value of every key, from which `read` can build a copy. Any thread may call this."""
+        tables = self._tables.copy().values()
+        return {key: entry.value for table in tables for key, entry in table.entries.copy().items()}
+
     def changes_of(self, kind: str) -> int:
         """Grows with each word on a note of this kind."""
         return self.table(kind).changes
@@ -186,6 +191,10 @@ class Followed(Protocol):
     @property
     def trouble(self) -> str:
         """Why nothing can be written at present, ""."""
+
+    @property
+    def position(self) -> int:
+        """The offset before which the own site's topic has been read. The next `follow` delivers those records."""
 
     def follow(self) -> None:
         """Take in what has come. Never waits."""

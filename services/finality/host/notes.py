@@ -108,6 +108,11 @@ class NotesView:
         """See `Followed`."""
         return self._hub.followed.trouble
 
+    @property
+    def position(self) -> int:
+        """See `Followed`."""
+        return self._hub.followed.position
+
     def follow(self) -> None:
         """See `Followed`."""
         self._exchange(self._hub.followed.follow, _BUSY_S)

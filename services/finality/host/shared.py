@@ -46,6 +46,7 @@ class Shared:
         self.kept: dict[str, object] = {}
         self.sockets: dict[tuple[str, int], socket.socket] = {}
         self.renewed: dict[str, int] = {}
+        self._singletons: dict[type, object] = {}
         self._users = 0
         self._lock = threading.Lock()
         # Connecting can take seconds. Separate locks keep that from delaying the users of another resource.
@@ -79,6 +80,13 @@ class Shared:
         if component not in self.kept:
             self.kept[component] = read()
         return cast(_T, self.kept[component])
+
+    def singleton(self, kind: type[_T]) -> _T:
+        """The one instance of a feature's class that all components of the process share."""
+        with self._lock:
+            if kind not in self._singletons:
+                self._singletons[kind] = kind()
+            return cast(_T, self._singletons[kind])
 
     def adopt(self, context: Context, kept: dict[str, object], receivers: Collection[str], reconnects: bool) -> None:
         """Take other settings. With `reconnects`, all components must be closed, and the resources are created anew."""

@@ -61,10 +61,10 @@ class Backfill:
             for entry in reversed(entries):
                 if (change := change_of(entry, self._partition, record.timestamp)) is not None:
                     past.append(change)
-                    count_ended(ended, change.said)
-                    changes.setdefault(change.said.job, change).said.inherit(change.said)
+                    count_ended(ended, change.run)
+                    changes.setdefault(change.run.job, change).run.inherit(change.run)
         place = Checkpoint("", offset, tip)
-        earlier = [changes.pop(job).said for job in list(changes) if self._writer.is_proven(job)]
+        earlier = [changes.pop(job).run for job in list(changes) if self._writer.is_proven(job)]
         position = {self._partition: encode_checkpoint(place) if count else b""}
         if not count and tip.index:
             self._writer.note_loss(self._oldest or self._first_time())

@@ -12,26 +12,30 @@ from finality.core.heartbeat_probe import PROBE_PREFIX
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.achievement import Achieved
 from finality.core.results.read_model import LatestEntry
-from finality.index.said import Said, decode_said
+from finality.index.runs import RUN_ENTRY_KINDS, Run, decode_run
 
 __all__ = ["Change", "Ended", "Mark", "change_of", "count_ended", "ended_of", "remembered"]
 
-_WORDS = ("delta", "outcome", "amendment")
 _encode = msgspec.json.Encoder().encode
 
 
 class Change(NamedTuple):
     """A new entry of a job. changed: when it was certified, ms UTC. proof: None where the log no longer holds it.
 
-    Writing a change completes its `said` with the fields that only earlier entries of the job had.
+    Writing a change completes its `run` with the fields that only earlier entries of the job had.
     """
 
     partition: int
     number: int
     changed: int
-    said: Said
+    said: Run
     entry: bytes
     proof: CertifiedEntry | None
+
+    @property
+    def run(self) -> Run:
+        """The run as this entry describes it. The field keeps its released name."""
+        return self.said
 
 
 class Mark(NamedTuple):
@@ -52,7 +56,7 @@ class Ended(NamedTuple):
     contract: str
 
 
-def ended_of(said: Said) -> tuple[Ended, Achieved] | None:
+def ended_of(said: Run) -> tuple[Ended, Achieved] | None:
     """What an entry adds to the share of met contracts; None for nothing."""
     if said.kind != "outcome" or said.contract[0] in ("", BUILT_IN) or said.is_rerun or not said.time:
         return None
@@ -62,10 +66,10 @@ def ended_of(said: Said) -> tuple[Ended, Achieved] | None:
 
 def change_of(attested: CertifiedEntry, partition: int, changed: int) -> Change | None:
     """What an entry says of a job, None where it says nothing."""
-    said = decode_said(attested.entry)
-    if said.kind not in _WORDS or not said.job or said.job.startswith(PROBE_PREFIX):
+    run = decode_run(attested.entry)
+    if run.kind not in RUN_ENTRY_KINDS or not run.job or run.job.startswith(PROBE_PREFIX):
         return None
-    return Change(partition, attested.number, changed, said, attested.entry, attested)
+    return Change(partition, attested.number, changed, run, attested.entry, attested)
 
 
 def remembered(
@@ -88,12 +92,12 @@ def remembered(
     }
     entry = _encode(document)
     changed = max(int(word.ended or 0) // 1_000_000, earliest) if word.outcome else 0
-    return Change(partition, word.index, changed, decode_said(entry), entry, None)
+    return Change(partition, word.index, changed, decode_run(entry), entry, None)
 
 
-def count_ended(ended: dict[Ended, Achieved], said: Said) -> None:
+def count_ended(ended: dict[Ended, Achieved], run: Run) -> None:
     """Add what an entry contributes to the share of met contracts."""
-    if (found := ended_of(said)) is not None:
+    if (found := ended_of(run)) is not None:
         place, more = found
         before = ended.get(place, Achieved())
         ended[place] = Achieved(before.met + more.met, before.missed + more.missed)

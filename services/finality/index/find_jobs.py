@@ -15,7 +15,7 @@ from typing import NamedTuple
 from finality.index.database import Candidates, Database, sql_list
 from finality.index.job_query import Cursor, JobQuery
 from finality.index.kinds import Where, is_of_kind, kind_where
-from finality.index.said import tag_of
+from finality.index.search_text import tag_of
 
 __all__ = [
     "Found",

@@ -7,7 +7,7 @@ from typing import Literal, NamedTuple
 from finality.index.database import Database
 from finality.index.member_table import member_runs
 from finality.index.members import Member
-from finality.index.said import tag_of
+from finality.index.search_text import tag_of
 from finality.index.series_table import find_series_id
 
 __all__ = ["RunQuery", "find_runs"]
@@ -16,7 +16,7 @@ _LATEST = 2**63 - 1
 
 
 class RunQuery(NamedTuple):
-    """Set `series` or `contract`. since, until: bounds on `Said.began`, both included. labels: each as `name=value`.
+    """Set `series` or `contract`. since, until: bounds on `Run.began`, both included. labels: each as `name=value`.
 
     outcomes: if set, only runs with one of them, where "" means open. member: if set, only the runs of the series
     whose member overlaps it; it cannot be combined with `labels`. tie: what orders its runs with the same time.

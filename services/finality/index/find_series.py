@@ -8,12 +8,13 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from finality.index.database import Database, placeholders
-from finality.index.said import RunState, searchable
+from finality.index.runs import RunState
+from finality.index.search_text import searchable
 from finality.index.series_table import STATUS_OF
 
 __all__ = [
     "Period",
-    "Run",
+    "RecentRun",
     "SeriesQuery",
     "SeriesRow",
     "count_series",
@@ -46,8 +47,8 @@ class SeriesRow(NamedTuple):
     members: int
 
 
-class Run(NamedTuple):
-    """A run of a series. began, took: as in `Said`."""
+class RecentRun(NamedTuple):
+    """A run of a series. began, took: as in `Run`."""
 
     key: str
     state: RunState
@@ -79,11 +80,11 @@ def count_series(base: Database, query: SeriesQuery) -> Counter[RunState]:
     )
 
 
-def recent_runs(base: Database, series: Sequence[int]) -> list[list[Run]]:
+def recent_runs(base: Database, series: Sequence[int]) -> list[list[RecentRun]]:
     """The last 30 runs of each series by event time, newest first."""
     sql = "select key, state, at, took, missed is not null from jobs indexed by jobs_by_series where series = ?"
     results = base.execute_each(f"{sql} order by at desc, place desc limit {_RECENT}", [(one,) for one in series])
-    return [list(map(Run._make, runs)) for runs in results]
+    return [list(map(RecentRun._make, runs)) for runs in results]
 
 
 def periods_of(base: Database, tenant: str, name: str, bounds: Sequence[int]) -> list[Period]:

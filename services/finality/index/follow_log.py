@@ -124,9 +124,9 @@ class LogFollower:
         self._unwritten = None
         if marks:
             self._numbers |= {partition: mark.number for partition, mark in marks.items()}
-            last = {change.said.job: change for change in changes}
+            last = {change.run.job: change for change in changes}
             self._tell(
-                [change for change in changes if last[change.said.job] is change],
+                [change for change in changes if last[change.run.job] is change],
                 {partition: mark.number for partition, mark in marks.items()},
             )
         return count
@@ -149,11 +149,11 @@ class LogFollower:
                 if change is None:
                     self._other(record.partition, attested)
                     continue
-                count_ended(ended, change.said)
-                if (before := newest.pop(change.said.job, None)) is not None:
-                    change.said.inherit(before.said)
-                    superseded += [before] if before.said.outcome or before.said.miss else []
-                newest[change.said.job] = change
+                count_ended(ended, change.run)
+                if (before := newest.pop(change.run.job, None)) is not None:
+                    change.run.inherit(before.run)
+                    superseded += [before] if before.run.outcome or before.run.miss else []
+                newest[change.run.job] = change
             mark = encode_checkpoint(Checkpoint("", record.offset + 1, tip))
             marks[record.partition] = Mark(mark, record.timestamp, tip.index)
             if total >= _ENTRIES:

@@ -4,20 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-import msgspec
-
 from finality.index.find_runs import RunQuery
 from finality.index.members import Member
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
-from finality.index.said import Said
 
-__all__ = ["IndexedRuns", "run_of"]
-
-
-def run_of(said: Said) -> Run:
-    """The run of an index entry."""
-    return msgspec.convert(said, Run, from_attributes=True)
+__all__ = ["IndexedRuns"]
 
 
 class IndexedRuns:
@@ -32,12 +24,12 @@ class IndexedRuns:
         """See `History`."""
         tags = tuple(f"{name}={value}" for name, value in labels.items())
         query = RunQuery(tenant, limit, series, "", min(span), max(span), tags, (), span[0] > span[1])
-        return [run_of(row.said) for row in self._jobs.runs(query)]
+        return [row.run for row in self._jobs.runs(query)]
 
     def member_runs(self, tenant: str, series: str, member: Member, span: tuple[int, int], limit: int) -> Sequence[Run]:
         """See `History`."""
         query = RunQuery(tenant, limit, series, "", min(span), max(span), newest_first=span[0] > span[1], member=member)
-        return [run_of(row.said) for row in self._jobs.runs(query)]
+        return [row.run for row in self._jobs.runs(query)]
 
     def has(self, job: str) -> bool:
         """See `History`."""

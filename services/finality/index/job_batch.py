@@ -12,7 +12,8 @@ from finality.index.kinds import KIND, Kind
 from finality.index.member_table import bounded_time, miss_time
 from finality.index.packed_entries import unpack
 from finality.index.past_entries import period_time, write_past
-from finality.index.said import Said, decode_said, searchable
+from finality.index.runs import Run, decode_run
+from finality.index.search_text import searchable
 from finality.index.series_table import refresh_series
 from finality.index.tallies import Tallied, Tallies
 
@@ -61,7 +62,7 @@ class Job(msgspec.Struct, gc=False):
 
     id: int
     place: int
-    said: Said
+    run: Run
     entry: Entry
     stored: _Stored | None = None
 
@@ -91,23 +92,23 @@ class JobBatch:
             self.load([key])
         return self._jobs[key]
 
-    def put(self, said: Said, place: int, entry: Entry) -> Job:
+    def put(self, run: Run, place: int, entry: Entry) -> Job:
         """Create a job, or give it another latest entry."""
-        if (job := self.get(said.job)) is None:
+        if (job := self.get(run.job)) is None:
             self._last_id += 1
-            job = self._jobs[said.job] = Job(self._last_id, place, said, entry)
-        job.said, job.place, job.entry = said, place, entry
+            job = self._jobs[run.job] = Job(self._last_id, place, run, entry)
+        job.run, job.place, job.entry = run, place, entry
         self._changed[job.id] = job
         return job
 
     def keep_as_past(self, job: Job) -> None:
         """Keep the job's present entry for reports."""
-        said, entry = job.said, job.entry
-        self._past.append((job.id, entry.number, period_time(said), job.place, entry.entry, said.encode_inherited()))
+        run, entry = job.run, job.entry
+        self._past.append((job.id, entry.number, period_time(run), job.place, entry.entry, run.encode_inherited()))
 
     def keep_as_undone(self, job: Job) -> None:
         """Keep the job's present entry for alerting."""
-        self._undone.append((job.id, *job.entry, job.said.encode_inherited(), job.place))
+        self._undone.append((job.id, *job.entry, job.run.encode_inherited(), job.place))
 
     def add_rerun(self, key: str, original: Job) -> None:
         """Record that a job counts as an attempt of another."""
@@ -116,8 +117,8 @@ class JobBatch:
     def flush(self) -> None:
         """Write all changes so far."""
         base, jobs = self._base, list(self._changed.values())
-        kinds = [Kind.of(job.said) for job in jobs]
-        names = [(kind.tenant, job.said.group) for job, kind in zip(jobs, kinds, strict=True)]
+        kinds = [Kind.of(job.run) for job in jobs]
+        names = [(kind.tenant, job.run.group) for job, kind in zip(jobs, kinds, strict=True)]
         kind_ids = _ids(base, "kinds", KIND, set(kinds), "jobs", lambda kind: 0)
         named = {name for name in names if name[1]}
         series_ids = _ids(base, "series", "tenant, name", named, "text", lambda name: searchable(name[1]))
@@ -125,9 +126,9 @@ class JobBatch:
         for job, kind, name in zip(jobs, kinds, names, strict=True):
             before = job.stored
             values, job.stored = _columns(job, kind, kind_ids[kind], series_ids.get(name))
-            entry = (*job.entry, job.said.encode_inherited(), job.id)
+            entry = (*job.entry, job.run.encode_inherited(), job.id)
             if before is None:
-                new.append(((*values, job.said.job), entry))
+                new.append(((*values, job.run.job), entry))
             else:
                 old.append((values, entry))
             changes.append((job.id, before, job.stored))
@@ -168,16 +169,16 @@ class JobBatch:
 def _job_of(row: Sequence[Any]) -> Job:
     entry = Entry._make(row[16:-1])
     stored = _Stored(Texts._make(row[2:5]), row[5], Tallied(Kind._make(row[10:16]), *row[6:10]))
-    return Job(row[0], row[1], decode_said(unpack(entry.entry), row[-1]), entry, stored)
+    return Job(row[0], row[1], decode_run(unpack(entry.entry), row[-1]), entry, stored)
 
 
 def _columns(job: Job, kind: Kind, kind_id: int, series: int | None) -> tuple[tuple[object, ...], _Stored]:
     """The values for `_JOB` and the ID."""
-    said, place = job.said, job.place
-    texts, ended, counted = Texts(said.job, said.search_text, said.tags), said.ended, period_time(said)
-    at, member = bounded_time(said, said.began, place), said.member.key if series else ""
-    missed = miss_time(said, at, place) if said.miss else None
-    values = (kind_id, place, ended, at, said.state, said.took, series, texts.tags, texts.text, member, missed, counted)
+    run, place = job.run, job.place
+    texts, ended, counted = Texts(run.job, run.search_text, run.tags), run.ended, period_time(run)
+    at, member = bounded_time(run, run.began, place), run.member.key if series else ""
+    missed = miss_time(run, at, place) if run.miss else None
+    values = (kind_id, place, ended, at, run.state, run.took, series, texts.tags, texts.text, member, missed, counted)
     return (*values, job.id), _Stored(texts, member, Tallied(kind, kind_id, ended, counted, series))
 
 

@@ -33,8 +33,8 @@ class JobQuery(NamedTuple):
     tenants: those whose jobs exist for who asks, None = everybody's. outcome: one of the five, or OPEN. owing: it is
     open and its delta is due. since, until: when it ended, ns UTC, the latter excluded. text: any part of its key.
     phrase: the same search as `searchable` text, which may instead be part of its name, series or message.
-    series: see `Said.group`. ungrouped: it is in no series. labels: each as `name=value`. parent: a job's key.
-    unmet: it is a miss or overdue. order: by latest change, or by event time (`Said.began`).
+    series: see `Run.group`. ungrouped: it is in no series. labels: each as `name=value`. parent: a job's key.
+    unmet: it is a miss or overdue. order: by latest change, or by event time (`Run.began`).
     """
 
     tenants: frozenset[str] | None = None

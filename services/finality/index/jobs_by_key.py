@@ -1,11 +1,10 @@
-"""The first jobs in the order of their keys, and the number of all matches, for `finality jobs list`."""
+"""The first jobs by key or by their end, and the number of all matches, for `finality jobs list`."""
 
 from __future__ import annotations
 
 import heapq
 from collections import Counter
 from collections.abc import Collection, Iterator
-from operator import attrgetter
 from typing import NamedTuple
 
 from finality.core.job_key import job_key
@@ -14,9 +13,10 @@ from finality.core.results.read_model import MAX_ROW_MESSAGE, LatestEntry
 from finality.index.database import Candidates, Database, placeholders
 from finality.index.kinds import Where, is_of_kind
 from finality.index.rows import Row, rows_by_id
-from finality.index.said import decode_said, searchable
+from finality.index.runs import decode_run
+from finality.index.search_text import searchable
 
-__all__ = ["KeyedJobs", "count_by_origin", "first_by_key"]
+__all__ = ["KeyedJobs", "count_by_origin", "first_jobs", "newest_first"]
 
 _FEW = 20_000  # Up to this many matches are sorted. More are met soon enough in a scan of the keys.
 _AT_ONCE = 500
@@ -30,24 +30,39 @@ class KeyedJobs(NamedTuple):
     total: int
 
 
-def first_by_key(
-    base: Database, wanted: JobFilter, tenants: Collection[str] | None, limit: int, ended_only: bool
+def first_jobs(
+    base: Database,
+    wanted: JobFilter,
+    tenants: Collection[str] | None,
+    limit: int,
+    ended_only: bool,
+    is_newest_first: bool = False,
 ) -> KeyedJobs:
     """A limit of 0 returns all matches. `tenants` are those that the caller may see, or None for all."""
     origins = base.execute("select distinct tenant, source from kinds").fetchall()
     kinds = _kinds(wanted, [row for row in origins if tenants is None or row[0] in tenants], ended_only)
     if wanted.since or wanted.has_pattern:
         matches = [job for job in _candidates(base, wanted, kinds) if wanted.takes(job.key, job.word)]
-        return KeyedJobs(heapq.nsmallest(limit or len(matches), matches, attrgetter("key")), len(matches))
+        order = newest_first if is_newest_first else _by_key
+        return KeyedJobs(heapq.nsmallest(limit or len(matches), matches, order), len(matches))
     total = int(base.execute(f"select coalesce(sum(jobs), 0) from kinds where {kinds.sql}", kinds.values).fetchone()[0])
     if total == base.execute("select coalesce(sum(jobs), 0) from kinds").fetchone()[0]:
-        sql, kinds = "select id from jobs order by key limit ?", Where("", ())
+        where = Where("true", ())
     elif total > _FEW:
-        sql = f"select id from jobs where {is_of_kind(kinds).sql} order by key limit ?"
+        where = is_of_kind(kinds)
     else:
-        sql = f"select id from jobs where kind in (select id from kinds where {kinds.sql}) order by key limit ?"
-    ids = [number for (number,) in base.execute(sql, (*kinds.values, limit or total))]
-    return KeyedJobs(list(_jobs(base, ids)), total)
+        where = Where(f"kind in (select id from kinds where {kinds.sql})", kinds.values)
+    count = min(limit or total, total)
+    if not is_newest_first:
+        return KeyedJobs(list(_jobs(base, _ids(base, where, "order by key", count))), total)
+    ids = _ids(base, where, "and ended is not null order by ended desc, key", count)
+    ids += _ids(base, where, "and ended is null order by key", count - len(ids))
+    return KeyedJobs(sorted(_jobs(base, ids), key=newest_first), total)
+
+
+def newest_first(job: FoundJob) -> tuple[bool, int, str]:
+    """The sort key that starts with the job that ended last. Jobs without an end follow by key."""
+    return not job.word.ended, -int(job.word.ended or 0), job.key
 
 
 def count_by_origin(base: Database, tenants: Collection[str] | None) -> Counter[str]:
@@ -57,10 +72,22 @@ def count_by_origin(base: Database, tenants: Collection[str] | None) -> Counter[
     return Counter({job_key(tenant, source, "-", "-", "-").rsplit("/", 3)[0]: jobs for tenant, source, jobs in seen})
 
 
+def _by_key(job: FoundJob) -> tuple[bool, int, str]:
+    return False, 0, job.key
+
+
+def _ids(base: Database, where: Where, order: str, limit: int) -> list[int]:
+    if not limit:
+        return []
+    rows = base.execute(f"select id from jobs where {where.sql} {order} limit ?", (*where.values, limit))
+    return [number for (number,) in rows]
+
+
 def _kinds(wanted: JobFilter, origins: list[tuple[str, str]], ended_only: bool) -> Where:
     """Unlike `kind_where`, this includes reruns."""
     taken = [row for row in origins if wanted.takes_origin(*row)]
-    tenants, sources = sorted({row[0] for row in taken}), sorted({row[1] for row in taken})
+    tenants = sorted({row[0] for row in taken})
+    sources = sorted({row[1] for row in taken})
     sql = f"tenant in ({placeholders(tenants)}) and source in ({placeholders(sources)})"
     sql += " and outcome != ''" * ended_only + " and outcome = ?" * (wanted.outcome is not None)
     return Where(sql, (*tenants, *sources, *([] if wanted.outcome is None else [wanted.outcome])))
@@ -87,8 +114,8 @@ def _jobs(base: Database, ids: list[int]) -> Iterator[FoundJob]:
 
 def _job_of(row: Row) -> FoundJob:
     """This reads the entry alone, without inherited fields, as the job table does."""
-    said = decode_said(row.entry)
-    ended, url = (said.end or said.time, said.url) if said.outcome else ("", "")
-    standing = (row.number, said.phase, said.outcome, said.contract[0], said.delta, said.marks, ended)
-    entry = LatestEntry(*standing, said.name, said.series, said.message[:MAX_ROW_MESSAGE], url)
-    return FoundJob(said.job, row.partition, entry)
+    run = decode_run(row.entry)
+    ended, url = (run.end or run.time, run.url) if run.outcome else ("", "")
+    standing = (row.number, run.phase, run.outcome, run.contract[0], run.delta, run.marks, ended)
+    entry = LatestEntry(*standing, run.name, run.series, run.message[:MAX_ROW_MESSAGE], url)
+    return FoundJob(run.job, row.partition, entry)

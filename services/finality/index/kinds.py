@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from finality.index.database import Database, placeholders
 from finality.index.job_query import DUE, MISS, OPEN, RERUNS, JobQuery
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["HOUR", "KIND", "Kind", "Where", "count_by_contract", "count_by_outcome", "is_of_kind", "kind_where"]
 
@@ -28,11 +28,11 @@ class Kind(NamedTuple):
     phase: str
 
     @classmethod
-    def of(cls, said: Said) -> Kind:
+    def of(cls, run: Run) -> Kind:
         """The kind of a job with this latest entry."""
-        flags = DUE * (said.due and not said.outcome) | MISS * bool(said.miss)
-        contract = RERUNS if said.is_rerun else said.contract[0]
-        return cls(*said.origin, contract, said.outcome, flags, "" if said.outcome else said.phase)
+        flags = DUE * (run.due and not run.outcome) | MISS * bool(run.miss)
+        contract = RERUNS if run.is_rerun else run.contract[0]
+        return cls(*run.origin, contract, run.outcome, flags, "" if run.outcome else run.phase)
 
 
 class Where(NamedTuple):

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from finality.index.database import Database
 from finality.index.members import DAY, PACE_RUNS, SILENCE, Activity, Member, counts_until
-from finality.index.said import RunState, Said
+from finality.index.runs import Run, RunState
 from finality.index.tables import changed_ms, order_time
 
 __all__ = [
@@ -68,16 +68,16 @@ class Health(NamedTuple):
     aged: frozenset[str] = frozenset()
 
 
-def bounded_time(said: Said, time: int, place: int) -> int:
+def bounded_time(run: Run, time: int, place: int) -> int:
     """A time of a run as the index orders it. If it is well after the run's outcome, it counts as the arrival."""
-    arrived = max(changed_ms(place) * 10**6, int(said.time)) if said.outcome and said.time else time
+    arrived = max(changed_ms(place) * 10**6, run.time_ns) if run.outcome and run.time else time
     return order_time(arrived if time > arrived + _SKEW else time, place)
 
 
-def miss_time(said: Said, at: int, place: int) -> int:
+def miss_time(run: Run, at: int, place: int) -> int:
     """A run must start after this time to be a miss's recovery. `at` is the time by which the miss is ordered."""
-    has_end = said.outcome and said.end and said.reason != "NEVER_BEGAN"
-    return max(at, bounded_time(said, said.ended or 0, place)) if has_end else said.late_since or at
+    has_end = run.outcome and run.end and run.reason != "NEVER_BEGAN"
+    return max(at, bounded_time(run, run.ended or 0, place)) if has_end else run.late_since or at
 
 
 def refresh_members(base: Database, members: Sequence[tuple[int, str]]) -> None:

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from finality.core.event import TRIGGER, UNSCHEDULED
 from finality.index.database import Database
 from finality.index.packed_entries import pack, unpack
-from finality.index.said import Said, decode_said
+from finality.index.runs import Run, decode_run
 
 __all__ = ["add_past_table", "complete_since", "keep_entry", "note_loss", "period_time", "set_fact", "write_past"]
 
@@ -34,24 +34,24 @@ _STATEMENTS = (
 )
 
 
-def period_time(said: Said) -> int:
+def period_time(run: Run) -> int:
     """The time that assigns a run to a period according to one entry: its slot, or else its ending.
 
     A time well after the entry itself is not believed, because it would hide the run from the current period.
     """
-    time = said.ended or said.late_since or said.began
-    if said.time and time > int(said.time) + _SKEW:
-        time = int(said.time)
-    is_scheduled = said.labels.get(TRIGGER) not in UNSCHEDULED  # A backfill names an old slot, but does not fill it.
-    has_slot = is_scheduled and said.slot and not (said.kind == "outcome" and "slot" in said.inherited)
-    return max(0, min(int(said.slot) if has_slot and 0 < int(said.slot) <= time + _SKEW else time, 2**62))
+    time = run.ended or run.late_since or run.began
+    if run.time and time > run.time_ns + _SKEW:
+        time = run.time_ns
+    is_scheduled = run.labels.get(TRIGGER) not in UNSCHEDULED  # A backfill names an old slot, but does not fill it.
+    has_slot = is_scheduled and run.slot and not (run.kind == "outcome" and "slot" in run.inherited)
+    return max(0, min(run.slot_ns if has_slot and 0 < run.slot_ns <= time + _SKEW else time, 2**62))
 
 
 def add_past_table(base: sqlite3.Connection) -> None:
     """Extend an index that lacks the table. The first outcomes of its amended jobs stay unknown."""
     if base.execute("select 1 from sqlite_master where name = 'past'").fetchone():
         return
-    base.create_function("period_time", 2, lambda entry, inherited: period_time(decode_said(entry, inherited)))
+    base.create_function("period_time", 2, lambda entry, inherited: period_time(decode_run(entry, inherited)))
     base.execute("savepoint past")
     for statement in _STATEMENTS:
         base.execute(statement)
@@ -64,18 +64,18 @@ def write_past(base: Database, rows: Sequence[Sequence[object]]) -> None:
     base.executemany("update jobs set irregular = 1 where id = ? and irregular = 0", [row[:1] for row in rows])
 
 
-def keep_entry(base: Database, said: Said, entry: bytes, number: int, place: int) -> None:
+def keep_entry(base: Database, run: Run, entry: bytes, number: int, place: int) -> None:
     """Take an older entry of an indexed job while the log is read backwards."""
-    if not (said.outcome or said.miss or said.slot or said.labels):
+    if not (run.outcome or run.miss or run.slot or run.labels):
         return
-    found = base.execute("select id, number from jobs join entries using (id) where key = ?", (said.job,)).fetchone()
+    found = base.execute("select id, number from jobs join entries using (id) where key = ?", (run.job,)).fetchone()
     if found is None or found[1] == number:
         return
     sql = "select number, place, entry, inherited from past where id = ? and number > ?"
-    rows = [(*row[:3], decode_said(unpack(row[2]), row[3])) for row in base.execute(sql, (found[0], number))]
-    changed = [row for row in rows if row[3].inherit(said)]
-    if said.outcome or said.miss:
-        changed.append((number, place, pack(entry), said))
+    rows = [(*row[:3], decode_run(unpack(row[2]), row[3])) for row in base.execute(sql, (found[0], number))]
+    changed = [row for row in rows if row[3].inherit(run)]
+    if run.outcome or run.miss:
+        changed.append((number, place, pack(entry), run))
     write_past(base, [(found[0], row[0], period_time(row[3]), *row[1:3], row[3].encode_inherited()) for row in changed])
 
 

@@ -20,7 +20,7 @@ from finality.index.find_jobs import find_jobs
 from finality.index.find_runs import RunQuery, find_runs
 from finality.index.find_series import (
     Period,
-    Run,
+    RecentRun,
     SeriesQuery,
     SeriesRow,
     count_series,
@@ -33,7 +33,7 @@ from finality.index.journal import Journal
 from finality.index.kinds import count_by_contract, count_by_outcome
 from finality.index.member_table import Health, current_members, health_of
 from finality.index.rows import LATEST, Row, read_rows, rows_by_id, rows_by_key
-from finality.index.said import RunState
+from finality.index.runs import RunState
 from finality.index.series_table import find_series_id, rank_of
 from finality.index.tables import connect
 
@@ -67,7 +67,7 @@ class SeriesRuns(NamedTuple):
     tenant: str
     name: str
     latest: Row
-    runs: list[Run]
+    runs: list[RecentRun]
     worst: Row
     members: int
 
@@ -127,7 +127,7 @@ class IndexReader:
         return self._asking(max_s)
 
     def ask(self, query: Callable[Concatenate[Database, _P], _T], *args: _P.args, **named: _P.kwargs) -> _T:
-        """Run one of the queries in `series_facts.py`."""
+        """RecentRun one of the queries in `series_facts.py`."""
         with self._asking() as base:
             return query(base, *args, **named)
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from finality.index.job_query import Cursor, JobQuery
 from finality.index.read_index import IndexReader, Row
-from finality.index.said import searchable
+from finality.index.search_text import searchable
 
 __all__ = ["RedactingReader"]
 
@@ -39,11 +39,11 @@ class RedactingReader(IndexReader):
     def _visible(self, rows: list[Row], query: JobQuery) -> list[Row]:
         """Without the jobs that match only through their hidden text."""
         hidden = self.redacted() if query.phrase or query.labels else ()
-        return [row for row in rows if not hidden or row.said.job not in hidden or _matches(row, query)]
+        return [row for row in rows if not hidden or row.run.job not in hidden or _matches(row, query)]
 
 
 def _matches(row: Row, query: JobQuery) -> bool:
-    said = row.said
-    in_key = bool(query.text) and searchable(query.text) in searchable(said.job)
-    labels = {f"{name}={value}" for name, value in said.all_labels.items()}
-    return (in_key or query.phrase in said.search_text) and labels.issuperset(query.labels)
+    run = row.run
+    in_key = bool(query.text) and searchable(query.text) in searchable(run.job)
+    labels = {f"{name}={value}" for name, value in run.all_labels.items()}
+    return (in_key or query.phrase in run.search_text) and labels.issuperset(query.labels)

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from finality.index.database import Database, sql_list
 from finality.index.packed_entries import unpack
 from finality.index.redaction import hide_entry
-from finality.index.said import Said, decode_said
+from finality.index.runs import Run, decode_run
 
 __all__ = ["COLUMNS", "LATEST", "Row", "read_rows", "rows_by_id", "rows_by_key"]
 
@@ -34,9 +34,14 @@ class Row(NamedTuple):
     inherited: bytes | None = None
 
     @property
-    def said(self) -> Said:
+    def run(self) -> Run:
         """The entry, with the name, series and other fields that only earlier entries had."""
-        return decode_said(self.entry, self.inherited)
+        return decode_run(self.entry, self.inherited)
+
+    @property
+    def said(self) -> Run:
+        """The released name of `run`."""
+        return self.run
 
 
 def read_rows(base: Database, found: Iterable[Sequence[Any]]) -> list[Row]:

@@ -1,52 +1,93 @@
-"""Internal. A run as the terms across runs see it, and the interface through which they find other runs."""
+"""The record of a run that everything above the job index uses, and the interface through which rules find runs."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Protocol
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from functools import lru_cache
+from typing import Literal, Protocol
 
 import msgspec
 
+from finality.core.contracts.quantity import parse_duration
 from finality.core.event import ENDED
+from finality.core.job_key import parse_job_key
 from finality.core.log.evidence import Findings
 from finality.index.members import Member, member_of
+from finality.index.misses import miss_cause
+from finality.index.search_text import searchable, tag_of
+from finality.index.usage_labels import usage_labels
 
-__all__ = ["LATEST", "History", "Run"]
+__all__ = ["LATEST", "RUN_ENTRY_KINDS", "History", "Run", "RunState", "decode_run", "merge_entries"]
 
-LATEST = 2**63 - 1
+RunState = Literal["succeeded", "failed", "expired", "missed", "cancelled", "unproven", "overdue", "running"]
+
+LATEST = 2**63 - 1  # The latest time that the index can store, in ns.
+RUN_ENTRY_KINDS = ("delta", "outcome", "amendment")  # Other entries, such as commands, do not describe a run.
+
+_STATES: dict[str, RunState] = {"VIOLATED": "failed", "EXPIRED": "expired", "UNPROVEN": "unproven"}
+# An entry may omit these. Every entry states the current message, so a retry clears the error of the attempt before.
+_DESCRIPTIVE = ("name", "series", "labels", "metrics", "parent", "slot", "url", "created", "start", "attempts")
 
 
 class Run(msgspec.Struct, gc=False):
-    """The fields of a job's latest entry, together with those that it inherits. Times are decimal ns, "" if unknown."""
+    """The latest known state of one execution: its latest entry, completed from the earlier ones.
 
-    job: str
+    The fields have the names and the form of a certified entry, in which a time is a decimal number of ns, or empty if
+    it is unknown. The properties give times as integers. Fold versions 1 and 2 write no field from `name` to `url`.
+    """
+
+    kind: str = ""
+    job: str = ""
     contract: tuple[str, str] = ("", "")
+    delta: dict[str, str] = {}
+    expected: dict[str, str] = {}
+    actual: dict[str, str] = {}
+    end: str = ""
+    marks: tuple[str, ...] = ()
     outcome: str = ""
     phase: str = ""
-    reason: str = ""
-    word: str = ""
+    time: str = ""
+    class_: str = msgspec.field(default="", name="class")
     name: str = ""
     series: str = ""
-    created: str | None = ""
-    start: str | None = ""
-    end: str = ""
-    slot: str = ""
-    time: str = ""
-    stored: str = ""
-    attempts: int | None = None
     labels: dict[str, str] = {}
     metrics: dict[str, str] = {}
-    marks: tuple[str, ...] = ()
-    actual: dict[str, str] = {}
+    parent: str = ""
+    slot: str = ""
+    message: str = ""
+    url: str = ""
+    created: str | None = ""
+    start: str | None = ""
+    attempts: int | None = None
+    reason: str = ""
+    reruns: tuple[str, ...] = ()
+    word: str = ""
     basis: str = ""
     evidence: Findings | None = None
-    split: tuple[str, ...] = ()
-    uncounted: bool = False
+    split: tuple[str, ...] = ()  # The index sets this to the `splitBy` labels of the contract.
+    stored: str = ""
+    arrived: str = ""
+    sender: str = ""
+    uncounted: bool = False  # The index sets this on a rerun that no job lists among its attempts.
+    inherited: tuple[str, ...] = ()  # The values of these fields come from an earlier entry.
 
     @property
-    def member(self) -> Member:
-        """Its instance, and its values of the labels in its contract's `splitBy`."""
-        return member_of(self.job, self.labels, self.split)
+    def miss(self) -> str:
+        """The cause under which it alerts if it is a miss, or ""."""
+        return miss_cause(self.outcome, self.phase, self.contract[0], self.marks)
+
+    @property
+    def late_since(self) -> int | None:
+        """When it exceeded its first time limit, if it is open and a miss."""
+        if self.outcome or not self.miss:
+            return None
+        times = [int(self.time)] if self.time else []
+        for item, begin in (("runTime", self.start), ("latency", self.created)):
+            with suppress(ValueError):
+                if begin and item in self.expected:
+                    times.append(int(begin) + parse_duration(self.expected[item].removeprefix("<= ")))
+        return max(0, min(times, default=self.began))
 
     @property
     def tenant(self) -> str:
@@ -54,24 +95,127 @@ class Run(msgspec.Struct, gc=False):
         return self.job.partition("/")[0]
 
     @property
-    def group(self) -> str:
-        """Its series, or its name if it has none. A rerun belongs to no series."""
-        return "" if "RERUN" in self.marks and not self.uncounted else self.series or self.name
+    def origin(self) -> tuple[str, str]:
+        """The tenant and the source in its key."""
+        return _origin(self.job.rpartition("/")[0])
 
     @property
-    def began(self) -> int:
-        """The time by which a history orders runs: the start of the last attempt, or the best substitute."""
-        return max(0, int(self.start or self.created or self.end or self.slot or self.time or 0))
+    def member(self) -> Member:
+        """Its instance, and its values of the labels in its contract's `splitBy`."""
+        return member_of(self.job, self.labels, self.split)
 
     @property
-    def appeared(self) -> int:
-        """When the run first existed. Unlike `began`, a retry does not move it."""
-        return min(self.began, int(self.created)) if self.created else self.began
+    def due(self) -> bool:
+        """Whether its unmet requirements are overdue, not merely pending."""
+        return bool(self.delta) and (bool(self.outcome) or self.class_ == "due")
 
     @property
     def ended(self) -> int | None:
-        """When it ended, if it has and that is known."""
+        """When a run that has an outcome ended, in ns. If its source gave no time, it is that of the outcome."""
+        return _time((self.end or self.time) if self.outcome else "")
+
+    @property
+    def reported_end_ns(self) -> int | None:
+        """The end that the source has reported. Unlike `ended`, it is known before the run has an outcome."""
         return int(self.end) if self.end and self.phase in ENDED else None
+
+    @property
+    def appeared(self) -> int:
+        """When the run first existed, in ns. Unlike `began`, a retry does not move it."""
+        return min(self.began, self.created_ns) if self.created else self.began
+
+    @property
+    def created_ns(self) -> int:
+        """`created` as a number, or 0 if it is unknown."""
+        return int(self.created or 0)
+
+    @property
+    def start_ns(self) -> int:
+        """`start` as a number, or 0 if it is unknown."""
+        return int(self.start or 0)
+
+    @property
+    def slot_ns(self) -> int:
+        """`slot` as a number, or 0 if it is unknown."""
+        return int(self.slot or 0)
+
+    @property
+    def time_ns(self) -> int:
+        """`time` as a number, or 0 if it is unknown."""
+        return int(self.time or 0)
+
+    @property
+    def display_name(self) -> str:
+        """Its name, else its series, else the last part of its key."""
+        return self.name or self.series or parse_job_key(self.job).id
+
+    @property
+    def group(self) -> str:
+        """The series under which the index lists it: its own, else its name. Empty for a job that has neither, and
+        for a rerun."""
+        return "" if self.is_rerun else self.series or self.name
+
+    @property
+    def is_rerun(self) -> bool:
+        """Whether it counts as an attempt of another job, and therefore not as a run of its own."""
+        return "RERUN" in self.marks and not self.uncounted
+
+    @property
+    def began(self) -> int:
+        """The event time by which runs are ordered, in ns: the start, or the best substitute. 0 if none is known."""
+        known = self.start or self.created or self.end or self.slot or self.time
+        return max(0, _time(known) or 0)
+
+    @property
+    def took(self) -> int | None:
+        """The duration of a finished run in ns, if its start and its end are known."""
+        start = _time(self.start)
+        end = _time(self.end)
+        return end - start if self.outcome and start is not None and end is not None and 0 <= start <= end else None
+
+    @property
+    def state(self) -> RunState:
+        """One word for the run. One that ended and neither met nor missed its contract counts as cancelled."""
+        if miss := self.miss:
+            return "overdue" if not self.outcome else "missed" if self.reason == "NEVER_BEGAN" else _STATES[miss]
+        if self.outcome:
+            return "succeeded" if self.outcome == "SATISFIED" else "cancelled"
+        if self.due:
+            return "failed" if self.phase == "FAILED" else "overdue"
+        return "running"
+
+    @property
+    def search_text(self) -> str:
+        """What a text search matches in addition to the key."""
+        return searchable("\n".join(dict.fromkeys(filter(None, (self.name, self.series, self.message)))))
+
+    @property
+    def all_labels(self) -> dict[str, str]:
+        """Its labels, and those that follow from the node agent's metrics."""
+        is_measured = self.metrics and any(name.startswith("usage_") for name in self.metrics)
+        return usage_labels(self.metrics, self.took) | self.labels if is_measured else self.labels
+
+    @property
+    def tags(self) -> str:
+        """One token for each label and for the parent; see `tag_of`."""
+        found = [tag_of(f"{name}={value}") for name, value in self.all_labels.items()]
+        return " ".join([*found, tag_of(self.parent, "parent")] if self.parent else found)
+
+    def inherit(self, earlier: Run) -> bool:
+        """Take the descriptive fields that this entry omits from an earlier one. Returns whether there were any."""
+        kept = (
+            (*_DESCRIPTIVE, "time") if self.kind == "amendment" else _DESCRIPTIVE
+        )  # The time is that of the amended outcome.
+        names = [name for name in kept if not getattr(self, name) and getattr(earlier, name)]
+        for name in names:
+            setattr(self, name, getattr(earlier, name))
+        self.inherited += tuple(names)
+        return bool(names)
+
+    def encode_inherited(self) -> bytes | None:
+        """The inherited fields, which are stored beside the entry for `decode_run`."""
+        names = self.inherited + ("uncounted",) * self.uncounted + ("split",) * bool(self.split)
+        return msgspec.json.encode({"kind": "", **{name: getattr(self, name) for name in names}}) if names else None
 
 
 class History(Protocol):
@@ -87,3 +231,38 @@ class History(Protocol):
 
     def has(self, job: str) -> bool:
         """Whether the job is still known."""
+
+
+_decode = msgspec.json.Decoder(Run).decode
+
+
+def decode_run(entry: bytes, inherited: bytes | None = None) -> Run:
+    """Decode an entry, and complete it with the result of `Run.encode_inherited`."""
+    run = _decode(entry)
+    if inherited:
+        earlier = _decode(inherited)
+        run.inherit(earlier)
+        run.uncounted = earlier.uncounted
+        run.split = earlier.split
+    return run
+
+
+def merge_entries(entries: Iterable[bytes]) -> Run | None:
+    """Return the run that a job's entries describe, oldest first, or None if none of them describes a run."""
+    merged = None
+    for run in map(_decode, entries):
+        if run.kind in RUN_ENTRY_KINDS:
+            if merged is not None:
+                run.inherit(merged)
+            merged = run
+    return merged
+
+
+@lru_cache(8_192)
+def _origin(prefix: str) -> tuple[str, str]:
+    key = parse_job_key(f"{prefix}/-")
+    return key.tenant, key.source
+
+
+def _time(text: str | None) -> int | None:
+    return int(text) if text and abs(int(text)) <= LATEST else None

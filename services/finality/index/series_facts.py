@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 from finality.index.database import Database
 from finality.index.find_series import SeriesQuery, series_where
-from finality.index.said import RunState, tag_of
+from finality.index.runs import RunState
+from finality.index.search_text import tag_of
 from finality.index.series_table import find_series_id
 from finality.index.tables import place_of
 

@@ -7,7 +7,7 @@ from typing import Literal
 
 from finality.index.database import Database
 from finality.index.member_table import MemberRow, current_members_of_each, refresh_members
-from finality.index.said import RunState, Said
+from finality.index.runs import Run, RunState
 
 __all__ = [
     "STATUSES",
@@ -40,12 +40,12 @@ def find_series_id(base: Database, tenant: str, name: str) -> int:
     return int(row[0]) if row else 0
 
 
-def adopt_missed(base: Database, tenant: str, said: Said) -> None:
+def adopt_missed(base: Database, tenant: str, run: Run) -> None:
     """Give a missed run without a series the only series that its contract has judged, if there is exactly one."""
     sql = "select distinct name from series where tenant = ? and contract = ? limit 2"
-    names = base.execute(sql, (tenant, said.contract[0])).fetchall()
+    names = base.execute(sql, (tenant, run.contract[0])).fetchall()
     if len(names) == 1:
-        said.inherit(Said("", series=names[0][0]))
+        run.inherit(Run("", series=names[0][0]))
 
 
 def rank_of(row: MemberRow) -> int:

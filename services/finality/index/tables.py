@@ -5,7 +5,7 @@
 | `facts` | a name and its text: `form` of the tables, `history` that they tell, `backfill N` while one is unfinished |
 | `marks` | a partition: how far its log was read, and the time of the newest entry there |
 | `kinds` | what jobs have in common by which lists are filtered, and how many there are |
-| `jobs` | a job. place: its latest change, greater is newer; ended: ns, null = open or unknown; the rest: see `Said` |
+| `jobs` | a job. place: its latest change, greater is newer; ended: ns, null = open or unknown; the rest: see `Run` |
 | `entries` | the latest entry on it, with what proves it, and the fields that it inherits from earlier entries |
 | `past` | an earlier outcome or miss of a job, or an amendment; see `past_entries.py` |
 | `series` | a recurring job of a tenant, with the run that gives it its status. rank: lower is more urgent |
@@ -33,7 +33,7 @@ from finality.index.database import IndexUnusable
 from finality.index.job_query import MISS
 from finality.index.members import member_of
 from finality.index.past_entries import add_past_table
-from finality.index.said import decode_said
+from finality.index.runs import decode_run
 from finality.index.sqlite_file import END, SqliteFile
 
 __all__ = [
@@ -244,11 +244,11 @@ def _migrate(connection: sqlite3.Connection) -> bool:
     last = 0
     sql = "select id, entry, place from entries join jobs using (id) where id > ? order by id limit ?"
     while rows := connection.execute(sql, (last, _MIGRATED_AT_ONCE)).fetchall():
-        found = [(number, decode_said(entry), place) for number, entry, place in rows]
-        if any(said.search_text or said.tags for _, said, _ in found):
+        found = [(number, decode_run(entry), place) for number, entry, place in rows]
+        if any(run.search_text or run.tags for _, run, _ in found):
             connection.execute("rollback")
             return False
-        values = [(order_time(said.began, place), said.state, said.took, number) for number, said, place in found]
+        values = [(order_time(run.began, place), run.state, run.took, number) for number, run, place in found]
         connection.executemany("update jobs set at = ?, state = ?, took = ? where id = ?", values)
         last = rows[-1][0]
     _run(connection, _TABLES_3)

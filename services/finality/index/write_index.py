@@ -10,7 +10,7 @@ from finality.index.database import Database
 from finality.index.job_batch import Entry, Job, JobBatch
 from finality.index.packed_entries import pack
 from finality.index.past_entries import keep_entry, note_loss, set_fact
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.index.series_table import adopt_missed, refresh_series
 from finality.index.tables import END, UNCLASSIFIED, place_of
 from finality.index.tallies import recount
@@ -21,7 +21,6 @@ __all__ = [
     "Ended",
     "IndexWriter",
     "Mark",
-    "Said",
     "backfills_in",
     "change_of",
     "count_ended",
@@ -78,7 +77,7 @@ class IndexWriter:
         marks: Mapping[int, Mark],
         ended: Mapping[Ended, Achieved] | None = None,
         backfills: Mapping[int, bytes] = {},
-        earlier: Iterable[Said] = (),
+        earlier: Iterable[Run] = (),
         past: Iterable[Change] = (),
     ) -> None:
         """Write all of it or nothing. changes: in the order of the log. ended: what jobs came to, by second.
@@ -90,18 +89,18 @@ class IndexWriter:
         base, entries = self._base, [(change, _entry_of(change)) for change in changes]
         if not (entries or marks or backfills or ended or earlier or past):
             return
-        for version in {change.said.contract[1] for change, _ in entries if change.said.group}:
+        for version in {change.run.contract[1] for change, _ in entries if change.run.group}:
             self._split_of(version)  # The first call can wait for Kafka, which must not block other writers.
         with base.writing():
             jobs = _Classifier(base)
-            jobs.batch.load(change.said.job for change, _ in entries)
+            jobs.batch.load(change.run.job for change, _ in entries)
             for change, entry in entries:
                 jobs.put(change, entry, self._split_of)
-            for said in earlier:
-                jobs.complete(said)
+            for run in earlier:
+                jobs.complete(run)
             jobs.batch.flush()
             for change in past:
-                keep_entry(base, change.said, change.entry, change.number, place_of(change.changed, change.number))
+                keep_entry(base, change.run, change.entry, change.number, place_of(change.changed, change.number))
             base.executemany(_MARK, [(partition, *mark) for partition, mark in marks.items()])
             for partition, place in backfills.items():
                 set_fact(base, f"{_BACKFILL}{partition}", place.decode())
@@ -181,39 +180,39 @@ class _Classifier:
         self._new_reruns: set[str] = set()
 
     def put(self, change: Change, entry: Entry, split_of: SplitOf) -> None:
-        batch, said = self.batch, change.said
-        if (known := batch.get(said.job)) is not None:
-            said.inherit(before := known.said)
+        batch, run = self.batch, change.run
+        if (known := batch.get(run.job)) is not None:
+            run.inherit(before := known.run)
             if (before.outcome or before.miss) and known.entry.number < change.number:
                 batch.keep_as_past(known)
-            if before.miss and not said.miss:
+            if before.miss and not run.miss:
                 batch.keep_as_undone(known)
-        said.uncounted, said.split = self._is_uncounted(said), split_of(said.contract[1]) if said.group else ()
-        job = self._store(said, place_of(change.changed, change.number), entry)
-        if said.kind == "amendment":
+        run.uncounted, run.split = self._is_uncounted(run), split_of(run.contract[1]) if run.group else ()
+        job = self._store(run, place_of(change.changed, change.number), entry)
+        if run.kind == "amendment":
             batch.keep_as_past(job)
-        self._count_reruns(job, said.reruns)
+        self._count_reruns(job, run.reruns)
 
-    def complete(self, earlier: Said) -> None:
-        if (job := self.batch.get(earlier.job)) is not None and job.said.inherit(earlier):
-            self._store(job.said, job.place, job.entry)
+    def complete(self, earlier: Run) -> None:
+        if (job := self.batch.get(earlier.job)) is not None and job.run.inherit(earlier):
+            self._store(job.run, job.place, job.entry)
 
     def classify_again(self, key: str) -> None:
         if (job := self.batch.get(key)) is not None:
-            job.said.uncounted = self._is_uncounted(job.said)
-            self._count_reruns(self._store(job.said, job.place, job.entry), job.said.reruns)
+            job.run.uncounted = self._is_uncounted(job.run)
+            self._count_reruns(self._store(job.run, job.place, job.entry), job.run.reruns)
 
-    def _store(self, said: Said, place: int, entry: Entry) -> Job:
-        if said.reason == "NEVER_BEGAN" and not said.series and said.state == "missed":
+    def _store(self, run: Run, place: int, entry: Entry) -> Job:
+        if run.reason == "NEVER_BEGAN" and not run.series and run.state == "missed":
             self.batch.flush()
-            adopt_missed(self._base, said.origin[0], said)
-        return self.batch.put(said, place, entry)
+            adopt_missed(self._base, run.origin[0], run)
+        return self.batch.put(run, place, entry)
 
-    def _is_uncounted(self, said: Said) -> bool:
+    def _is_uncounted(self, run: Run) -> bool:
         """The children of a rerun are never attempts themselves, and a saved state does not list attempts."""
-        if "RERUN" not in said.marks or said.parent or said.kind == "remembered":
+        if "RERUN" not in run.marks or run.parent or run.kind == "remembered":
             return False
-        return not self._is_attempt(said.job)
+        return not self._is_attempt(run.job)
 
     def _is_attempt(self, key: str) -> bool:
         sql = "select 1 from reruns where key = ?"

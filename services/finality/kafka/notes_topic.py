@@ -106,6 +106,7 @@ class NotesLink(Protocol):
     """The connections of `FollowedNotes`. `appender` writes to the topic of its own site."""
 
     appender: Appender
+    position: int  # The next record of the own site has this offset.
 
     def poll(self) -> Iterable[tuple[str, bytes | None, bytes | None]]:
         """The site, key and value of each record that has arrived. It never waits."""
@@ -120,6 +121,8 @@ class _KafkaLink:
         self._consumers = {site: open_consumer(row, f"{names.notes}.follower", own)[0] for site, row in sites.items()}
         for site, consumer in self._consumers.items():
             consumer.assign([TopicPartition(names.notes, 0, offset if site == home else 0)])
+        self._home = home
+        self.position = offset
         self.appender: Appender = KafkaAppender(sites[home], names.notes)
 
     def poll(self) -> Iterable[tuple[str, bytes | None, bytes | None]]:
@@ -128,7 +131,11 @@ class _KafkaLink:
                 messages = consumer.consume(_BATCH, 0)
             except KafkaException:
                 continue  # The site is unreachable, and librdkafka keeps trying.
-            yield from ((site, message.key(), message.value()) for message in messages if message.error() is None)
+            for message in messages:
+                if message.error() is None:
+                    yield site, message.key(), message.value()
+                    if site == self._home:
+                        self.position = (message.offset() or 0) + 1
 
     def close(self) -> None:
         self.appender.close()
@@ -165,6 +172,11 @@ class FollowedNotes:
         self._calm_until = 0.0
         self._drop_at = self._seconds() + _DROP_S
         self._looked = (-1, 0.0)  # at how many changes, and when, it was seen what the own site lacks
+
+    @property
+    def position(self) -> int:
+        """See `Followed`."""
+        return self._link.position
 
     def follow(self) -> None:
         """Take in what has come, and write what the own site lacks. Never waits."""

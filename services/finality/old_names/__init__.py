@@ -7,7 +7,8 @@ test imports them all.
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import wraps
 from importlib import import_module
 from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
@@ -16,7 +17,7 @@ from types import ModuleType
 from typing import Any
 
 from finality.old_names.modules import MODULES, SPLIT_PACKAGES
-from finality.old_names.names import NAMES
+from finality.old_names.names import NAMES, PARAMETERS
 
 __all__ = ["MODULES", "NAMES"]
 
@@ -40,7 +41,7 @@ class _Moved(MetaPathFinder, Loader):
             return ModuleSpec(name, None, is_package=True)
         if (current := _current_path(name)) != name:
             return find_spec(current) and ModuleSpec(name, self, loader_state=import_module(current).__spec__)
-        spec = PathFinder.find_spec(name, path) if name in NAMES else None
+        spec = PathFinder.find_spec(name, path) if name in NAMES or name in PARAMETERS else None
         if spec is not None and isinstance(spec.loader, SourceFileLoader):
             spec.loader = _Renamed(spec.loader.name, spec.loader.path)
         return spec
@@ -56,11 +57,21 @@ class _Moved(MetaPathFinder, Loader):
         module.__spec__ = spec.loader_state
 
 
+def _with_old_keyword(function: Callable[..., Any], old: str, new: str) -> Callable[..., Any]:
+    @wraps(function)
+    def call(*args: Any, **kwargs: Any) -> Any:
+        return function(*args, **{new if name == old else name: value for name, value in kwargs.items()})
+
+    return call
+
+
 class _Renamed(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
         """Run the module, and let it answer to its old names."""
         super().exec_module(module)
-        places = NAMES[module.__name__]
+        places = NAMES.get(module.__name__, {})
+        for function, (old, new) in PARAMETERS.get(module.__name__, {}).items():
+            setattr(module, function, _with_old_keyword(getattr(module, function), old, new))
 
         def find(name: str) -> Any:
             if name not in places:

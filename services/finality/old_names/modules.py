@@ -9,6 +9,8 @@ SPLIT_PACKAGES = frozenset({"finality.site.promises", "finality.validator"})
 # its own row, under the package's new path.
 MODULES = {
     "finality.api.followed_index": "finality.old_names.followed_index",
+    "finality.api.http.given": "finality.old_names.given",
+    "finality.api.noted": "finality.old_names.noted",
     "finality.api.http.kept_answers": "finality.runtime.kept_answers",
     "finality.cli.open_gate": "finality.components.gate",
     "finality.cli.run_api": "finality.components.api",

@@ -1,6 +1,21 @@
 """Internal. Names of earlier releases that were renamed or moved to another module."""
 
-__all__ = ["NAMES"]
+__all__ = ["NAMES", "PARAMETERS"]
+
+_GIVEN = ("given", "backend")
+PARAMETERS = {  # module: function: the old and the new name of a parameter
+    "finality.api.http.app": {"build_app": _GIVEN},
+    "finality.api.routes.contracts": {"contract_routes": _GIVEN},
+    "finality.api.routes.drills": {"drill_routes": _GIVEN},
+    "finality.api.routes.expected": {"expected_routes": _GIVEN},
+    "finality.api.routes.exports": {"export_routes": _GIVEN},
+    "finality.api.routes.job": {"job_routes": _GIVEN, "visible_job": _GIVEN},
+    "finality.api.routes.jobs": {"jobs_routes": _GIVEN},
+    "finality.api.routes.scaling": {"scaling_routes": _GIVEN},
+    "finality.api.routes.sites": {"site_routes": _GIVEN},
+    "finality.api.routes.streams": {"stream_routes": _GIVEN},
+    "finality.api.routes.summary": {"summary_routes": _GIVEN},
+}
 
 NAMES = {  # module: old name: new name, with its module where that is another
     "finality.components.validator_loop": {
@@ -23,7 +38,8 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "COMMAND": "finality.core.records:COMMAND",
         "EVENT": "finality.core.records:EVENT",
         "MAX_DOCUMENT": "finality.core.contracts.contract:MAX_DOCUMENT",
-        "load": "finality.features.contracts.apply:load",
+        "apply_contract": "finality.features.contracts.apply:apply_contract",
+        "load": "finality.features.contracts.files:load",
         "rehearse": "finality.features.contracts.rehearsal:rehearse",
     },
     "finality.kafka.plain_topics": {name: f"finality.core.records:{name}" for name in ("COPY", "KIND", "SEED")},
@@ -43,12 +59,21 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "TOKEN": "finality.api.access.tokens:TOKEN",
         "USE": "finality.api.access.tokens:USE",
     },
-    "finality.api.noted": {
-        "ORDER": "finality.features.actions.orders:ORDER",
-        "DECISION": "finality.features.scaling.decisions:DECISION",
-        "FLEET": "finality.features.scaling.decisions:FLEET",
+    "finality.index.write_index": {"Said": "finality.index.runs:Run"},
+    "finality.api.service": {
+        "ApiOptions": "finality.old_names.api_service:ApiOptions",
+        "ApiService": "finality.old_names.api_service:ApiService",
+        "VERIFY_S": "finality.api.http.limits:VERIFY_S",
     },
+    "finality.api.routes.alerts": {"alert_routes": "finality.old_names.api_service:alert_routes"},
+    "finality.api.routes.sites": {"PATIENCE_S": "finality.runtime.kept_answers:PATIENCE_S"},
     "finality.cli.actions": {"PAUSE": "finality.features.actions.memory:PAUSE"},
+    "finality.cli.jobs": {"proof_of": "finality.api.operations.jobs:proof_of"},
+    "finality.cli.site": {"judge": "finality.cli.site_status:judge"},
+    "finality.features.contracts.apply": {
+        "MAX_FILE": "finality.core.contracts.read_yaml:MAX_FILE",
+        "SOURCES": "finality.sources.registry:SOURCES",
+    },
     "finality.cli.fleets": {"FLEET": "finality.features.scaling.decisions:FLEET"},
     "finality.features.actions.memory": {"ORDER": "finality.features.actions.orders:ORDER"},
     "finality.features.alerts.administer": {
@@ -172,6 +197,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "words_of_jobs": "latest_entries",
     },
     "finality.site.status": {
+        "idle_line": "finality.site.status_lines:idle_line",
         "standing_of": "status_of",
     },
     "finality.sources.dbt": {

@@ -5,14 +5,15 @@ from __future__ import annotations
 import time
 from typing import Any
 
+from finality.api.backend.backend import Backend
+from finality.api.backend.notes import NoteStore
 from finality.api.operations.alerts import create_silence, remove_silence
-from finality.api.operations.scope import NotesScope
+from finality.api.operations.caller import Caller
 from finality.api.visitor import Visitor
 from finality.core.errors import FinalityError
 from finality.core.names import Names
 from finality.core.notes import note_key
 from finality.features.actions.orders import order_row, orders_in
-from finality.features.alerts.listing import Listing
 from finality.features.alerts.silences import Silence
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.notes_topic import SharedNotes
@@ -27,18 +28,20 @@ class AlertNotes:
 
     def __init__(self, context: Context) -> None:
         self._shared = _shared_notes(context)
-        self.away, self.listing = self._shared.away, Listing()
-        self.listing.take(self._shared.notes, time.time_ns())
-        self._scope = NotesScope(Visitor(actor(), "admin", None), self._shared.notes, self._write)
-        self._scope.is_remote = False
+        self._caller = Caller(Visitor(actor(), "admin", None), is_remote=False)
+        self._backend = Backend(lambda: context)
+        self._backend.notes = NoteStore(self._write)
+        self._backend.notes.take(self._shared.notes, time.time_ns())
+        self.away = self._shared.away
+        self.listing = self._backend.notes.listing
 
     def add(self, silence: Silence) -> str:
         """Store a silence, and return its ID."""
-        return create_silence(self._scope, silence).id
+        return create_silence(self._caller, self._backend, silence).id
 
     def remove(self, ident: str) -> None:
         """End a silence now."""
-        remove_silence(self._scope, ident)
+        remove_silence(self._caller, self._backend, ident)
 
     def _write(self, kind: str, ident: str, fields: dict[str, Any] | None, ends: int) -> None:
         self._shared.notes.say(note_key(kind, ident), fields, time.time_ns(), ends)

@@ -1,30 +1,39 @@
-"""Caches answers that take seconds to get, such as the status of all sites. They are renewed only on demand.
+"""Caches answers that take seconds to get, such as the status of all sites.
 
 A recent answer is returned at once, and renewed in the background. For an older one, the caller waits for the renewal.
-If that fails or takes too long, the caller gets the last answer, but never one beyond the maximum age.
+If that fails or takes too long, the caller gets the last answer.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
+from dataclasses import dataclass
 from threading import Lock
 from typing import Generic, TypeVar
 
-from finality.clock import SystemClock
+from finality.clock import NS_PER_S, SystemClock
 from finality.core.errors import FinalityError, Retry
 from finality.core.interfaces import Clock
 
-__all__ = ["PATIENCE_S", "KeptAnswer"]
+__all__ = ["PATIENCE_S", "Answer", "KeptAnswer"]
 
 T = TypeVar("T")
-PATIENCE_S = 10.0  # of the first one who asks
+PATIENCE_S = 10.0  # A caller waits this long for a renewal.
 _SPARE_S = 60.0  # The maximum age of an answer is this much more than `fresh_s`.
 
 
+@dataclass(frozen=True)
+class Answer(Generic[T]):
+    """A value and the time since it was read."""
+
+    value: T
+    age_s: float = 0.0
+    is_stale: bool = False  # Its renewal has failed, it is beyond the maximum age, or it was expired.
+
+
 class KeptAnswer(Generic[T]):
-    """Called, it gives the answer. ask: may take long. fresh_s: for how long an answer is not asked again. what: it is
-    about, for the message when there is no answer yet."""
+    """The result of `ask`, which is reused for `fresh_s` seconds. `what` names it in an error message."""
 
     def __init__(
         self, what: str, ask: Callable[[], T], pool: Executor, fresh_s: float, clock: Clock | None = None
@@ -35,50 +44,95 @@ class KeptAnswer(Generic[T]):
         self._pool = pool
         self._fresh_s = fresh_s
         self._lock = Lock()
-        self._asked: Future[T] | None = None
-        self._known: list[T] = []  # the last answer, or none
-        self._at = self._asked_at = self._renew_at = 0.0
+        self._known: list[T] = []  # This holds the last value, if there is one.
+        self._known_at_s = 0.0
+        self._renewal: Future[T] | None = None
+        self._renewal_started_s = 0.0
+        self._renew_at_s = 0.0
+        self._is_suspect = False  # The last renewal has failed, or the value was expired since.
         self._generation = 0
 
     def __call__(self, patience_s: float = PATIENCE_S) -> T:
-        """Without an answer below the maximum age, raises the error of `ask`, or `Retry` if that takes too long."""
+        """Return a value below the maximum age. Raises the error of `ask`, or `Retry` if that takes too long."""
+        return self._read(patience_s, self._fresh_s + _SPARE_S).value
+
+    def read(self, patience_s: float = PATIENCE_S) -> Answer[T]:
+        """Return the last answer, however old it is. Raises like a call only if there has never been one."""
+        return self._read(patience_s, float("inf"))
+
+    def renew(self) -> T:
+        """Ask now, on the caller's thread, and keep the value."""
+        return self._renew(self._generation)
+
+    def renew_if_older(self, age_s: float) -> None:
+        """Start a renewal in the background if the answer has reached this age, or was expired."""
         with self._lock:
-            now = self._now_s()
-            known, expires = self._known, self._at + self._fresh_s + _SPARE_S
-            is_usable = bool(known) and now < expires
-            if is_usable and now < self._renew_at:
-                return known[0]
-            if self._asked is None:
-                self._asked, self._asked_at = self._pool.submit(self._renew, self._generation), now
-            asked = self._asked
-            if is_usable and (now - self._at < 2 * self._fresh_s or now - self._asked_at >= patience_s):
-                return known[0]
+            now_s = self._now_s()
+            is_due = self._is_suspect or not self._known or now_s - self._known_at_s >= age_s
+            if is_due and now_s >= self._renew_at_s:
+                self._start_renewal()
+
+    def expire(self) -> None:
+        """Make the next caller wait for a new answer. A renewal that has already started does not count."""
+        with self._lock:
+            self._renewal = None
+            self._renew_at_s = 0.0
+            self._is_suspect = True
+            self._generation += 1
+
+    def forget(self) -> None:
+        """Like `expire`, and the old answer is never returned again."""
+        self.expire()
+        self._known = []
+
+    def _read(self, patience_s: float, max_age_s: float) -> Answer[T]:
+        with self._lock:
+            now_s = self._now_s()
+            last = self._last(max_age_s)
+            if last is not None and now_s < self._renew_at_s:
+                return last
+            renewal = self._start_renewal()
+            is_recent = last is not None and not last.is_stale and last.age_s < 2 * self._fresh_s
+            if last is not None and (is_recent or now_s - self._renewal_started_s >= patience_s):
+                return last
         try:
-            return asked.result(patience_s)
+            return Answer(renewal.result(patience_s))
         except (TimeoutError, FinalityError) as error:
-            if known and self._now_s() < expires:
-                return known[0]
+            with self._lock:
+                last = self._last(max_age_s)
+            if last is not None:
+                return last
             if isinstance(error, FinalityError):
                 raise
             raise Retry(f"{self._what}: not available yet; retry in a moment") from None
 
-    def forget(self) -> None:
-        """Drop the answer, and also the result of a renewal that has already started."""
-        with self._lock:
-            self._known, self._asked = [], None
-            self._generation += 1
+    def _last(self, max_age_s: float) -> Answer[T] | None:
+        known = self._known
+        age_s = self._now_s() - self._known_at_s
+        if not known or age_s >= max_age_s:
+            return None
+        return Answer(known[0], age_s, self._is_suspect or age_s >= self._fresh_s + _SPARE_S)
+
+    def _start_renewal(self) -> Future[T]:
+        if self._renewal is None:
+            self._renewal = self._pool.submit(self._renew, self._generation)
+            self._renewal_started_s = self._now_s()
+        return self._renewal
 
     def _now_s(self) -> float:
-        return self._clock.monotonic_ns() / 1e9
+        return self._clock.monotonic_ns() / NS_PER_S
 
     def _renew(self, generation: int) -> T:
-        answer: list[T] = []
+        values: list[T] = []
         try:
-            answer.append(self._ask())
-            return answer[0]
+            values.append(self._ask())
+            return values[0]
         finally:
             with self._lock:
                 if generation == self._generation:
-                    self._asked, self._renew_at = None, self._now_s() + self._fresh_s
-                    if answer:
-                        self._known, self._at = answer, self._now_s()
+                    self._renewal = None
+                    self._renew_at_s = self._now_s() + self._fresh_s
+                    self._is_suspect = not values
+                    if values:
+                        self._known = values
+                        self._known_at_s = self._now_s()

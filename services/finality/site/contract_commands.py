@@ -5,34 +5,19 @@ The control topic is kept forever, and services ask every few seconds. A process
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from typing import NamedTuple
 
 import msgspec
 
 from finality.core.log.commands import CommandRecord
 from finality.site.audit.control_tail import ControlTail, GivenCommand
+from finality.site.contract_changes import ContractChange, ContractHistory
 from finality.site.open_site import OpenSite
 
 __all__ = ["ContractChange", "ContractHistory", "contract_history", "last_commands"]
 
 _SITES = 8  # whose progress is kept
-
-
-class ContractChange(NamedTuple):
-    """`at` is in ns UTC. `document` is empty for a removal."""
-
-    at: int
-    document: bytes
-
-
-class ContractHistory(NamedTuple):
-    """The changes of each contract, oldest first, up to the command with the epoch and number `last`."""
-
-    changes: Mapping[tuple[str, str], Sequence[ContractChange]]
-    last: tuple[int, int] = (1, 0)
-    partitions: int = 0  # of the site
 
 
 class _Metadata(msgspec.Struct):

@@ -10,7 +10,7 @@ all open jobs, and the finished ones of its memory.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from finality.core.errors import FinalityError
@@ -42,7 +42,6 @@ __all__ = [
     "JobFeed",
     "LatestEntries",
     "certified_entries",
-    "description_of",
     "details_of",
     "entries_left",
     "history_of",
@@ -176,17 +175,6 @@ def details_of(state: State, key: str) -> dict[str, Any]:
         "start": time_text(job.start),
         "reason": job.reason,
     }
-
-
-def description_of(entries: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """A job's description from its deltas, outcomes and amendments, oldest first. Unknown fields are empty.
-
-    Only the last entry counts for the message, because an entry without one means that it was superseded.
-    """
-    found: dict[str, Any] = {"name": "", "series": "", "url": "", "parent": "", "slot": "", "labels": {}, "metrics": {}}
-    for entry in entries:
-        found |= {field: entry[field] for field in found if field in entry}
-    return found | {"message": entries[-1].get("message", "")}
 
 
 def saved_job(site: OpenSite, key: str, order: list[int]) -> dict[str, Any] | None:

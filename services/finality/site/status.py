@@ -21,7 +21,7 @@ from finality.settings import Context
 from finality.site.log_tips import tails_of, tips_of
 from finality.site.open_site import OpenSite, open_site, vote_store_of
 
-__all__ = ["idle_line", "known_fold", "rows_of", "status_of", "tails_of", "tips_of"]
+__all__ = ["known_fold", "rows_of", "status_of", "tails_of", "tips_of"]
 
 _MOVES_S = 5.0  # voters write their clocks every second, on a busy machine a little later
 Views = dict[int, PartitionView]
@@ -96,20 +96,6 @@ def status_of(context: Context, name: str) -> dict[str, Any]:
     document["partitions"] = [_partition(one, tip, ends.get(one, 0), views.get(one), name) for one, tip in tips.items()]
     document["voters"] = [_voter(voter, views, lives, document["partitions"]) for voter in rule.voters]
     return document
-
-
-def idle_line(document: dict[str, Any]) -> str:
-    """What to do where no voter is left that could tell an alert; "" elsewhere."""
-    voters, partitions = document["voters"], document["partitions"]
-    if not document["active"] or document.get("role") == "archive" or any(row["lives"] is not False for row in voters):
-        return ""
-    if any(row["leader"] is not None for row in partitions):  # it stopped a moment ago, or is only slow
-        return ""
-    names = [row["voter"] for row in voters]
-    return (
-        f"{document['site']}: no voter is running, so no outcomes are decided (VOTERS); start {', '.join(names)}: "
-        f"'finality run reconciler --replica {names[0]}'"
-    )
 
 
 def _partition(partition: int, tip: LogTip, end: int, view: PartitionView | None, site: str) -> dict[str, Any]:

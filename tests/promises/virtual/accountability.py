@@ -5,7 +5,6 @@ import tempfile
 from contextlib import nullcontext
 from pathlib import Path
 
-from finality.api.service import ApiService
 from finality.core.records import SENDER
 from promises.managed_series import Teams
 from promises.virtual.substitution import load_product
@@ -90,7 +89,6 @@ def redaction(teams):
 
 if __name__ == "__main__":
     load_product()
-    ApiService._read_sites = lambda self: []  # The models of Kafka and Redis cannot report a site's status.
     with tempfile.TemporaryDirectory() as folder:
         site = Teams(Path(folder), [])
         site.site._inside = nullcontext  # Time must pass while a request waits for the reconciler.

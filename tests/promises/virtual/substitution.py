@@ -130,6 +130,7 @@ def _kafka(installation):
     return {f"kafka.client.{name}": on_cluster(client) for name, client in clients.items()} | {
         "kafka.load_state:recover": on_cluster(recover),
         "kafka.setup.generations:newest_names": lambda settings, names, *_: names,
+        "site.roles:statuses_of": lambda *_: [],  # The models of Kafka and Redis cannot report a site's status.
         "runtime.start_check:require_start": lambda *_: None,  # The model has no permissions or size limits.
         "site.open_site:vote_store_of": vote_store,
     }

@@ -11,10 +11,10 @@ import msgspec
 from msgspec.structs import replace
 
 from finality.api.access.session_routes import session_routes
+from finality.api.backend.notes import NoteStore
 from finality.api.http.app import build_app
 from finality.api.http.live import Changes
 from finality.api.http.serve import Server
-from finality.api.noted import Noted
 from finality.api.visitor import EVERYBODY
 from finality.core.errors import DependencyError
 from finality.core.hashing import encode
@@ -26,7 +26,7 @@ from finality.features.rollouts import commands
 from finality.features.rollouts.controller import RolloutController, RolloutSite
 from finality.features.rollouts.documents import BundleConsumer, RolloutPlan
 from finality.features.rollouts.ledger import Ledger
-from finality.features.rollouts.status import CONSUMERS, rollout_notes, status_of
+from finality.features.rollouts.status import CONSUMERS, status_of
 from finality.runtime.telemetry.serve_pages import Address
 from finality.site.audit.actor import actor
 from finality.site.audit.control_tail import GivenCommand
@@ -106,7 +106,9 @@ class RollingSite(IndexedSite):
 
     @property
     def rollout(self):
-        return status_of(self.ledger.standing(), rollout_notes(self.notes, self.time), lambda _: True).rollouts[0]
+        store = NoteStore()
+        store.take(self.notes, self.time)
+        return status_of(self.ledger.standing(), store.rollouts, lambda _: True).rollouts[0]
 
 
 @contextmanager
@@ -117,7 +119,7 @@ def served_rollout(folder):
         site.tick(time.time_ns())
         site.load(120, slow=3, failed=6)
         site.wait(MINUTE)
-        labels, noted, changes = {"app": "<b>billing"}, Noted(), Changes()
+        labels, noted, changes = {"app": "<b>billing"}, NoteStore(), Changes()
         consumer = BundleConsumer(
             tenant="default", id="5f1c9a7e", by="w", labels=labels, revision="0a", error="", seen_ms=site.time // 10**6
         )

@@ -11,17 +11,17 @@ from typing import Any
 import msgspec
 from litestar.testing import TestClient
 
+from finality.api.backend.notes import NoteStore
 from finality.api.http.app import build_app
-from finality.api.http.given import Given
 from finality.api.http.live import Changes
 from finality.api.http.show_jobs import job_of_change
-from finality.api.noted import Noted
 from finality.api.visitor import EVERYBODY, Visitor
 from finality.core.log.read_entries import CertifiedEntry, LogView
 from finality.index.follow_log import LogFollower
 from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter
+from finality.old_names.given import Given
 from finality.site.jobs import speaks_of
 from finality.sources.base import SourceSettings
 from finality.sources.canonical import Canonical
@@ -63,7 +63,7 @@ def given_of(jobs: IndexReader, changes: Changes, **what: Any) -> Given:
         "drills": list,
         "takeovers": list,
         "letters": list,
-        "noted": Noted(),
+        "noted": NoteStore(),
         "ticks": lambda: False,
         "fleets": {},
     }

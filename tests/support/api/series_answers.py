@@ -7,7 +7,7 @@ from typing import Any
 
 from finality.api.documents import Job, JobPage, Limit, Series, SeriesDay, SeriesDetail, SeriesPage, SeriesRun
 from finality.core.job_key import parse_job_key
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.index.series_table import STATUS_OF, STATUSES
 
 __all__ = ["NIGHT", "OWED", "job", "series_answers"]
@@ -29,7 +29,7 @@ def job(key: str, outcome: str = "", unmet: Iterable[str] = (), **other: Any) ->
         "display_name": group or parts.id,
         "phase": {"SATISFIED": "SUCCEEDED", "": "RUNNING"}.get(outcome, "FAILED"),
         "outcome": outcome,
-        "state": "overdue" if other.get("due") else Said("", outcome=outcome).state,
+        "state": "overdue" if other.get("due") else Run("", outcome=outcome).state,
         "contract": "nightly-models",
         "delta": dict.fromkeys(unmet, "UNMET"),
         "expected": {name: OWED.get(name, "<= 6h") for name in unmet},

@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from finality.index.packed_entries import unpack
-from finality.index.said import decode_said
+from finality.index.runs import decode_run
 from finality.index.tables import connect, open_tables
 from finality.index.write_index import Change, IndexWriter
 
@@ -34,7 +34,7 @@ def run_entry(ident: str, hour: float, outcome: str = "SATISFIED", tenant: str =
 def change_of_entry(entry: dict[str, Any], number: int, partition: int = 0) -> Change:
     """The change that an entry makes, certified `number` milliseconds after `T0`."""
     text = msgspec.json.encode(entry)
-    return Change(partition, number, T0 // 10**6 + number, decode_said(text), text, None)
+    return Change(partition, number, T0 // 10**6 + number, decode_run(text), text, None)
 
 
 def index_runs(path: Path, entries: Iterable[dict[str, Any]], first: int = 1) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from random import Random
 
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["PLANTED", "SECOND", "START", "planted_runs"]
 
@@ -20,7 +20,7 @@ PLANTED = {
 _MESSAGES = ("exit code 1", "connection to db-{} timed out", "row {} is not valid")
 
 
-def planted_runs(kind: str, seed: int, runs: int = 600) -> Iterator[Said]:
+def planted_runs(kind: str, seed: int, runs: int = 600) -> Iterator[Run]:
     """One run a minute in eight series, which miss at rates from 2% to 9%.
 
     kind: a key of `PLANTED`, "none", or "bad series". In "confounded" and "bad series", one series misses half of its
@@ -44,7 +44,7 @@ def planted_runs(kind: str, seed: int, runs: int = 600) -> Iterator[Said]:
         if is_hit and (kind != "midway" or number >= runs // 2):
             rate = 0.7 if kind == "midway" else 0.6 + 0.3 * is_bad
         has_failed, start = dice.random() < rate, START + 60 * SECOND * number
-        yield Said(
+        yield Run(
             kind="outcome",
             job=f"acme/canonical/prod/run/{number}",
             contract=("nightly", "v1"),

@@ -84,7 +84,7 @@ class LoadedApi:
     def serve(self):
         """Write and read once as each of an agent, an operator, the executor and the validator."""
         self.now += 10**9
-        gate, notes, ident, now = self.gate, self.gate.noted.notes, str(self.now), self.now
+        gate, notes, ident, now = self.gate, self.gate.notes.records, str(self.now), self.now
         NODES.put(notes, "n", NodeReport(node="n", at=now // 10**6), now, via=gate.say)
         INTERVENTIONS.put(notes, ident, Interventions(ident, "n", ()), now, via=gate.say)
         SILENCES.put(

@@ -21,7 +21,6 @@ from types import SimpleNamespace
 
 import httpx
 
-from finality.api.service import ApiService
 from promises.virtual.installation import VirtualInstallation
 from promises.virtual.substitution import load_product
 from support.tree import ROOT
@@ -92,7 +91,6 @@ class _Handler(BaseHTTPRequestHandler):
 def _serve(folder):
     """A browser opens connections before it needs them, so one is read only when it has a request."""
     load_product()
-    ApiService._read_sites = lambda self: []  # The models of Kafka and Redis cannot report a site's status.
     site, listener = _Site(folder), socket.create_server(("127.0.0.1", 0))
     print(f"http://127.0.0.1:{listener.getsockname()[1]}", flush=True)
     waiting = [listener]

@@ -6,8 +6,8 @@ import time
 from contextlib import closing
 
 from finality.api.access.session_routes import session_routes
+from finality.api.backend.notes import NoteStore
 from finality.api.http.serve import Server
-from finality.api.noted import Noted
 from finality.api.routes.alerts import alert_routes
 from finality.core.notes import Notes, note_key
 from finality.features.alerts.listing import Listing
@@ -19,7 +19,7 @@ from support.web.visits import visited
 
 
 def test_the_dashboard_shows_quota_against_use_and_each_decision(tmp_path):
-    notes, noted = Notes(), Noted()
+    notes, noted = Notes(), NoteStore()
 
     def say(kind, ident, says, ends):
         notes.say(note_key(kind, ident), says, time.time_ns(), ends)

@@ -20,7 +20,8 @@ from finality.index.postgres.leases import LeaseLost, Leases
 from finality.index.postgres.schema import prepare_schema
 from finality.index.postgres.shared_index import SharedIndex
 from finality.index.read_index import IndexReader
-from finality.index.said import decode_said, searchable
+from finality.index.runs import decode_run
+from finality.index.search_text import searchable
 from finality.index.write_index import IndexWriter
 from support.api.written_runs import change_of_entry, run_entry
 
@@ -41,7 +42,7 @@ class Writer:
 
     def write(self, name, number=1, partition=0, **fields):
         entry = msgspec.json.encode(run_entry(name, 1, **fields))
-        change = Change(partition, number, 1, decode_said(entry), entry, None)
+        change = Change(partition, number, 1, decode_run(entry), entry, None)
         self.writer.write([change], {partition: Mark(b"", 1, number)})
 
 

@@ -11,7 +11,7 @@ import msgspec
 import pytest
 from litestar.testing import TestClient
 
-from finality.api.noted import Noted
+from finality.api.backend.notes import NoteStore
 from finality.api.visitor import Visitor
 from finality.core.job_key import job_key
 from finality.core.notes import Notes, note_key
@@ -37,7 +37,7 @@ def notes() -> Notes:
 
 @pytest.fixture
 def client(tmp_path: Path, notes: Notes) -> Iterator[TestClient[Any]]:
-    noted = Noted()
+    noted = NoteStore()
     case = ApiCase(tmp_path, [*model_events(), event(JOB, "RUNNING"), event(ENDED, "SUCCEEDED")], noted=noted)
     case.visitors["umbra"] = Visitor("u", "reader", frozenset({"umbra"}))
     case.read()

@@ -11,7 +11,7 @@ import msgspec
 import pytest
 from litestar.testing import TestClient
 
-from finality.api.noted import Noted
+from finality.api.backend.notes import NoteStore
 from finality.api.visitor import Visitor
 from finality.core.job_key import job_key
 from finality.core.notes import Notes, note_key
@@ -43,7 +43,7 @@ EVENTS = [ended(tenant, number, phase) for number, phase in enumerate(PHASES * 2
 
 @pytest.fixture(scope="module")
 def client(tmp_path_factory: pytest.TempPathFactory) -> Iterator[TestClient[Any]]:
-    notes, noted, now = Notes(), Noted(), time.time_ns()
+    notes, noted, now = Notes(), NoteStore(), time.time_ns()
     for name, at in (("primary/etl", 5), ("primary/all", 7)):
         notes.say(note_key(FLEET, name), msgspec.to_builtins(FleetState(3, "STEADY", at)), now)
         notes.say(note_key(DECISION, f"{name}/{at}"), msgspec.to_builtins(DECIDED), now)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import time
 from contextlib import closing
 
 import pytest
 
-from finality.api.noted import Noted
+from finality.api.backend.notes import NoteStore
+from finality.core.results.nodes import NODES, NodeReport
 from finality.options import FleetOptions
 from support.api.gate_case import GateCase
 from support.api.many_contracts import many_contracts
@@ -69,7 +71,7 @@ def test_unknown_callers_and_bad_parameters_are_rejected(get):
 
 
 def test_a_feature_is_listed_once_the_site_uses_it(tmp_path):
-    used = {"fleets": {"trainers": FleetOptions()}, "placer": object(), "drills": lambda: [{}], "noted": Noted()}
-    used["noted"].nodes = {"node-1": object()}
+    used = {"fleets": {"trainers": FleetOptions()}, "placer": object(), "drills": lambda: [{}], "noted": NoteStore()}
+    NODES.put(used["noted"].records, "node-1", NodeReport(node="node-1", at=time.time_ns() // 10**6), time.time_ns())
     with closing(many_contracts(tmp_path, 1, **used)) as case, case.client() as client:
         assert client.get("/api/v1/features").json() == ["fleets", "nodes", "placement", "drills", "settings"]

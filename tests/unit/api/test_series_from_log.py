@@ -8,8 +8,10 @@ from types import SimpleNamespace
 import pytest
 from typer.testing import CliRunner
 
+from finality.api.backend.contracts import ContractStore
+from finality.api.backend.notes import DirectNoteStore
 from finality.cli import series
-from finality.cli.direct_scope import DirectScope
+from finality.cli.direct_access import DirectBackend
 from finality.core.contracts.contract_set import ContractSet
 from finality.core.log.genesis import decode_genesis
 from finality.core.names import Names
@@ -30,9 +32,9 @@ def test_only_series_whose_latest_run_failed_are_failing(monkeypatch: pytest.Mon
     site = SimpleNamespace(name="primary", context=Context(sites={}), home=HOME, names=Names(), kafka=None)
     site.genesis_value, site.genesis, site.is_mirrored = genesis, decode_genesis(genesis), False
     site.reader = lambda *_: MemoryLog(log)
-    monkeypatch.setattr(DirectScope, "site", site)
-    monkeypatch.setattr(DirectScope, "notes", Notes())
-    monkeypatch.setattr(DirectScope, "recent_contracts", lambda _: ContractSet({}))
+    monkeypatch.setattr(DirectBackend, "_opened", site)
+    monkeypatch.setattr(DirectNoteStore, "_shared", SimpleNamespace(notes=Notes(), away={}))
+    monkeypatch.setattr(ContractStore, "as_set", lambda *_: ContractSet({}))
     monkeypatch.setattr("finality.cli.site_index.processes_of", lambda *_: [])
     monkeypatch.setattr("finality.cli.site_index.redacted_at", lambda site: frozenset())
     monkeypatch.setattr(job_index, "open_site", lambda *_, **__: site)

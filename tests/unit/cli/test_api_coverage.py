@@ -7,7 +7,7 @@ from collections import defaultdict
 
 from typer.main import get_command
 
-from finality.api.operations.routes import all_operations
+from finality.api.declarations.operation import all_operations
 from finality.cli.main import command_line
 from serve.command_cases import QUERIES, SEQUENCE, cases_in
 from serve.route_cases import route_cases

@@ -15,6 +15,7 @@ from finality.cli import jobs
 from finality.core.errors import UsageError
 from finality.core.hashing import encode
 from finality.core.log.read_entries import CertifiedEntry
+from finality.core.notes import Notes
 from finality.core.results.read_model import latest_entry_of, read_row, row_of
 from finality.site.jobs import LatestEntries
 from support.command import Ended, faults_of, finality
@@ -85,19 +86,18 @@ def test_offline_commands_apply_the_configured_rules(tmp_path: Path) -> None:
 
 
 def test_jobs_list_and_show_name_the_job(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("finality.api.operations.scope.redacted_at", lambda site: frozenset())
+    monkeypatch.setattr("finality.api.backend.notes.private_notes", lambda site: Notes())
     part = Partition(fold=3)
     part.event("PENDING", at=1, name="load", series="billing", url="https://ci.example/1", labels={"a": "\x1b"})
     part.event("RETRYING", at=2, message=HOSTILE)
     history = [CertifiedEntry(n, n, 0, encode(row), b"", bytes(32), 0, 1, 1, ()) for n, row in enumerate(part.said, 1)]
     stored = read_row(b"0" + row_of(*latest_entry_of(history[-1])).word)
     assert stored is not None
-    monkeypatch.setattr("finality.cli.direct_scope.chosen_site", lambda *_: SimpleNamespace(genesis=part.genesis))
+    monkeypatch.setattr("finality.cli.direct_access.chosen_site", lambda *_: SimpleNamespace(genesis=part.genesis))
     monkeypatch.setattr("finality.cli.site_index._places", Mock(side_effect=UsageError("psycopg is missing")))
-    monkeypatch.setattr("finality.api.operations.jobs._excuse", lambda *_: None)
-    monkeypatch.setattr("finality.api.operations.jobs.history_of", lambda *_: (0, history, ""))
+    monkeypatch.setattr("finality.api.backend.runs.history_of", lambda *_: (0, history, ""))
     monkeypatch.setattr(
-        "finality.api.operations.jobs.latest_entries", lambda *_: LatestEntries({JOB: (0, stored[1])}, [], "", {})
+        "finality.api.backend.runs.latest_entries", lambda *_: LatestEntries({JOB: (0, stored[1])}, [], "", {})
     )
 
     def out(*words: str) -> str:

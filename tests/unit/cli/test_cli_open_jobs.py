@@ -29,7 +29,7 @@ class Site:
         self.answers: dict[int, dict[str, Any]] = {}
         self.is_stopped = False
         handle = SimpleNamespace(genesis=part.genesis, kafka=None, names=None)
-        monkeypatch.setattr("finality.cli.direct_scope.chosen_site", lambda *_: handle)
+        monkeypatch.setattr("finality.cli.direct_access.chosen_site", lambda *_: handle)
         monkeypatch.setattr("finality.api.operations.open_jobs.current_state", lambda *_: part.state)
         monkeypatch.setattr(commands, "tips_of", lambda _: {0: SimpleNamespace(fold=part.state.fold_version)})
         monkeypatch.setattr(commands, "read_control", lambda *_: self)

@@ -21,7 +21,7 @@ SILENCE = "silence --contract nightly --reason disks"
 def notes(monkeypatch):
     stored = Notes()
     monkeypatch.setattr("finality.kafka.notes_topic.read_notes", lambda *_: (stored, {}))
-    monkeypatch.setattr("finality.cli.direct_scope.context_of", lambda _: Context({}))
+    monkeypatch.setattr("finality.cli.direct_access.context_of", lambda _: Context({}))
     return stored
 
 

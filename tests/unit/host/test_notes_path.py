@@ -50,7 +50,7 @@ def test_a_revocation_during_an_outage_applies_at_once_and_is_stored_and_audited
     session = api.gate.sign_in(api.token.text)
     api.link.error = "no broker"
     with pytest.raises(DependencyError, match="no broker"):
-        TOKENS.delete(api.gate.noted.notes, api.token.id, api.now, by="bob", via=api.gate.say)
+        TOKENS.delete(api.gate.notes.records, api.token.id, api.now, by="bob", via=api.gate.say)
     assert (api.visitor(), api.keeper.register.session(session.text, api.now)) == (None, None)
     api.link.error, api.now = "", api.now + 6 * 10**9
     api.other.follow()

@@ -16,9 +16,9 @@ from litestar.testing import TestClient
 from msgspec.structs import replace
 from typer.testing import CliRunner
 
+from finality.api.backend.notes import NoteStore
 from finality.api.http.app import build_app
 from finality.api.http.live import Changes
-from finality.api.noted import Noted
 from finality.api.service import ApiOptions, ApiService
 from finality.api.visitor import EVERYBODY
 from finality.cli import jobs as jobs_command
@@ -27,6 +27,7 @@ from finality.core.event import Event
 from finality.core.log.genesis import decode_genesis
 from finality.core.log.read_entries import LogView
 from finality.core.names import Names
+from finality.core.notes import Notes
 from finality.core.quorum.replica import Replica
 from finality.features.objectives import recompute
 from finality.features.objectives.documents import LogPosition
@@ -177,7 +178,7 @@ def test_an_unknown_job_is_503_until_the_index_has_caught_up(site: Site, tmp_pat
 
 def test_the_api_is_not_ready_until_the_index_has_caught_up(site: Site, tmp_path: Path) -> None:
     access: Any = None
-    options = ApiOptions(Address("127.0.0.1", 0), Noted(), file=tmp_path / "index")
+    options = ApiOptions(Address("127.0.0.1", 0), NoteStore(), file=tmp_path / "index")
     with closing(ApiService(Context(sites={}), "primary", access, options)) as service:
         pulse = Pulse()
         ServiceMetrics({}, pulse, dict).watch(service)
@@ -239,10 +240,9 @@ def test_the_index_waits_for_a_saved_state_instead_of_ending_its_service(site: S
 
 def test_jobs_show_prints_the_saved_state_without_a_proof(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     site.cut_before(20)
-    monkeypatch.setattr("finality.cli.direct_scope.chosen_site", lambda *_: site)
-    monkeypatch.setattr("finality.api.operations.jobs._excuse", lambda *_: None)
-    monkeypatch.setattr("finality.api.operations.jobs.history_of", lambda *_: (0, [], ""))
-    monkeypatch.setattr("finality.api.operations.scope.redacted_at", lambda site: frozenset())
+    monkeypatch.setattr("finality.cli.direct_access.chosen_site", lambda *_: site)
+    monkeypatch.setattr("finality.api.backend.runs.history_of", lambda *_: (0, [], ""))
+    monkeypatch.setattr("finality.api.backend.notes.private_notes", lambda site: Notes())
     assert "no proof" in CliRunner().invoke(jobs_command.app, ["show", OPEN], catch_exceptions=False).stdout
     shown = json.loads(CliRunner().invoke(jobs_command.app, ["show", OPEN, "--json"]).stdout)
     assert (shown["phase"], shown["proven"], faults_of("jobs-show", shown)) == ("RUNNING", False, [])

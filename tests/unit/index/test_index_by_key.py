@@ -12,7 +12,7 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.job_filter import JobFilter, find_jobs
 from finality.core.results.read_model import latest_entry_of
 from finality.index import jobs_by_key
-from finality.index.jobs_by_key import count_by_origin, first_by_key
+from finality.index.jobs_by_key import count_by_origin, first_jobs, newest_first
 from finality.index.read_index import IndexReader
 from support.api.written_runs import HOUR, T0, index_runs, run_entry
 
@@ -62,8 +62,10 @@ def test_the_index_lists_what_the_job_table_lists(site, fields, few, monkeypatch
     for tenants, limit, ended_only in itertools.product((None, {"acme"}), (0, 3), (False, True)):
         seen = {key: row for key, row in latest.items() if tenants is None or key.startswith("acme/")}
         matches = [job for job in find_jobs(seen, wanted) if job.word.outcome or not ended_only]
-        found = jobs.ask(first_by_key, wanted, tenants, limit, ended_only)
+        found = jobs.ask(first_jobs, wanted, tenants, limit, ended_only)
         assert found == (matches[: limit or None], len(matches))
+        newest = jobs.ask(first_jobs, wanted, tenants, limit, ended_only, True)
+        assert newest == (sorted(matches, key=newest_first)[: limit or None], len(matches))
 
 
 def test_jobs_are_counted_by_the_start_of_their_keys(site):

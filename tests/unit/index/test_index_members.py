@@ -77,9 +77,9 @@ def test_the_api_and_the_command_show_the_last_selected_run(tmp_path, monkeypatc
         served = client.get("/api/v1/contracts").json()
         with closing(IndexReader(case.path)) as jobs:
             record_selected(jobs, notes, [row.contract for row in applied.values()], T0)
-    monkeypatch.setattr("finality.cli.direct_scope.chosen_site", Mock())
-    for name, result in (("applied_contracts", applied), ("read_notes", (notes, {}))):
-        monkeypatch.setattr(f"finality.api.operations.contracts.{name}", Mock(return_value=result))
+    monkeypatch.setattr("finality.cli.direct_access.chosen_site", Mock())
+    for name, result in (("contracts.applied_contracts", applied), ("notes.private_notes", notes)):
+        monkeypatch.setattr(f"finality.api.backend.{name}", Mock(return_value=result))
     printed = json.loads(CliRunner().invoke(contracts.app, ["list", "--json"]).stdout)
     assert faults_of("contracts-list", printed) == []
     for rows in (served, printed["contracts"]):

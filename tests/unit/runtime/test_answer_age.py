@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from finality.core.errors import DependencyError, Retry
-from finality.runtime.kept_answers import KeptAnswer
+from finality.runtime.kept_answers import Answer, KeptAnswer
 
 
 @pytest.fixture
@@ -45,6 +45,25 @@ def test_failed_renewals_do_not_extend_the_age(source):
     source.seconds = 66
     with pytest.raises(DependencyError, match="unreachable"):
         source.answer()
+
+
+def test_the_last_answer_of_any_age_is_marked_as_stale(source):
+    assert source.answer.read() == Answer("old")
+    source.value = None
+    source.seconds = 3_600
+    source.answer.expire()
+    assert source.answer.read() == Answer("old", 3_600, is_stale=True)
+
+
+def test_a_change_is_read_in_the_background_so_that_an_outage_finds_it(source):
+    source.answer.read()
+    source.value = "new"
+    source.answer.expire()
+    source.answer.renew_if_older(15)
+    source.pool.submit(int).result()
+    source.value = None
+    source.seconds = 20
+    assert source.answer.read() == Answer("new", 20, is_stale=True)
 
 
 def test_a_renewal_from_before_a_change_is_discarded(source):

@@ -101,7 +101,7 @@ def test_new_contract_fields_are_rejected_with_the_command_that_switches(
     monkeypatch: pytest.MonkeyPatch, spec: dict[str, Any]
 ) -> None:
     site: Any = Site(monkeypatch, [2])
-    monkeypatch.setattr(admission, "read_control", lambda *_: ControlLog())
+    monkeypatch.setattr("finality.kafka.send_command.read_control", lambda *_: ControlLog())
     with pytest.raises(UsageError, match="needs fold version 3; upgrade the site with 'finality site fold 3'"):
         admission.admit(site, contract(spec), [])
     site.genesis.fold_version = 3

@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 from finality.api.access.lockdown import lock
 from finality.api.access.register import Register
 from finality.api.access.tokens import SESSIONS, TOKENS, Grade, Made, Token, make
-from finality.api.documents.settings import CreatedToken, TokenList, TokenRequest, TokenRow
+from finality.api.documents.settings import ALL, CreatedToken, TokenList, TokenRequest, TokenRow
 from finality.clock import rfc3339
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.errors import UsageError
@@ -22,7 +22,6 @@ from finality.settings import Context
 
 __all__ = ["ALL", "MAX_TOKENS", "ExceedsOwnAccess", "TokenAdmin", "Tokens", "UnknownToken"]
 
-ALL = "*"  # This stands for all tenants.
 MAX_TOKENS = 200  # for each tenant, unless an administrator of all tenants creates them
 
 
@@ -43,7 +42,11 @@ class TokenAdmin:
     def __init__(
         self, notes: Notes, now: int, tenants: frozenset[str] | None = None, ends: int = 0, via: Write | None = None
     ) -> None:
-        self._notes, self._now, self._tenants, self._ends, self._via = notes, now, tenants, ends, via
+        self._notes = notes
+        self._now = now
+        self._tenants = tenants
+        self._ends = ends
+        self._via = via
         self._register = Register.following(notes, now)
 
     def listing(self) -> TokenList:
@@ -78,7 +81,8 @@ class TokenAdmin:
         if not self._manages(granted):
             own = ", ".join(sorted(self._tenants or ())) or "none"
             raise ExceedsOwnAccess(f"a token cannot have a tenant that you lack; choose from your own ({own})")
-        made, ends = make(), self._expiry(lasts_ns)
+        made = make()
+        ends = self._expiry(lasts_ns)
         self._check_name(name)
         self._check_count(granted or ())
         token = Token(made.hash, name, role, granted, str(self._now), str(ends))
@@ -132,7 +136,8 @@ class Tokens:
         """Raises `UsageError` or `DependencyError` if no site can be read."""
         clusters = {name: KafkaSettings.of(site.kafka) for name, site in context.sites.items()}
         self._shared = SharedNotes(clusters, Names.of(context.namespace))
-        self._notes, self.away = self._shared.notes, self._shared.away
+        self._notes = self._shared.notes
+        self.away = self._shared.away
 
     @property
     def register(self) -> Register:

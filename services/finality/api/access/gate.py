@@ -12,7 +12,7 @@ from finality.api.access.keeper import Keeper
 from finality.api.access.origins import is_direct, is_foreign
 from finality.api.access.register import Guest, visitor_of
 from finality.api.access.tokens import SESSIONS, Session, make, parts_of
-from finality.api.noted import Noted
+from finality.api.backend.notes import NoteStore
 from finality.api.visitor import EVERYBODY, Visitor
 from finality.core.interfaces import Clock
 
@@ -51,9 +51,18 @@ class Gate:
             keeper.require_authentication()
 
     @property
-    def noted(self) -> Noted:
-        """What other services keep in the notes about jobs."""
-        return self._keeper.noted
+    def notes(self) -> NoteStore:
+        """The notes that the gate follows for its tokens. The routes read all other kinds from them too."""
+        return self._keeper.notes
+
+    @property
+    def noted(self) -> NoteStore:
+        """The released name of `notes`."""
+        return self.notes
+
+    def has_read(self, offset: int) -> bool:
+        """See `Keeper.has_read`."""
+        return self._keeper.has_read(offset)
 
     @property
     def knows_anybody(self) -> bool:
@@ -115,7 +124,8 @@ class Gate:
 
         That is when the caller's own token or sign-in ends. For the issuer's users, `issuer_ns` can replace it.
         """
-        register, now = self._keeper.register, self.now()
+        register = self._keeper.register
+        now = self.now()
         if (authorization := headers.get("authorization")) is not None:
             text = authorization.partition(" ")[2].strip()
             if (found := register.token(text, now)) is not None:
@@ -138,7 +148,8 @@ class Gate:
         Raises `DependencyError` where it cannot be kept.
         """
         now = self._clock.wall_ns()
-        made, ends = make(), now + _LONGEST_NS
+        made = make()
+        ends = now + _LONGEST_NS
         found = self._keeper.register.token(text, now)
         if found is not None:
             visitor = visitor_of(found[1])
@@ -154,14 +165,14 @@ class Gate:
             session = Session(made.hash, "", str(ends), visitor.name, visitor.role, tenants)
         if visitor is None:
             return None
-        SESSIONS.put(self.noted.notes, made.id, session, now, via=self.say)
+        SESSIONS.put(self.notes.records, made.id, session, now, via=self.say)
         return SignedIn(visitor, made.text, ends, max(1, (ends - now) // 10**9))
 
     def sign_out(self, text: str) -> None:
         """End the session with this text, if there is one. Raises `DependencyError`."""
         if self._keeper.register.session(text, self._clock.wall_ns()) is not None:
             ident, _ = parts_of(text) or ("", "")
-            SESSIONS.delete(self.noted.notes, ident, self._clock.wall_ns(), via=self.say)
+            SESSIONS.delete(self.notes.records, ident, self._clock.wall_ns(), via=self.say)
 
     def say(self, kind: str, ident: str, says: dict[str, Any] | None, ends: int = 0) -> None:
         """Write a note for a caller, and return when the site has stored it. Raises `DependencyError`."""

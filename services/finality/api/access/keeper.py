@@ -13,7 +13,7 @@ from typing import Any
 from finality.api.access.lockdown import is_locked, lock
 from finality.api.access.register import Register
 from finality.api.access.tokens import USES, Use
-from finality.api.noted import Noted
+from finality.api.backend.notes import NoteStore
 from finality.core.interfaces import Clock
 from finality.core.notes import Followed, note_key
 from finality.runtime.service_log import SERVICE_LOG
@@ -41,7 +41,7 @@ def repeat(work: Callable[[], None], every_s: float, name: str) -> threading.Eve
 
 
 class Keeper:
-    """register: what counts now. noted: what lies beside the tokens. is_locked: a token or an issuer exists or once
+    """register: what counts now. notes: all notes, for the routes. is_locked: a token or an issuer exists or once
     existed. unread_sites: other sites whose notes have not been read yet, and may say so."""
 
     def __init__(self, followed: Followed, clock: Clock) -> None:
@@ -50,7 +50,7 @@ class Keeper:
         self._lock = threading.Lock()
         self._used: set[str] = set()
         self.register = Register({}, {}, {})
-        self.noted = Noted()
+        self.notes = NoteStore(self.say)
         self.is_locked = False
         self.unread_sites: frozenset[str] = frozenset()
         self._take()
@@ -70,6 +70,17 @@ class Keeper:
         if trouble:
             SERVICE_LOG.begins("notes_not_written", f"cannot write to the notes topic: {trouble}", calm_s=_CALM_S)
         SERVICE_LOG.look()
+
+    @property
+    def noted(self) -> NoteStore:
+        """The released name of `notes`."""
+        return self.notes
+
+    def has_read(self, offset: int) -> bool:
+        """Follow the notes once, and return whether they now include the own site's records before this offset."""
+        has_arrived = self._followed.position >= offset
+        self.step()
+        return has_arrived
 
     def require_authentication(self) -> None:
         """End anonymous access permanently. The next step writes that to the notes."""
@@ -114,4 +125,4 @@ class Keeper:
             self.is_locked = True
             lock(notes, self._clock.wall_ns())
         self.register = Register.following(notes, self._clock.wall_ns())
-        self.noted.take(notes, self._clock.wall_ns())
+        self.notes.take(notes, self._clock.wall_ns())

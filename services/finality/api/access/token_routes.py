@@ -28,7 +28,8 @@ _Name = Annotated[str, Parameter(min_length=1, max_length=100, description="The 
 
 def token_routes(gate: Gate, issuer_lifetime: str = "") -> Router:
     """`/api/v1/tokens`. `issuer_lifetime` is the setting `api.oidc.token_lifetime`."""
-    one_at_a_time, issuer_ns = Lock(), parse_written_duration(issuer_lifetime) if issuer_lifetime else 0
+    one_at_a_time = Lock()
+    issuer_ns = parse_written_duration(issuer_lifetime) if issuer_lifetime else 0
 
     @contextmanager
     def admin_of(request: _Request) -> Iterator[TokenAdmin]:
@@ -39,7 +40,7 @@ def token_routes(gate: Gate, issuer_lifetime: str = "") -> Router:
             if (ends := gate.latest_expiry(request.headers, request.cookies, issuer_ns)) is None:
                 raise NotAuthorizedException("your access has ended; sign in again")
             try:
-                yield TokenAdmin(gate.noted.notes, now, visitor.tenants, ends, gate.say)
+                yield TokenAdmin(gate.notes.records, now, visitor.tenants, ends, gate.say)
             except ExceedsOwnAccess as error:
                 raise PermissionDeniedException(str(error)) from None
             except UnknownToken as error:

@@ -2,62 +2,44 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from functools import cached_property
 from pkgutil import resolve_name
-from typing import Any, NoReturn
+from typing import Any
 
-from finality.api.operations.scope import Scope
-from finality.api.visitor import Visitor
+from finality.api.backend.backend import Backend
+from finality.api.backend.notes import NoteStore
+from finality.api.operations.caller import Caller
 from finality.core.contracts.resource_form import TenantOf
 from finality.core.errors import FinalityError
+from finality.core.notes import Notes
 from finality.features.folders.documents import read_documents
 from finality.formats.document_files import DocumentFile
 from finality.settings import Context
-from finality.site.open_site import OpenSite, open_site
 
-__all__ = ["WorkerScope", "run_comparison", "try_parsing"]
-
-
-class WorkerScope(Scope):
-    """Has its own connections to a site. It has neither the job index nor the API's notes, and cannot write."""
-
-    def __init__(self, caller: Visitor, context: Context, site: str) -> None:
-        super().__init__(caller)
-        self._context, self._site = context, site
-
-    @property
-    def context(self) -> Context:
-        """See `Scope`."""
-        return self._context
-
-    @cached_property
-    def site(self) -> OpenSite:
-        """See `Scope`."""
-        return open_site(self._context, self._site)
-
-    @property
-    def jobs(self) -> NoReturn:
-        """See the class."""
-        raise TypeError("a comparison cannot read the job index")
-
-    @property
-    def notes(self) -> NoReturn:
-        """See the class."""
-        raise TypeError("a comparison must read the notes itself")
-
-    def write(self, kind: str, ident: str, fields: dict[str, Any] | None, ends: int) -> None:
-        """See the class."""
-        raise TypeError("a comparison cannot change anything")
+__all__ = ["run_comparison", "try_parsing"]
 
 
-def run_comparison(name: str, scope: WorkerScope, arguments: Mapping[str, Any]) -> tuple[Any, list[str]]:
-    """The result or error of the operation `MODULE:NAME`, and its messages."""
+def run_comparison(
+    implementation: str,
+    caller: Caller,
+    settings: Context,
+    site: str,
+    notes: Mapping[bytes, bytes],
+    arguments: Mapping[str, Any],
+) -> tuple[Any, list[str]]:
+    """Return the result or the error of an operation, and its messages. It gets a read-only copy of the API's notes."""
+    records = Notes()
+    for key, value in notes.items():
+        records.read(site, key, value)
+    backend = Backend(lambda: settings, site)
+    backend.notes = NoteStore()
+    backend.notes.take(records, time.time_ns())
     try:
-        return resolve_name(name)(scope, **arguments), scope.messages
+        return resolve_name(implementation)(caller, backend, **arguments), caller.messages
     except FinalityError as error:
-        return error, scope.messages
+        return error, caller.messages
 
 
 def try_parsing(files: Sequence[DocumentFile], tenant_of: TenantOf) -> None:

@@ -1,4 +1,4 @@
-"""Evaluates and suggests contracts for the API."""
+"""Evaluates contracts for the API."""
 
 from __future__ import annotations
 
@@ -16,18 +16,16 @@ from finality.core.contracts.resource_form import TenantOf
 from finality.core.errors import Forbidden, UsageError
 from finality.features.contracts.admission import faults_alone
 from finality.features.contracts.coverage import left_out_of_files, objectives_of
-from finality.features.contracts.documents import Suggestions
 from finality.features.contracts.preview import preview
 from finality.features.contracts.rehearsal import Rehearsal as Fold
 from finality.features.contracts.stored_runs import Effort, period_of
-from finality.features.contracts.suggest import suggest_from_index, zone_of
 from finality.index.misses import miss_of_result
 from finality.index.read_index import IndexReader
 from finality.sources.event_rules import RuleSettings
 from finality.sources.files import FileRecords
 from finality.sources.reading.other_forms import shown_path
 
-__all__ = ["on_events", "on_history", "sound_contract", "suggest"]
+__all__ = ["on_events", "on_history", "sound_contract"]
 
 HISTORY_RUNS = 20_000
 HISTORY_S = 45.0
@@ -78,14 +76,6 @@ def on_events(asked: RehearsalAsked, tenant_of: TenantOf, rules: RuleSettings) -
     return _rehearse(_contracts_of(asked, tenant_of), asked, rules)
 
 
-def suggest(
-    jobs: IndexReader, tenants: frozenset[str] | None, applied: list[Contract], history: str, ticks: bool, zone: str
-) -> Suggestions:
-    """A contract for each series of these tenants."""
-    effort = Effort(HISTORY_RUNS, HISTORY_S)
-    return suggest_from_index(jobs, tenants, applied, period_of(history, ticks), zone_of(zone), effort)
-
-
 def _contracts_of(asked: RehearsalAsked, tenant_of: TenantOf) -> list[Contract]:
     return [sound_contract(*found) for found in load_contracts(asked.contract, "contract", tenant_of=tenant_of)]
 
@@ -94,7 +84,8 @@ def _rehearse(contracts: Sequence[Contract], asked: RehearsalAsked, rules: RuleS
     with TemporaryDirectory(prefix="finality-api-") as folder:
         file = Path(folder) / "events"
         file.write_text(asked.events or "", "utf-8")
-        fold, records = Fold(contracts), FileRecords([file], asked.source, asked.zone, rules=rules)
+        fold = Fold(contracts)
+        records = FileRecords([file], asked.source, asked.zone, rules=rules)
         try:
             fold.read(records, lambda *_: None)
         except UsageError as error:

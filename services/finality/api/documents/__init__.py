@@ -56,6 +56,7 @@ from finality.api.documents.sites import (
 )
 
 __all__ = [
+    "STALE_HEADER",
     "AchievedRow",
     "Achievement",
     "Acknowledged",
@@ -106,6 +107,8 @@ __all__ = [
     "Verdict",
     "Voter",
 ]
+
+STALE_HEADER = "Finality-Stale-Seconds"  # A response has it if its data could not be refreshed for that long.
 
 
 class Problem(msgspec.Struct, kw_only=True, omit_defaults=True):

@@ -9,7 +9,19 @@ import msgspec
 from finality.api.documents.jobs import Job, OrderRow, RunState
 from finality.features.series.documents import SeriesBreak
 
-__all__ = ["Limit", "Series", "SeriesAction", "SeriesDay", "SeriesDetail", "SeriesMember", "SeriesPage", "SeriesRun"]
+__all__ = [
+    "Limit",
+    "Series",
+    "SeriesAction",
+    "SeriesDay",
+    "SeriesDetail",
+    "SeriesMember",
+    "SeriesPage",
+    "SeriesRun",
+    "SeriesStatus",
+]
+
+SeriesStatus = Literal["failing", "late", "running", "ok"]
 
 
 class SeriesRun(msgspec.Struct, kw_only=True):
@@ -36,7 +48,7 @@ class Series(msgspec.Struct, kw_only=True):
 
     tenant: str
     name: str
-    status: Literal["failing", "late", "running", "ok"]
+    status: SeriesStatus
     note: str
     last_run: Job
     success_rate: float | None
@@ -62,7 +74,7 @@ class SeriesMember(msgspec.Struct, kw_only=True):
 
     instance: str
     labels: dict[str, str]
-    status: Literal["failing", "late", "running", "ok"]
+    status: SeriesStatus
     run: Job
 
 

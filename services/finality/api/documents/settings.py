@@ -7,6 +7,7 @@ from typing import Annotated, Literal
 import msgspec
 
 __all__ = [
+    "ALL",
     "CreatedToken",
     "LastDelivery",
     "ReceiverAnswer",
@@ -18,6 +19,8 @@ __all__ = [
     "TokenRequest",
     "TokenRow",
 ]
+
+ALL = "*"  # In the tenants of a token, this stands for all of them.
 
 _Name = Annotated[str, msgspec.Meta(min_length=1, max_length=512)]
 

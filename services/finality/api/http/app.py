@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 from litestar import Litestar, Request, Router
@@ -11,6 +12,8 @@ from litestar.openapi.plugins import JsonRenderPlugin
 from litestar.openapi.spec import Components, Server
 
 from finality.api.access.session_routes import SignIn
+from finality.api.backend.served import ServedBackend
+from finality.api.declarations.operation import all_operations
 from finality.api.documents import (
     AcknowledgementAsked,
     ApprovalAsked,
@@ -20,14 +23,13 @@ from finality.api.documents import (
     SilenceAsked,
 )
 from finality.api.documents.settings import ReceiverTestRequest, TokenRequest
-from finality.api.http.given import Given
 from finality.api.http.key_paths import KeyPaths
 from finality.api.http.limits import BODY
 from finality.api.http.problems import HANDLERS
+from finality.api.http.stale_header import StaleHeader
 from finality.api.http.visitors import doorkeeper
 from finality.api.http.ways_in import SCHEMES, VISITORS
 from finality.api.nodes.routes import node_routes
-from finality.api.operations.routes import all_operations, operation_routes
 from finality.api.placement.policy_routes import PolicyAsked, policy_routes
 from finality.api.placement.routes import placement_routes
 from finality.api.rollouts.opa_routes import opa_routes
@@ -45,6 +47,7 @@ from finality.api.routes.job import job_routes
 from finality.api.routes.jobs import jobs_routes
 from finality.api.routes.navigation import navigation_routes
 from finality.api.routes.objectives import document_formats, objective_routes
+from finality.api.routes.operations import operation_routes
 from finality.api.routes.pages import page_routes
 from finality.api.routes.scaling import scaling_routes
 from finality.api.routes.series import series_routes
@@ -60,20 +63,21 @@ __all__ = ["ROOT", "build_app"]
 ROOT = "/api/v1"
 
 
-def build_app(given: Given, access: Access, more: Sequence[Any] = (), prefix: str = "") -> KeyPaths:
+def build_app(backend: ServedBackend, access: Access, more: Sequence[Any] = (), prefix: str = "") -> KeyPaths:
     """The API. more: further route handlers or routers, such as the dashboard's. prefix: see `BelowPrefix`."""
     about_jobs = (series_routes, jobs_routes, job_routes, export_routes, stream_routes, summary_routes)
     parts = (*about_jobs, site_routes, drill_routes, contract_routes, expected_routes, scaling_routes)
     further = (rerun_routes, approval_routes, cause_routes, objective_routes, forecast_routes)
     changes = (node_routes, placement_routes, rollout_routes, opa_routes, operation_routes)
     browsing = (contract_search_routes, navigation_routes)
-    handlers = [handler for part in (*parts, *browsing, *further, *changes) for handler in part(given)]
-    policies = Router("/v1", route_handlers=policy_routes(given), guards=[doorkeeper(access)])
+    handlers = [handler for part in (*parts, *browsing, *further, *changes) for handler in part(backend)]
+    policies = Router("/v1", route_handlers=policy_routes(backend), guards=[doorkeeper(access)])
     public = (*page_routes(prefix), *download_routes())
     return KeyPaths(
         [Router(ROOT, route_handlers=handlers, guards=[doorkeeper(access)]), policies, *public, *more],
         exception_handlers=HANDLERS,
-        on_startup=[given.changes.attach],
+        middleware=[partial(StaleHeader, outage_s=backend.stale_s)],
+        on_startup=[backend.changes.attach],
         openapi_config=OpenAPIConfig(
             title="Finality",
             version="1",

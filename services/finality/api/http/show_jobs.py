@@ -17,7 +17,7 @@ from finality.features.series.registry import Registry
 from finality.index.advice import what_to_send
 from finality.index.read_index import Row
 from finality.index.redaction import proof_text
-from finality.index.said import Said, decode_said
+from finality.index.runs import Run, decode_run
 from finality.index.tables import changed_ms, place_of
 from finality.index.write_index import Change
 
@@ -38,7 +38,7 @@ _Shown = TypeVar("_Shown", Job, ContractState)
 
 def job_of(row: Row) -> Job:
     """A job as lists have it."""
-    return _job(row.said, row.place, row.partition, row.number)
+    return _job(row.run, row.place, row.partition, row.number)
 
 
 def with_excuse(job: _Shown, registry: Registry) -> _Shown:
@@ -51,33 +51,33 @@ def with_excuse(job: _Shown, registry: Registry) -> _Shown:
 def job_of_change(change: Change) -> Job:
     """The same, of what is being written."""
     place = place_of(change.changed, change.number)
-    return _job(change.said, place, change.partition, change.number)
+    return _job(change.run, place, change.partition, change.number)
 
 
-def _job(said: Said, place: int, partition: int, number: int) -> Job:
-    key = parse_job_key(said.job)
+def _job(run: Run, place: int, partition: int, number: int) -> Job:
+    key = parse_job_key(run.job)
     return Job(
-        key=said.job,
+        key=run.job,
         tenant=key.tenant,
         source=key.source,
         kind=key.kind,
         name=key.id,
-        phase=said.phase,
-        outcome=said.outcome,  # type: ignore[arg-type]  # the fold makes no other
-        contract=said.contract[0],
-        delta=said.delta,
-        expected=_of(said.expected, said.delta),
-        actual=_of(said.actual, said.delta),
-        due=said.due,
-        marks=list(said.marks),
-        ended=time_of(said.ended),
+        phase=run.phase,
+        outcome=run.outcome,  # type: ignore[arg-type]  # the fold makes no other
+        contract=run.contract[0],
+        delta=run.delta,
+        expected=_of(run.expected, run.delta),
+        actual=_of(run.actual, run.delta),
+        due=run.due,
+        marks=list(run.marks),
+        ended=time_of(run.ended),
         changed=time_of_ms(changed_ms(place)),
         partition=partition,
         index=number,
-        time=time_of(said.began or None),
-        duration_s=seconds_of(said.took),
-        attempts=said.attempts,
-        **_described(said),
+        time=time_of(run.began or None),
+        duration_s=seconds_of(run.took),
+        attempts=run.attempts,
+        **_described(run),
     )
 
 
@@ -86,10 +86,10 @@ def seconds_of(nanoseconds: float | None) -> float | None:
     return None if nanoseconds is None else round(nanoseconds / 1e9, 3)
 
 
-def _described(said: Said) -> dict[str, Any]:
+def _described(run: Run) -> dict[str, Any]:
     names = ("display_name", "series", "labels", "message", "url", "group", "state", "metrics", "parent")
-    advice = what_to_send(said.outcome, said.delta, said.actual) if said.actual else ""
-    return {name: getattr(said, name) for name in names} | {"advice": advice}
+    advice = what_to_send(run.outcome, run.delta, run.actual) if run.actual else ""
+    return {name: getattr(run, name) for name in names} | {"advice": advice}
 
 
 def _of(items: Mapping[str, str], delta: Mapping[str, str]) -> dict[str, str]:
@@ -131,28 +131,28 @@ def proof_of(one: CertifiedEntry, partition: int, site: str) -> Proof:
 def state_of(entry: bytes, proof: Proof, inherited: bytes | None = None) -> ContractState:
     """A job's requirements and results, from its latest entry and the fields of `Row.inherited`."""
     document = msgspec.json.decode(entry)
-    said = decode_said(entry, inherited)
+    run = decode_run(entry, inherited)
     return ContractState(
-        key=said.job,
-        phase=said.phase,
-        outcome=said.outcome,  # type: ignore[arg-type]
-        final=bool(said.outcome),
-        contract=said.contract,
+        key=run.job,
+        phase=run.phase,
+        outcome=run.outcome,  # type: ignore[arg-type]
+        final=bool(run.outcome),
+        contract=run.contract,
         expected=document.get("expected", {}),
         actual=document.get("actual", {}),
-        delta=said.delta,
-        due=said.due,
-        marks=list(said.marks),
+        delta=run.delta,
+        due=run.due,
+        marks=list(run.marks),
         reason=document.get("reason", ""),
-        created=time_of(said.created),
-        started=time_of(said.start),
-        ended=time_of(said.ended),
-        attempts=said.attempts,
+        created=time_of(run.created),
+        started=time_of(run.start),
+        ended=time_of(run.ended),
+        attempts=run.attempts,
         proof=proof,
-        slot=time_of(said.slot),
-        reruns=list(said.reruns),
-        judged_by={item: row.job for item, row in said.evidence.items.items() if row.job} if said.evidence else {},
-        **_described(said),
+        slot=time_of(run.slot),
+        reruns=list(run.reruns),
+        judged_by={item: row.job for item, row in run.evidence.items.items() if row.job} if run.evidence else {},
+        **_described(run),
     )
 
 
@@ -182,7 +182,8 @@ def order_of(ident: str, done: Done) -> OrderRow:
 
 
 def _approval(asked: Approval) -> ApprovalRow:
-    at, expires = time_of_ms(asked.at) if asked.at else "", time_of_ms(asked.expires)
+    at = time_of_ms(asked.at) if asked.at else ""
+    expires = time_of_ms(asked.expires)
     return ApprovalRow(decision=asked.decision, expires=expires, by=asked.by, at=at, comment=asked.comment)
 
 

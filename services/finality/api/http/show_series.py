@@ -20,7 +20,7 @@ from finality.features.schedules.calendar.compiled import is_rolling, schedule_o
 from finality.features.schedules.calendar.days_off import NEVER
 from finality.features.schedules.schedule import fault_of, slots
 from finality.features.series.overview import Overview, Selection
-from finality.index.find_series import Run, SeriesQuery
+from finality.index.find_series import RecentRun, SeriesQuery
 from finality.index.read_index import Row, SeriesRuns
 from finality.index.series_table import STATUS_OF, STATUSES
 
@@ -59,14 +59,17 @@ def series_page(
 
 def series_of(row: SeriesRuns, overview: Overview) -> Series:
     """A series with the figures of its recent runs."""
-    registry, managed = overview.registry, overview.managed_fields(row.tenant, row.name, row)
-    latest, worst = with_excuse(job_of(row.latest), registry), row.worst.said
+    registry = overview.registry
+    managed = overview.managed_fields(row.tenant, row.name, row)
+    latest = with_excuse(job_of(row.latest), registry)
+    worst = row.worst.run
     judged = [run.state == "succeeded" for run in row.runs if run.is_miss or run.state in ("succeeded", "failed")]
     timed = [(run.state, run.took) for run in row.runs if run.took is not None]
     durations = [took for state, took in timed if state == "succeeded"] or [took for _, took in timed]
     expected, basis = _next_run(overview.contracts.get((row.tenant, latest.contract)), row.runs, registry.now())
     if managed.keys() & {"paused", "retired"}:
-        expected, basis = None, ""
+        expected = None
+        basis = ""
     return Series(
         tenant=row.tenant,
         name=row.name,
@@ -94,15 +97,16 @@ def series_of(row: SeriesRuns, overview: Overview) -> Series:
     )
 
 
-def _is_excused(run: Run, overview: Overview) -> bool:
+def _is_excused(run: RecentRun, overview: Overview) -> bool:
     row = overview.jobs.job(run.key) if overview.registry.excuse(run.key, None) else None
-    return row is not None and overview.registry.excuse(run.key, row.said.attempts) is not None
+    return row is not None and overview.registry.excuse(run.key, row.run.attempts) is not None
 
 
 def member_of_row(row: Row, overview: Overview) -> SeriesMember:
     """The member to which this run gives its status."""
-    (instance, labels), run = row.said.member, with_excuse(job_of(row), overview.registry)
-    return SeriesMember(instance=instance, labels=dict(labels), status=STATUS_OF[overview.state_of(row.said)], run=run)
+    (instance, labels) = row.run.member
+    run = with_excuse(job_of(row), overview.registry)
+    return SeriesMember(instance=instance, labels=dict(labels), status=STATUS_OF[overview.state_of(row.run)], run=run)
 
 
 def limits_of(expected: Mapping[str, str], contract: Contract | None) -> list[Limit]:
@@ -122,7 +126,7 @@ def limits_of(expected: Mapping[str, str], contract: Contract | None) -> list[Li
 
 
 def _next_run(
-    contract: Contract | None, runs: Sequence[Run], now: int
+    contract: Contract | None, runs: Sequence[RecentRun], now: int
 ) -> tuple[int | None, Literal["contract", "estimate", ""]]:
     if contract is not None and contract.expect is not None:
         expect = contract.expect
@@ -137,7 +141,7 @@ def _next_run(
     return None, ""
 
 
-def _next_due(expect: Expect, runs: Sequence[Run]) -> int | None:
+def _next_due(expect: Expect, runs: Sequence[RecentRun]) -> int | None:
     """An interval counts from the last miss or start, or under `successEvery` from the last miss or success."""
     times = [run.began for run in runs if run.state == "missed" or not expect.success_every]
     times += [run.began + (run.took or 0) for run in runs if run.state == "succeeded" and expect.success_every]

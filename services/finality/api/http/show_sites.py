@@ -5,7 +5,7 @@ Texts of alerts and troubles may name jobs and machines; who sees some tenants o
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from finality.api.documents import Alert, Partition, SiteRow, TakeoverRow, Voter
@@ -17,7 +17,7 @@ __all__ = ["alerts_of", "partition_of_row", "sites_for", "takeovers_for"]
 _HIDDEN = "a server cannot be reached"
 
 
-def sites_for(documents: Sequence[dict[str, Any]], visitor: Visitor, here: str) -> list[SiteRow]:
+def sites_for(documents: Sequence[Mapping[str, Any]], visitor: Visitor, here: str) -> list[SiteRow]:
     """See `SiteRow`. documents: as `finality site status --json` has them, with `copy_behind`. here: the site whose log
     the API reads."""
     return [
@@ -41,7 +41,8 @@ def sites_for(documents: Sequence[dict[str, Any]], visitor: Visitor, here: str) 
 
 def partition_of_row(row: dict[str, Any]) -> Partition:
     """See `Partition`."""
-    folded, published = row["folded"], row["published"]
+    folded = row["folded"]
+    published = row["published"]
     return Partition(
         partition=row["partition"],
         leader=row["leader"] or "",

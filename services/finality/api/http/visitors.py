@@ -14,11 +14,12 @@ from litestar.handlers.base import BaseRouteHandler
 
 from finality.api.http.limits import Rate
 from finality.api.http.problems import VISITOR
+from finality.api.operations.caller import Caller
 from finality.api.visitor import Access, Role, Visitor
 from finality.core.errors import DependencyError
 from finality.site.audit.actor import acting_as
 
-__all__ = ["acting_for", "doorkeeper", "must_be", "still_counts", "visitor_of"]
+__all__ = ["acting_for", "caller_of", "doorkeeper", "must_be", "still_counts", "visitor_of"]
 
 _COUNTS = "finality.counts"
 Connection = ASGIConnection[Any, Any, Any, Any]
@@ -61,6 +62,11 @@ def visitor_of(request: Request[Any, Any, Any]) -> Visitor:
     """Who asks, as the doorkeeper knows."""
     visitor: Visitor = request.scope["state"][VISITOR]
     return visitor
+
+
+def caller_of(request: Request[Any, Any, Any]) -> Caller:
+    """The same visitor as the caller of an operation."""
+    return Caller(visitor_of(request))
 
 
 def must_be(visitor: Visitor, role: Role) -> None:

@@ -33,7 +33,9 @@ __all__ = ["Admission", "refusals"]
 
 _BEARER = {"WWW-Authenticate": "Bearer"}
 _BASIC = {"WWW-Authenticate": 'Basic realm="Finality pings", Bearer'}
-_FEW, _FEW_BYTES = 16, 65_536  # Signing this much costs less than handing it to a thread.
+# Signing this much costs less than handing it to a thread.
+_FEW = 16
+_FEW_BYTES = 65_536
 
 
 class _WouldBlockError(Exception):
@@ -95,7 +97,7 @@ class Admission:
         """Return when Kafka has stored the records with their sender, which is None for a signed webhook."""
 
         def signed(rows: list[Sent], write: Write) -> list[Sent]:
-            sign = signer(self._gate.noted.notes, write, source, _name_of(sender, source))
+            sign = signer(self._gate.notes.records, write, source, _name_of(sender, source))
             return [Sent(row.key, row.value, sign(row.value, row.headers), row.tenants) for row in rows]
 
         async def store(rows: list[Sent]) -> None:

@@ -100,16 +100,18 @@ class _Intake:
         self._sources = pin(known, {name: row.topics for name, row in options.items()})
         self._tenants = TenantSources(options)
         self._secrets = context.api.webhooks
-        self._declared = DeclaredIntake(context, lambda: gate.noted.sources)
+        self._declared = DeclaredIntake(context, lambda: gate.notes.sources)
         self._admission = admission
 
     async def take(
         self, request: Request[Any, Any, Any], source: str, tenant: str = "", history: bool = False
     ) -> Accepted:
-        sender, headers = self._admission.caller(request), dict(request.headers)
+        sender = self._admission.caller(request)
+        headers = dict(request.headers)
         if sender is None and source not in self._secrets:
             raise self._admission.unknown(headers)
-        media, is_compressed = _media_of(headers), _is_compressed(headers)
+        media = _media_of(headers)
+        is_compressed = _is_compressed(headers)
         body = await request.body()
         found = self._sources.get(source)
         if sender is None and not (found and is_signed(found.name, self._secrets.get(source, ()), headers, body)):

@@ -11,7 +11,7 @@ from finality.core.job_key import is_job_key, parse_job_key
 from finality.core.results.agent_reports import JobReport
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader, Row
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.index.tables import changed_ms
 
 __all__ = ["find_job"]
@@ -22,29 +22,28 @@ _SKEW_MS = 5_000
 _STEM = 58  # Kubernetes cuts the generated part of a name to this length, and appends five random characters.
 
 
-def find_job(jobs: IndexReader, sender: Visitor, report: JobReport, instance: str) -> Said | None:
+def find_job(jobs: IndexReader, sender: Visitor, report: JobReport, instance: str) -> Run | None:
     """The job's latest entry, or None if the sender's tenants have no such job, or several."""
-    reference, source = report.reference, _SOURCES[report.reference.kind]
+    reference = report.reference
+    source = _SOURCES[report.reference.kind]
     if report.key:
         parts = parse_job_key(report.key) if is_job_key(report.key) else None
         row = jobs.job(report.key) if parts and sender.sees(parts.tenant) and parts.source == source else None
-        return row and row.said
+        return row and row.run
 
-    def search(text: str, fits: Callable[[Said], bool], is_unique: bool = False) -> list[Said]:
+    def search(text: str, fits: Callable[[Run], bool], is_unique: bool = False) -> list[Run]:
         rows, _ = jobs.page(JobQuery(sender.tenants, source=source, text=text, phrase=text.lower()), _CANDIDATES)
-        found = [(row, row.said) for row in rows]
+        found = [(row, row.run) for row in rows]
         return [
-            said
-            for row, said in found
-            if fits(said)
-            and (
-                is_unique or (_was_open(row, said, report.seen) and instance in ("", parse_job_key(said.job).instance))
-            )
+            run
+            for row, run in found
+            if fits(run)
+            and (is_unique or (_was_open(row, run, report.seen) and instance in ("", parse_job_key(run.job).instance)))
         ]
 
-    def by_id(kind: str, ident: str, is_unique: bool = False) -> list[Said]:
+    def by_id(kind: str, ident: str, is_unique: bool = False) -> list[Run]:
         ending = f"/{kind}/{ident}"
-        return search(ending, lambda said: said.job.endswith(ending), is_unique)
+        return search(ending, lambda run: run.job.endswith(ending), is_unique)
 
     if reference.kind == "script":
         found = by_id("run", reference.id, is_unique=True)
@@ -54,25 +53,25 @@ def find_job(jobs: IndexReader, sender: Visitor, report: JobReport, instance: st
         found = by_id("pod", reference.id, is_unique=True)
         stem = reference.name[:-5].removesuffix("-")
         for text in filter(None, dict.fromkeys((stem, re.sub(r"-[0-9]+\Z", "", stem)))):
-            found = found or search(text, lambda said: _owns(said, reference.namespace, reference.name))
-    if len({said.job.rpartition("/")[0] for said in found}) != 1:
+            found = found or search(text, lambda run: _owns(run, reference.namespace, reference.name))
+    if len({run.job.rpartition("/")[0] for run in found}) != 1:
         return None
-    still_open = [said for said in found if said.phase not in ENDED] or found
+    still_open = [run for run in found if run.phase not in ENDED] or found
     return still_open[0] if len(still_open) == 1 else None
 
 
-def _was_open(row: Row, said: Said, seen_ms: int) -> bool:
+def _was_open(row: Row, run: Run, seen_ms: int) -> bool:
     """Names and Slurm's IDs are used again, so the job must have been open when the agent first saw its cgroup."""
-    if said.created and int(said.created) // 10**6 > seen_ms + _SKEW_MS:
+    if run.created and run.created_ns // 10**6 > seen_ms + _SKEW_MS:
         return False
-    ended_ms = changed_ms(row.place) if said.ended is None else said.ended // 10**6
-    return said.phase not in ENDED or ended_ms >= seen_ms - _SKEW_MS
+    ended_ms = changed_ms(row.place) if run.ended is None else run.ended // 10**6
+    return run.phase not in ENDED or ended_ms >= seen_ms - _SKEW_MS
 
 
-def _owns(said: Said, namespace: str, pod: str) -> bool:
+def _owns(run: Run, namespace: str, pod: str) -> bool:
     """Whether this is a Kubernetes Job that would give a Pod this name."""
-    if parse_job_key(said.job).kind != "job" or said.labels.get("namespace") != namespace:
+    if parse_job_key(run.job).kind != "job" or run.labels.get("namespace") != namespace:
         return False
     index = re.search(r"-[0-9]+-\Z", pod[:-5])
-    indexed = index and said.name[: _STEM - len(index[0])] + index[0]
-    return pod[:-5] in (f"{said.name}-"[:_STEM], indexed)
+    indexed = index and run.name[: _STEM - len(index[0])] + index[0]
+    return pod[:-5] in (f"{run.name}-"[:_STEM], indexed)

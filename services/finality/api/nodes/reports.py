@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
-from finality.api.http.given import Given
+from finality.api.backend.served import ServedBackend
 from finality.api.intake.records import Sent
 from finality.api.nodes.matching import find_job
 from finality.api.nodes.summaries import PEAK, combined
@@ -27,7 +27,7 @@ from finality.core.results.agent_reports import (
     interventions_id,
 )
 from finality.core.results.nodes import NODES, NodeReport
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["summary_events", "take_report"]
@@ -36,45 +36,48 @@ _FAULTS = ("usage_oom_kills", "usage_write_errors", "usage_over_memory_limit", "
 
 
 def take_report(
-    given: Given, sender: Visitor, report: AgentReport, by_root: Collection[str]
+    backend: ServedBackend, sender: Visitor, report: AgentReport, by_root: Collection[str]
 ) -> tuple[list[JobAnswer], list[Sent]]:
     """Write the notes, and return the answers with the events to send. by_root: the sources that are partitioned so."""
     now = time.time_ns()
     if report.state is not None:
-        _store_node(given, sender, replace(report.state, node=report.node, at=now // 10**6), now)
+        _store_node(backend, sender, replace(report.state, node=report.node, at=now // 10**6), now)
     if not report.jobs:
         return [], []
-    contracts = {(row.contract.tenant, row.contract.name): row.contract for row in given.contracts()}
-    answers, records = [], []
+    contracts = {(row.contract.tenant, row.contract.name): row.contract for row in backend.contracts.applied()}
+    answers = []
+    records = []
     for job in report.jobs:
-        if (said := find_job(given.jobs, sender, job, report.instance)) is None:
+        if (run := find_job(backend.runs.index, sender, job, report.instance)) is None:
             answers.append(JobAnswer())
             continue
-        tenant, source = said.job.split("/")[:2]
-        contract = contracts.get((tenant, said.contract[0]))
+        tenant, source = run.job.split("/")[:2]
+        contract = contracts.get((tenant, run.contract[0]))
         # The fold would hold back such an event, or it would reach another partition and open a second job there.
-        is_unsafe = (contract and contract.contiguous) or (said.parent and {source, "canonical"} & {*by_root})
+        is_unsafe = (contract and contract.contiguous) or (run.parent and {source, "canonical"} & {*by_root})
         if not is_unsafe:
-            events = summary_events(said, combined(given.noted.notes, given.say, said.job, report.node, job, now))
-            records += [Sent(said.job.encode(), encode_event(event), (), (tenant,)) for event in events]
+            events = summary_events(
+                run, combined(backend.notes.records, backend.notes.write, run.job, report.node, job, now)
+            )
+            records += [Sent(run.job.encode(), encode_event(event), (), (tenant,)) for event in events]
         if job.decisions:
-            _store_decisions(given, Interventions(said.job, report.node, job.decisions), now)
-        answers.append(JobAnswer(said.job, _policy_of(contract), said.phase in ENDED))
+            _store_decisions(backend, Interventions(run.job, report.node, job.decisions), now)
+        answers.append(JobAnswer(run.job, _policy_of(contract), run.phase in ENDED))
     return answers, records
 
 
-def summary_events(said: Said, report: JobReport) -> Iterator[Event]:
+def summary_events(run: Run, report: JobReport) -> Iterator[Event]:
     """Events that carry only metrics. They have no phase, attempt or new time, so they cannot change how a job ended.
 
     The greatest revision wins. Faults get a later revision epoch, so that another Pod or node of the same job cannot
     overwrite them with zero; a script has only one cgroup, and its own ending has the last word. The job's creation
     time dates the event, so that the fold does not open a job again after it has forgotten it.
     """
-    room = MAX_METRICS - sum(not name.startswith("usage_") for name in said.metrics)
+    room = MAX_METRICS - sum(not name.startswith("usage_") for name in run.metrics)
     names = sorted(report.metrics, key=lambda name: name not in _FAULTS)[:room]
     is_shared = report.reference.kind != "script"
     faults = [name for name in names if is_shared and name.startswith(_FAULTS) and float(report.metrics[name])]
-    date = "" if said.created else said.end or ""  # A job that reported only its ending has no creation time.
+    date = "" if run.created else run.end or ""  # A job that reported only its ending has no creation time.
     peak = [PEAK] if is_shared and PEAK in names else []
     for epoch, part in (("", [name for name in names if name not in faults + peak]), ("1", faults), ("1", peak)):
         if part:
@@ -82,9 +85,9 @@ def summary_events(said: Said, report: JobReport) -> Iterator[Event]:
             # The highest peak wins even if two API processes take the last reports of a job at the same moment.
             revision = str(min(int(float(metrics[PEAK])), 2**53) if part is peak else report.number)
             yield Event(
-                job=said.job,
+                job=run.job,
                 at=date,
-                created=said.created or "",
+                created=run.created or "",
                 metrics=metrics,
                 revision=revision,
                 revision_epoch=epoch,
@@ -102,22 +105,23 @@ def _policy_of(contract: Contract | None) -> JobPolicy:
     )
 
 
-def _store_node(given: Given, sender: Visitor, state: NodeReport, now: int) -> None:
+def _store_node(backend: ServedBackend, sender: Visitor, state: NodeReport, now: int) -> None:
     ident = state.node if sender.tenants is None else f"{','.join(sorted(sender.tenants))}/{state.node}"
     share = 1.0 if sender.tenants is None else 0.5  # Tenants cannot crowd out the shared nodes.
     try:
-        NODES.put(given.noted.notes, ident, state, now, via=given.say, share=share)
+        NODES.put(backend.notes.records, ident, state, now, via=backend.notes.write, share=share)
     except CollectionFull as error:
         SERVICE_LOG.begins("too_many_nodes", f"{state.node} is not listed, because {error}", calm_s=120.0)
 
 
-def _store_decisions(given: Given, record: Interventions, now: int) -> None:
-    ident, notes = interventions_id(record.job, record.node, "agent"), given.noted.notes
+def _store_decisions(backend: ServedBackend, record: Interventions, now: int) -> None:
+    ident = interventions_id(record.job, record.node, "agent")
+    notes = backend.notes.records
     if INTERVENTIONS.get(notes, ident, now) == record:
         return
     share = 0.5 if all(one.action in ("limit", "release") for one in record.decisions) else 1.0
     try:
-        INTERVENTIONS.put(notes, ident, record, now, via=given.say, share=share)
+        INTERVENTIONS.put(notes, ident, record, now, via=backend.notes.write, share=share)
     except CollectionFull as error:
         text = f"an intervention is only in the agent's log, because {error}"
         SERVICE_LOG.begins("too_many_interventions", text, calm_s=120.0)

@@ -14,7 +14,7 @@ from litestar.exceptions import ClientException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
-from finality.api.http.given import Given
+from finality.api.backend.served import ServedBackend
 from finality.api.http.moments import time_of_ms
 from finality.api.http.problems import may_answer
 from finality.api.http.visitors import visitor_of
@@ -87,7 +87,7 @@ class InterventionRow(msgspec.Struct):
     advised: bool
 
 
-def agent_routes(given: Given, admission: Admission, by_root: Collection[str] = ()) -> Router:
+def agent_routes(backend: ServedBackend, admission: Admission, by_root: Collection[str] = ()) -> Router:
     """The endpoint for agents, which authenticates its callers itself. by_root: see `take_report`."""
 
     @post(
@@ -106,21 +106,22 @@ def agent_routes(given: Given, admission: Admission, by_root: Collection[str] = 
             report = msgspec.json.decode(await request.body(), type=AgentReport)
         except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
             raise ClientException(f"the request body is not an agent's report: {str(error)[:200]}") from None
-        answers, records = await sync_to_thread(take_report, given, sender, report, by_root)
+        answers, records = await sync_to_thread(take_report, backend, sender, report, by_root)
         await admission.send("canonical", records, sender)
         return answers
 
     return Router("/api/v1", route_handlers=[report_node], tags=["events"])
 
 
-def node_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def node_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/nodes` and `/api/v1/interventions`."""
 
     @get("/nodes", summary="List nodes", responses=may_answer(), sync_to_thread=True)
     def list_nodes(request: _Ask) -> list[NodeRow]:
         """Lists the nodes that have reported in the last day. Shared nodes need access to all tenants."""
-        visitor, now = visitor_of(request), time.time_ns()
-        found = [(_tenants_of(ident), report) for ident, report in given.noted.nodes.items()]
+        visitor = visitor_of(request)
+        now = time.time_ns()
+        found = [(_tenants_of(ident), report) for ident, report in backend.notes.nodes.items()]
         rows = [_row(report, tenants, now) for tenants, report in found if _sees(visitor, tenants)]
         return sorted(rows, key=lambda row: (row.node, row.tenants))
 
@@ -130,7 +131,7 @@ def node_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         visitor = visitor_of(request)
         found = (
             (one.at, place, record, one)
-            for record in given.noted.interventions.values()
+            for record in backend.notes.interventions.values()
             if job in ("", record.job) and node in ("", record.node)
             if _sees(visitor, [record.job.partition("/")[0]] if record.job else [])
             for place, one in enumerate(record.decisions)

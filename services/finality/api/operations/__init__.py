@@ -1,5 +1,5 @@
-"""What users do with a site. Each operation is one function that both its route and the command line call.
+"""What users do with a site. Each rule and each permission check is here once, for the routes and the commands.
 
-Start with `definition.py` and `scope.py`. Only `routes.py` imports the web framework, so that the command line can use
-the other modules without the extra `api`.
+An operation takes a `Caller` and a `Backend`. Start with `caller.py`. Nothing here imports the web framework, so that a
+command with direct access works without the extra `api`.
 """

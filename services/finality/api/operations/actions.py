@@ -2,90 +2,104 @@
 
 from __future__ import annotations
 
-import time
 from threading import Lock
-from typing import Annotated, Any
+from typing import cast
 
-import msgspec
 from msgspec.structs import replace
 
-from finality.api.operations.definition import operation
-from finality.api.operations.scope import Scope
+from finality.api.backend.backend import Backend
+from finality.api.declarations import actions as declared
+from finality.api.declarations.actions import ActionRequest, ActionRequests, Pause
+from finality.api.operations.caller import Caller, implements
 from finality.core.errors import NotFound, UsageError
-from finality.features.actions.memory import ALL_ACTIONS, PAUSES, Pause, pause_of
-from finality.features.actions.orders import (
-    APPROVALS,
-    decide,
-    order_in,
-    order_row,
-    orders_in,
-)
+from finality.features.actions.memory import ALL_ACTIONS, PAUSES, pause_of
+from finality.features.actions.memory import Pause as StoredPause
+from finality.features.actions.orders import APPROVALS, Done, decide, order_in, order_row, orders_in
 from finality.site.audit.actor import is_verified
 from finality.site.audit.notes import record_change
 
-__all__ = ["ActionRequests", "decide_action_request", "list_action_requests", "pause_actions", "resume_actions"]
+__all__ = [
+    "action_request_document",
+    "decide_action_request",
+    "find_action_requests",
+    "list_action_requests",
+    "pause_actions",
+    "resume_actions",
+]
 
-_LONGEST = 1_000  # characters of the reason or the owner of a pause
+_MAX_PAUSE_TEXT = 1_000  # The reason and the owner of a pause can each have this many characters.
 _deciding = Lock()  # Two callers must not both find a request undecided.
 
 
-class ActionRequests(msgspec.Struct):
-    """`pause` is set while all actions are paused."""
-
-    orders: list[dict[str, Any]]
-    pause: Pause | None
-
-
-@operation("/operations/actions/list", "reader")
-def list_action_requests(
-    scope: Scope, job: str = "", limit: Annotated[int, msgspec.Meta(ge=1)] = 50, waiting: bool = False
-) -> ActionRequests:
-    """Lists the action requests of the last 30 days, newest first."""
-    notes, now = scope.notes, time.time_ns()
-    found = [
-        (ident, done)
-        for ident, done in orders_in(notes, now, job).items()
-        if scope.caller.sees(done.tenant) and (not waiting or done.is_waiting(now // 10**6))
+def find_action_requests(
+    caller: Caller, backend: Backend, job: str = "", waiting: bool = False
+) -> list[tuple[str, Done]]:
+    """Return the caller's action requests with their IDs, newest first."""
+    if job:
+        requests = backend.notes.orders(job)
+    elif waiting:
+        requests = list(backend.notes.approvals.items())
+    else:
+        requests = list(orders_in(backend.notes.records, backend.now_ns()).items())
+    now_ms = backend.now_ms()
+    return [
+        (ident, request)
+        for ident, request in requests
+        if caller.sees(request.tenant) and (not waiting or request.is_waiting(now_ms))
     ]
-    return ActionRequests([order_row(*row) for row in found[:limit]], pause_of(notes, now))
 
 
-@operation("/operations/actions/decide", "operator")
+def action_request_document(ident: str, request: Done) -> ActionRequest:
+    """Return a stored request as commands show it."""
+    return cast(ActionRequest, order_row(ident, request))
+
+
+@implements(declared.list_action_requests)
+def list_action_requests(
+    caller: Caller, backend: Backend, job: str = "", limit: int = 50, waiting: bool = False
+) -> ActionRequests:
+    """Return the newest action requests, and the pause of all actions if there is one."""
+    requests = [action_request_document(*row) for row in find_action_requests(caller, backend, job, waiting)[:limit]]
+    pause = pause_of(backend.notes.records, backend.now_ns())
+    return ActionRequests(requests, None if pause is None else Pause(pause.owner, pause.reason, pause.since))
+
+
+@implements(declared.decide_action_request)
 def decide_action_request(
-    scope: Scope, request: str, approve: bool, comment: str = "", owner: str = ""
-) -> dict[str, Any]:
-    """Approves or rejects a request that waits for approval, and returns the request."""
+    caller: Caller, backend: Backend, request: str, approve: bool, comment: str = "", owner: str = ""
+) -> ActionRequest:
+    """Store a decision about a request that waits for approval. The executor then acts on it."""
+    notes = backend.notes
     with _deciding:
-        notes, now = scope.notes, time.time_ns()
-        done = order_in(notes, request, now) if request.isprintable() else None
-        if done is None or not scope.caller.sees(done.tenant):
+        stored = order_in(notes.records, request, backend.now_ns()) if request.isprintable() else None
+        if stored is None or not caller.sees(stored.tenant):
             raise NotFound(f"no action request has the ID {request[:60]!r}; run 'finality actions list --waiting'")
-        decided = decide(done, approve, scope.responsible(owner), comment, now // 10**6, is_verified())
-        shown = {"request": request, "action": done.action, "decision": decided.decision}
+        decision = decide(stored, approve, caller.responsible(owner), comment, backend.now_ms(), is_verified())
+        audited = {"request": request, "action": stored.action, "decision": decision.decision}
         try:
-            APPROVALS.put(notes, request, decided, now, via=scope.write)
+            notes.put(APPROVALS, request, decision)
         finally:  # A decision that Kafka has not confirmed stays queued.
-            name = done.job.partition("/")[2]
-            record_change(notes, "approval", name, None, shown, tenant=done.tenant, comment=comment, via=scope.write)
-    return order_row(request, replace(done, approval=decided))
+            name = stored.job.partition("/")[2]
+            record_change(
+                notes.records, "approval", name, None, audited, tenant=stored.tenant, comment=comment, via=notes.write
+            )
+    return action_request_document(request, replace(stored, approval=decision))
 
 
-@operation("/operations/actions/pause", "operator")
-def pause_actions(scope: Scope, reason: str, owner: str = "") -> None:
-    """Pauses all actions at all sites. The token must be for all tenants."""
-    scope.require_all_tenants("pausing all actions")
-    if max(len(reason), len(owner)) > _LONGEST:
-        raise UsageError(f"the reason and the owner can each have {_LONGEST:,} characters; shorten them")
-    notes, now = scope.notes, time.time_ns()
-    PAUSES.put(notes, ALL_ACTIONS, Pause(owner or scope.responsible(""), reason, now // 10**6), now, via=scope.write)
+@implements(declared.pause_actions)
+def pause_actions(caller: Caller, backend: Backend, reason: str, owner: str = "") -> None:
+    """Store the pause that every executor obeys."""
+    caller.require_all_tenants("pausing all actions")
+    if max(len(reason), len(owner)) > _MAX_PAUSE_TEXT:
+        raise UsageError(f"the reason and the owner can each have {_MAX_PAUSE_TEXT:,} characters; shorten them")
+    backend.notes.put(PAUSES, ALL_ACTIONS, StoredPause(owner or caller.responsible(""), reason, backend.now_ms()))
 
 
-@operation("/operations/actions/resume", "operator")
-def resume_actions(scope: Scope) -> bool:
-    """Resumes all actions, and returns whether they were paused. The token must be for all tenants."""
-    scope.require_all_tenants("resuming all actions")
-    notes, now = scope.notes, time.time_ns()
-    if pause_of(notes, now) is None:
+@implements(declared.resume_actions)
+def resume_actions(caller: Caller, backend: Backend) -> bool:
+    """Remove the pause of all actions, and return whether there was one."""
+    caller.require_all_tenants("resuming all actions")
+    if pause_of(backend.notes.records, backend.now_ns()) is None:
         return False
-    PAUSES.delete(notes, ALL_ACTIONS, now, via=scope.write)
+    backend.notes.delete(PAUSES, ALL_ACTIONS)
     return True

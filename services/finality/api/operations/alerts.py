@@ -1,27 +1,36 @@
-"""Lists, explains, closes and silences job alerts."""
+"""Lists, explains, acknowledges, closes and silences job alerts, and tests their receivers."""
 
 from __future__ import annotations
 
-import time
+from collections.abc import Callable
 from secrets import token_hex
-from typing import Any
+from typing import cast
 
-import msgspec
 from msgspec.structs import replace
 
-from finality.api.operations.definition import operation
-from finality.api.operations.scope import Scope
-from finality.api.visitor import Visitor
+from finality.api.backend.backend import Backend
+from finality.api.backend.freshness import Freshness
+from finality.api.declarations import alerts as declared
+from finality.api.declarations.alerts import ListedAlert, StoredSilence
+from finality.api.declarations.jobs import unknown_job_text
+from finality.api.documents import Acknowledged
+from finality.api.http.moments import time_of_ms
+from finality.api.operations.caller import Caller, implements, requires
+from finality.api.operations.jobs import find_run
 from finality.core.contracts.glob import Glob
-from finality.core.errors import Forbidden, NotFound
-from finality.features.alerts.administer import check_silence, closing_of, exactly, latest_entry
-from finality.features.alerts.listing import Listed, Listing, alert_row
+from finality.core.errors import Forbidden, NotFound, UsageError
+from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS, Acknowledgement
+from finality.features.alerts.administer import check_silence, closing_of, exactly
+from finality.features.alerts.listing import Listed, alert_row
 from finality.features.alerts.outbox.records import CLOSINGS
+from finality.features.alerts.progress import position_of
 from finality.features.alerts.silences import SILENCES, Silence
+from finality.features.alerts.try_receivers import Tried, try_receivers
 from finality.features.alerts.why import JobNotifications, notifications_of
 
 __all__ = [
-    "StoredSilence",
+    "acknowledge_job_alert",
+    "alert_document",
     "close_job_alert",
     "create_silence",
     "explain_notifications",
@@ -29,98 +38,135 @@ __all__ = [
     "list_silences",
     "open_alert",
     "remove_silence",
-    "visible_tenants",
+    "send_test_alerts",
+    "withdraw_acknowledgement",
 ]
 
-_OWNER = 200  # characters
+_MAX_OWNER = 200  # characters
+_MAX_COMMENT = 200  # characters
 
 
-class StoredSilence(msgspec.Struct):
-    """A new silence with its ID."""
-
-    id: str
-    silence: Silence
-
-
-@operation("/operations/alerts/list", "reader")
-def list_job_alerts(scope: Scope) -> list[dict[str, Any]]:
-    """Lists open job alerts, newest first."""
-    rows = [alert_row(row) for row in _listing(scope).alerts(_now()) if scope.caller.sees(row.alert.tenant)]
-    return [{**row, "told": row["notified"]} for row in rows]
-
-
-@operation("/operations/alerts/why", "reader")
-def explain_notifications(scope: Scope, key: str) -> JobNotifications:
-    """Returns who was notified of a job and when, or why not."""
-    scope.require_job(key)
-    entry = latest_entry(scope.site, key)
-    _listing(scope)  # This attaches the index of misses to the notes.
-    return notifications_of(*entry, scope.notes, scope.context.alerts.max_age, time.time_ns())
-
-
-@operation("/operations/alerts/close", "operator")
-def close_job_alert(scope: Scope, alert: str, comment: str = "") -> None:
-    """Ends an alert although its jobs have not recovered."""
-    closing = closing_of(open_alert(_listing(scope), scope.caller, alert), comment)
-    CLOSINGS.put(scope.notes, alert, closing, time.time_ns(), via=scope.write)
-
-
-@operation("/operations/alerts/silence", "operator")
-def create_silence(scope: Scope, silence: Silence) -> StoredSilence:
-    """Stores a silence, and returns it with its ID. Only a token for all tenants can use a pattern of tenants."""
-    if silence.alert:
-        alert = open_alert(_listing(scope), scope.caller, silence.alert).alert
-        silence = replace(
-            silence, tenant=exactly(alert.tenant), contract=exactly(alert.contract) or "*", series=alert.series
-        )
-    elif (own := scope.caller.tenants) is not None and silence.tenant not in map(exactly, own):
-        is_implied = silence.tenant == "*" and len(own) == 1
-        silence = replace(silence, tenant=exactly(scope.tenant("" if is_implied else silence.tenant)))
-    silence = replace(silence, owner=silence.owner or scope.responsible("")[:_OWNER])
-    check_silence(silence, _now())
-    ident = token_hex(4)
-    SILENCES.put(scope.notes, ident, silence, time.time_ns(), via=scope.write)
-    return StoredSilence(ident, silence)
-
-
-@operation("/operations/alerts/silences", "reader")
-def list_silences(scope: Scope) -> dict[str, Silence]:
-    """Lists current and future silences by ID, in the order of their start."""
-    rows = sorted(_listing(scope).silences.items(), key=lambda item: (item[1].begins, item[0]))
-    return {ident: replace(row, tenant=seen) for ident, row in rows if (seen := visible_tenants(scope.caller, row))}
-
-
-@operation("/operations/alerts/unsilence", "operator")
-def remove_silence(scope: Scope, silence: str) -> None:
-    """Ends a silence now. The caller needs every tenant that the silence can cover."""
-    row, own = _listing(scope).silences.get(silence), scope.caller.tenants
-    if row is None or not visible_tenants(scope.caller, row):
-        raise NotFound(f"silence {silence[:40]!r} does not exist; run 'finality alerts silences' to list them")
-    if own is not None and not (Glob(row.tenant).exact or row.tenant in map(exactly, own)):
-        raise Forbidden("this silence can cover other tenants; ask an operator of all tenants")
-    SILENCES.delete(scope.notes, silence, time.time_ns(), via=scope.write)
-
-
-def open_alert(listing: Listing, caller: Visitor, ident: str) -> Listed:
-    """Raises `NotFound` unless the caller can see an open alert with this ID."""
-    for row in listing.alerts(_now()):
+def open_alert(caller: Caller, backend: Backend, ident: str) -> Listed:
+    """Return an open alert. Raises `NotFound` unless it belongs to one of the caller's tenants."""
+    for row in backend.notes.listing.alerts(backend.now_ms()):
         if row.alert.id == ident and caller.sees(row.alert.tenant):
             return row
     raise NotFound("no open job alert has this ID; run 'finality alerts list' to list them")
 
 
-def visible_tenants(visitor: Visitor, row: Silence) -> str:
-    """The pattern for a caller who sees all tenants. Others get their own tenants that it covers, which may be none."""
-    if visitor.tenants is None:
-        return row.tenant
-    return ", ".join(name for name in sorted(visitor.tenants) if row.covers_tenant(name))
+def alert_document(backend: Backend, row: Listed) -> ListedAlert:
+    """Return an open alert with its acknowledgement, if it has one."""
+    fields = alert_row(row)
+    document = cast(ListedAlert, {**fields, "told": fields["notified"]})
+    acknowledgement = backend.notes.acknowledgements.get(row.alert.id)
+    if acknowledgement is not None and acknowledgement.covers(row.alert.opened):
+        document["acknowledged"] = _acknowledged(acknowledgement)
+    return document
 
 
-def _listing(scope: Scope) -> Listing:
-    listing = Listing()
-    listing.take(scope.notes, time.time_ns())
-    return listing
+@implements(declared.list_job_alerts)
+def list_job_alerts(caller: Caller, backend: Backend) -> list[ListedAlert]:
+    """Return the caller's open job alerts, newest first."""
+    rows = backend.notes.listing.alerts(backend.now_ms())
+    return [alert_document(backend, row) for row in rows if caller.sees(row.alert.tenant)]
 
 
-def _now() -> int:
-    return time.time_ns() // 10**6
+@implements(declared.explain_notifications)
+def explain_notifications(
+    caller: Caller, backend: Backend, key: str, *, freshness: Freshness = Freshness.LATEST
+) -> JobNotifications:
+    """Return who was notified of a run, or why nobody was."""
+    found = find_run(caller, backend, key, freshness)
+    if found is None:
+        raise UsageError(unknown_job_text(key))
+    position = 0 if found.latest is None else position_of(found.latest.epoch, found.latest.number)
+    max_age = backend.settings.alerts.max_age
+    return notifications_of(found.run, found.partition, position, backend.notes.records, max_age, backend.now_ns())
+
+
+@implements(declared.acknowledge_job_alert)
+def acknowledge_job_alert(
+    caller: Caller, backend: Backend, alert: str, comment: str = "", owner: str = ""
+) -> Acknowledged:
+    """Record who is handling an open alert."""
+    if len(comment) > _MAX_COMMENT:
+        raise UsageError(f"the comment can have {_MAX_COMMENT} characters; shorten it")
+    opened = open_alert(caller, backend, alert).alert
+    name = caller.responsible(owner)[:_MAX_OWNER]
+    acknowledgement = Acknowledgement(opened.opened, name, backend.now_ms(), comment, opened.tenant)
+    backend.notes.put(ACKNOWLEDGEMENTS, alert, acknowledgement)
+    return _acknowledged(acknowledgement)
+
+
+@requires("operator")
+def withdraw_acknowledgement(caller: Caller, backend: Backend, alert: str) -> None:
+    """Mark an open alert as unacknowledged again."""
+    open_alert(caller, backend, alert)
+    backend.notes.delete(ACKNOWLEDGEMENTS, alert)
+
+
+@implements(declared.close_job_alert)
+def close_job_alert(caller: Caller, backend: Backend, alert: str, comment: str = "") -> None:
+    """Store the request to close an alert. The validator then ends it."""
+    backend.notes.put(CLOSINGS, alert, closing_of(open_alert(caller, backend, alert), comment))
+
+
+@implements(declared.create_silence)
+def create_silence(caller: Caller, backend: Backend, silence: Silence) -> StoredSilence:
+    """Limit a silence to its alert or to the caller's tenants, check it, and store it."""
+    own = caller.tenants
+    if silence.alert:
+        alert = open_alert(caller, backend, silence.alert).alert
+        silence = replace(
+            silence, tenant=exactly(alert.tenant), contract=exactly(alert.contract) or "*", series=alert.series
+        )
+    elif own is not None and silence.tenant not in map(exactly, own):
+        is_implied = silence.tenant == "*" and len(own) == 1
+        silence = replace(silence, tenant=exactly(caller.tenant("" if is_implied else silence.tenant)))
+    silence = replace(silence, owner=silence.owner or caller.responsible("")[:_MAX_OWNER])
+    check_silence(silence, backend.now_ms())
+    ident = token_hex(4)
+    backend.notes.put(SILENCES, ident, silence)
+    return StoredSilence(ident, silence)
+
+
+@implements(declared.list_silences)
+def list_silences(
+    caller: Caller, backend: Backend, *, is_wanted: Callable[[Silence], bool] = lambda silence: True
+) -> dict[str, Silence]:
+    """Return the silences that concern the caller, by ID and in the order of their start."""
+    silences = sorted(backend.notes.listing.silences.items(), key=lambda item: (item[1].begins, item[0]))
+    return {
+        ident: replace(silence, tenant=tenants)
+        for ident, silence in silences
+        if (tenants := _visible_tenants(caller, silence)) and is_wanted(silence)
+    }
+
+
+@implements(declared.remove_silence)
+def remove_silence(caller: Caller, backend: Backend, silence: str) -> None:
+    """End a silence, unless it can cover a tenant that the caller lacks."""
+    stored = backend.notes.listing.silences.get(silence)
+    if stored is None or not _visible_tenants(caller, stored):
+        raise NotFound(f"silence {silence[:40]!r} does not exist; run 'finality alerts silences' to list them")
+    if caller.tenants is not None and not (Glob(stored.tenant).exact or stored.tenant in map(exactly, caller.tenants)):
+        raise Forbidden("this silence can cover other tenants; ask an operator of all tenants")
+    backend.notes.delete(SILENCES, silence)
+
+
+@requires("admin")
+def send_test_alerts(caller: Caller, backend: Backend, receiver: str) -> list[Tried]:
+    """Send a test alert to one receiver or to all. The responses can quote secrets, so a route must not return them."""
+    caller.require_all_tenants("testing any receiver")
+    return list(try_receivers(backend.settings.alerts, receiver))
+
+
+def _acknowledged(stored: Acknowledgement) -> Acknowledged:
+    return Acknowledged(owner=stored.owner, at=time_of_ms(stored.at), comment=stored.comment)
+
+
+def _visible_tenants(caller: Caller, silence: Silence) -> str:
+    """A caller who sees all tenants gets the pattern. Others get their own tenants that it covers, if any."""
+    if caller.tenants is None:
+        return silence.tenant
+    return ", ".join(name for name in sorted(caller.tenants) if silence.covers_tenant(name))

@@ -2,171 +2,180 @@
 
 from __future__ import annotations
 
-import time
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import cast
 
 import msgspec
 
-from finality.api.operations.definition import Wait, operation
-from finality.api.operations.scope import Scope
-from finality.clock import rfc3339
-from finality.core.contracts.contract import Contract
-from finality.core.errors import FinalityError, NotFound
-from finality.features.contracts.apply import (
-    Applied,
-    Stored,
-    applied_contracts,
-    applied_set,
-    apply_all,
-    differences,
-    load_all,
-    removal_of,
-    remove_contract,
+from finality.api.backend.backend import Backend
+from finality.api.backend.freshness import Freshness
+from finality.api.declarations import contracts as declared
+from finality.api.declarations.contracts import (
+    AppliedContract,
+    ContractChanges,
+    ContractCommand,
+    ContractDifference,
+    ListedContract,
+    ScheduledRuns,
+    ShownContract,
 )
+from finality.api.operations.caller import Caller, implements, requires
+from finality.clock import rfc3339
+from finality.core.contracts.contract import Contract, Fault
+from finality.core.errors import FinalityError, NotFound
+from finality.features.contracts.apply import Applied, Stored, differences
+from finality.features.contracts.files import load_all
 from finality.features.contracts.last_selected import last_selected_in
-from finality.features.schedules.expected_runs import decided_in, outlook
-from finality.features.series.registry import Registry
+from finality.features.schedules.expected_runs import Outlook, outlook
 from finality.formats.document_files import DocumentFiles
-from finality.kafka.notes_topic import read_notes
-from finality.site.await_command import await_command
-from finality.site.open_site import OpenSite
 
 __all__ = [
-    "ContractChanges",
     "apply_contracts",
     "compare_contracts",
     "delete_contract",
+    "find_expected_runs",
     "list_contracts",
     "list_expected_runs",
     "resolve_namespace",
     "show_contract",
+    "store_contracts",
+    "visible_contracts",
 ]
 
 
-class ContractChanges(msgspec.Struct):
-    """Each contract has its command's number and the partitions that processed it. The site has `partitions`."""
-
-    contracts: list[dict[str, Any]]
-    partitions: int
-    notes: list[str]
+def visible_contracts(caller: Caller, backend: Backend, freshness: Freshness = Freshness.RECENT) -> list[Applied]:
+    """Return the applied contracts of the caller's tenants."""
+    return [row for row in backend.contracts.applied(freshness) if caller.sees(row.contract.tenant)]
 
 
-@operation("/operations/contracts/apply", "operator")
-def apply_contracts(scope: Scope, files: DocumentFiles, wait: Wait = 30) -> ContractChanges:
-    """Applies the contracts in the files, and skips those that are unchanged."""
-    contracts, site = _own_contracts(scope, files), scope.site
+def find_expected_runs(caller: Caller, backend: Backend, freshness: Freshness) -> list[Outlook]:
+    """Return the upcoming and missed runs of each of the caller's contracts that has a schedule."""
+    contracts = [row.contract for row in visible_contracts(caller, backend, freshness)]
+    return list(outlook(contracts, backend.notes.timetables, backend.now_ns(), registry=backend.notes.series))
+
+
+@requires("operator")
+def store_contracts(
+    caller: Caller, backend: Backend, contracts: Sequence[Contract], warn: Callable[[Fault], None]
+) -> list[Stored]:
+    """Append the contracts that have changed. After an error, the caller is told which of them the site has."""
+    for contract in contracts:
+        caller.require_tenant(contract.tenant)
     stored: list[Stored] = []
     try:
-        done = apply_all(site, contracts, lambda fault: scope.report(fault.render()), stored.append)
+        return backend.commands.apply_contracts(contracts, warn, stored.append)
     except FinalityError:
         for contract, place, _ in stored:
-            scope.report(f"{contract.name} {contract.version}: stored as command {place[1]}")
+            caller.report(f"{contract.name} {contract.version}: stored as command {place[1]}")
         raise
-    last = max(row.place for row in done)
-    processed = sorted(await_command(site, last, wait))  # Partitions process commands in order.
+
+
+@implements(declared.apply_contracts)
+def apply_contracts(caller: Caller, backend: Backend, files: DocumentFiles, wait: float = 30) -> ContractChanges:
+    """Store the contracts of the files, and wait for the partitions."""
+    contracts = load_all(files, backend.tenant_of)
+    stored = store_contracts(caller, backend, contracts, lambda fault: caller.report(fault.render()))
+    last = max(row.place for row in stored)  # Partitions process commands in order.
+    processed = sorted(backend.commands.wait(last, wait))
     rows = [
-        {"name": one.name, "version": one.version, "number": place[1], "partitions": processed, "changed": changed}
-        for one, place, changed in done
+        ContractCommand(
+            name=contract.name, version=contract.version, number=place[1], partitions=processed, changed=changed
+        )
+        for contract, place, changed in stored
     ]
-    return ContractChanges(rows, site.genesis.partitions, scope.messages)
+    return ContractChanges(rows, backend.commands.partitions, caller.messages)
 
 
-@operation("/operations/contracts/remove", "operator")
-def delete_contract(scope: Scope, name: str, tenant: str = "", wait: Wait = 30) -> ContractChanges:
-    """Removes a contract. If it was already removed, this only waits for the partitions."""
-    tenant, site = scope.tenant(tenant), scope.site
-    place = removal_of(site, tenant, name)
+@implements(declared.delete_contract)
+def delete_contract(caller: Caller, backend: Backend, name: str, tenant: str = "", wait: float = 30) -> ContractChanges:
+    """Store the removal of a contract unless that was its last command, and wait for the partitions."""
+    tenant = caller.tenant(tenant)
+    place = backend.commands.removal_of(tenant, name)
     if place is None:
-        _applied(site, tenant, name)
-        place = remove_contract(site, tenant, name)
-    scope.report(
+        _applied_contract(backend, tenant, name, Freshness.CURRENT)
+        place = backend.commands.remove_contract(tenant, name)
+    caller.report(
         f"the removal of {name} is stored as command {place[1]}; partitions apply it after their earlier input"
     )
-    row = {"tenant": tenant, "name": name, "number": place[1], "partitions": sorted(await_command(site, place, wait))}
-    return ContractChanges([row], site.genesis.partitions, scope.messages)
+    processed = sorted(backend.commands.wait(place, wait))
+    row = ContractCommand(tenant=tenant, name=name, number=place[1], partitions=processed)
+    return ContractChanges([row], backend.commands.partitions, caller.messages)
 
 
-@operation("/operations/contracts/list", "reader")
-def list_contracts(scope: Scope) -> list[dict[str, Any]]:
-    """Lists the latest version of every applied contract, and when it last selected a run."""
-    applied, selected = applied_contracts(scope.site), _last_selected(scope.site)
+@implements(declared.list_contracts)
+def list_contracts(caller: Caller, backend: Backend) -> list[ListedContract]:
+    """Return the caller's contracts with the minute in which each last selected a run."""
+    contracts = visible_contracts(caller, backend, Freshness.LATEST)
+    selected = _last_selected(backend)
     return [
-        _applied_row(one) | {"last_selected": selected.get(key)}
-        for key, one in applied.items()
-        if scope.caller.sees(key[0])
+        {**_summary(row), "last_selected": selected.get((row.contract.tenant, row.contract.name))} for row in contracts
     ]
 
 
-@operation("/operations/contracts/show", "reader")
-def show_contract(scope: Scope, name: str, tenant: str = "") -> dict[str, Any]:
-    """Returns the latest version of a contract with its document."""
-    tenant = scope.tenant(tenant)
-    applied = _applied(scope.site, tenant, name)
-    return {**_applied_row(applied), "document": msgspec.json.decode(applied.contract.document)}
+@implements(declared.show_contract)
+def show_contract(caller: Caller, backend: Backend, name: str, tenant: str = "") -> ShownContract:
+    """Return one contract with its document."""
+    applied = _applied_contract(backend, caller.tenant(tenant), name, Freshness.LATEST)
+    return {**_summary(applied), "document": msgspec.json.decode(applied.contract.document)}
 
 
-@operation("/operations/contracts/expected", "reader")
-def list_expected_runs(scope: Scope) -> list[dict[str, Any]]:
-    """Lists the upcoming and missed runs of each contract that has a schedule."""
-    contracts = [row.contract for key, row in applied_contracts(scope.site).items() if scope.caller.sees(key[0])]
-    notes, now = scope.notes, time.time_ns()
-    return [
-        row.document()
-        for row in outlook(contracts, decided_in(notes, now), now, registry=Registry(notes, time.time_ns))
-    ]
+@implements(declared.list_expected_runs)
+def list_expected_runs(caller: Caller, backend: Backend) -> list[ScheduledRuns]:
+    """Return the expected runs as the command shows them."""
+    return [cast(ScheduledRuns, row.document()) for row in find_expected_runs(caller, backend, Freshness.LATEST)]
 
 
-@operation("/operations/contracts/diff", "reader")
-def compare_contracts(scope: Scope, files: DocumentFiles) -> list[dict[str, Any]]:
-    """Compares the contracts in the files with the applied ones."""
-    contracts, known, rows = _own_contracts(scope, files), applied_set(scope.site), []
+@implements(declared.compare_contracts)
+def compare_contracts(caller: Caller, backend: Backend, files: DocumentFiles) -> list[ContractDifference]:
+    """Return what applying the files would change. Scripts act on the result, so it never rests on old data."""
+    contracts = load_all(files, backend.tenant_of)
     for contract in contracts:
-        applied = known.get((contract.tenant, contract.name))
-        changes = differences(applied, contract)
-        state = "new" if applied is None else "changed" if changes else "same"
-        fields = [{"path": path, "old": old, "new": new} for path, old, new in changes]
-        rows.append({"tenant": contract.tenant, "name": contract.name, "state": state, "fields": fields})
-    return rows
+        caller.require_tenant(contract.tenant)
+    known = backend.contracts.as_set(Freshness.CURRENT)
+    return [_difference(known.get((contract.tenant, contract.name)), contract) for contract in contracts]
 
 
-@operation("/operations/contracts/tenant", "reader")
-def resolve_namespace(scope: Scope, namespace: str) -> str:
-    """Returns the tenant that the site gives to a document with this `metadata.namespace`."""
-    return scope.tenant(scope.tenant_of(namespace))
+@implements(declared.resolve_namespace)
+def resolve_namespace(caller: Caller, backend: Backend, namespace: str) -> str:
+    """Return the tenant of a namespace, if it is one of the caller's."""
+    return caller.tenant(backend.tenant_of(namespace))
 
 
-def _own_contracts(scope: Scope, files: DocumentFiles) -> list[Contract]:
-    contracts = load_all(files, scope.tenant_of)
-    for contract in contracts:
-        scope.require_tenant(contract.tenant)
-    return contracts
+def _difference(applied: Contract | None, contract: Contract) -> ContractDifference:
+    fields = [{"path": path, "old": old, "new": new} for path, old, new in differences(applied, contract)]
+    return ContractDifference(
+        tenant=contract.tenant,
+        name=contract.name,
+        state="new" if applied is None else "changed" if fields else "same",
+        fields=fields,
+    )
 
 
-def _last_selected(site: OpenSite) -> dict[tuple[str, str], str]:
-    """The contracts are listed even if the notes cannot be read."""
+def _last_selected(backend: Backend) -> dict[tuple[str, str], str]:
+    """The times come from the notes, because a command may have no job index. They are optional."""
     try:
-        notes, _ = read_notes({site.name: site.kafka}, site.names)
+        times_ns = last_selected_in(backend.notes.of_this_site(), backend.now_ns())
     except FinalityError:
         return {}
-    return {place: rfc3339(at) if at else "" for place, at in last_selected_in(notes, time.time_ns()).items()}
+    return {place: rfc3339(time_ns) if time_ns else "" for place, time_ns in times_ns.items()}
 
 
-def _applied_row(applied: Applied) -> dict[str, Any]:
+def _summary(applied: Applied) -> AppliedContract:
     contract = applied.contract
-    return {
-        "tenant": contract.tenant,
-        "name": contract.name,
-        "version": contract.version,
-        "number": applied.number,
-        "expected": contract.expected,
-    }
+    return AppliedContract(
+        tenant=contract.tenant,
+        name=contract.name,
+        version=contract.version,
+        number=applied.number,
+        expected=contract.expected,
+    )
 
 
-def _applied(site: OpenSite, tenant: str, name: str) -> Applied:
-    known = applied_contracts(site)
-    if (tenant, name) not in known:
-        names = ", ".join(sorted(name for owner, name in known if owner == tenant)) or "none"
+def _applied_contract(backend: Backend, tenant: str, name: str, freshness: Freshness) -> Applied:
+    own = {row.contract.name: row for row in backend.contracts.applied(freshness) if row.contract.tenant == tenant}
+    if name not in own:
+        names = ", ".join(sorted(own)) or "none"
         raise NotFound(
             f"contract {name[:80]!r} of tenant {tenant[:80]!r} is not applied; applied contracts: {names[:150]}"
         )
-    return known[tenant, name]
+    return own[name]

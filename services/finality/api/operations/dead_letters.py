@@ -3,51 +3,68 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
-from typing import Annotated, Any
 
-import msgspec
-
-from finality.api.operations.definition import operation
-from finality.api.operations.scope import Scope
+from finality.api.backend.backend import Backend
+from finality.api.backend.freshness import Freshness
+from finality.api.backend.status import DeadLetterTopics
+from finality.api.declarations import dead_letters as declared
+from finality.api.declarations.dead_letters import (
+    DeadLetters,
+    ListedDeadLetter,
+    RecordPosition,
+    ReplayedRecord,
+    ShownDeadLetter,
+)
+from finality.api.operations.caller import Caller, implements
+from finality.clock import MS_PER_S
 from finality.core.errors import NotFound, UsageError
 from finality.core.results.dead_letter import Letter, codes_of, place_of, raw_headers, remedy, ways_out
-from finality.features.topics.located import ExistingTopics
-from finality.kafka.resend import reoffer, source_topics
 from finality.site.audit.notes import record_change
-from finality.site.dead_letters import letters_of
-from finality.site.open_site import OpenSite
 from finality.sources.registry import NAMED, source_by_name
 
-__all__ = ["DeadLetters", "list_dead_letters", "replay_dead_letters", "show_dead_letter"]
+__all__ = ["list_dead_letters", "replay_dead_letters", "show_dead_letter", "topic_name", "visible_dead_letters"]
 
 
-class DeadLetters(msgspec.Struct):
-    """`total` counts all matches. The `origin` of each dead letter describes its `source` in words."""
+def visible_dead_letters(
+    caller: Caller, backend: Backend, freshness: Freshness, partition: int | None = None
+) -> tuple[Iterator[Letter], DeadLetterTopics]:
+    """Return the caller's dead letters and their topics.
 
-    letters: list[dict[str, Any]]
-    total: int
+    A record belongs to the tenants whose Sources read its topic, or else to the tenant of its job, or else to the site.
+    """
+    caller.require_role("operator")
+    letters, topics = backend.status.dead_letters(freshness, partition)
+
+    def is_visible(letter: Letter) -> bool:
+        owners = topics.owners.get(letter.origin.topic_id) if letter.origin else None
+        return all(map(caller.sees, owners)) if owners else caller.visitor.sees_job(letter.job)
+
+    return filter(is_visible, letters), topics
 
 
-@operation("/operations/dead-letters/list", "operator", is_heavy=True)
+def topic_name(letter: Letter, topics: DeadLetterTopics) -> str:
+    """Return the topic that held a dead letter's record, or "" if it had none or the topic was deleted."""
+    return "" if letter.origin is None else topics.names.get(letter.origin.topic_id, "")
+
+
+@implements(declared.list_dead_letters)
 def list_dead_letters(
-    scope: Scope, code: str = "", topic: str = "", limit: Annotated[int, msgspec.Meta(ge=0)] = 50
+    caller: Caller, backend: Backend, code: str = "", topic: str = "", limit: int = 50
 ) -> DeadLetters:
-    """Lists dead letters by position. A limit of 0 lists all."""
-    site, existing = scope.site, ExistingTopics(scope.site)
-    topics = source_topics(site.kafka, site.names.raw("")) | existing.names
-    found = _choose(_visible(scope, existing), code, _topic_of(site, topic, topics), topics)
-    return DeadLetters([_row(letter, topics) for letter in found[: limit or None]], len(found))
+    """Return the first matching dead letters, and the number of all matches."""
+    letters, topics = visible_dead_letters(caller, backend, Freshness.CURRENT)
+    found = _matching(list(letters), code, topic, topics)
+    return DeadLetters([_summary(letter, topics) for letter in found[: limit or None]], len(found))
 
 
-@operation("/operations/dead-letters/show", "operator")
-def show_dead_letter(scope: Scope, place: str) -> dict[str, Any]:
-    """Returns a dead letter with its raw bytes in Base64, and how to fix it."""
-    site, existing = scope.site, ExistingTopics(scope.site)
-    letter = _find(scope, existing, place)
+@implements(declared.show_dead_letter)
+def show_dead_letter(caller: Caller, backend: Backend, place: str) -> ShownDeadLetter:
+    """Return one dead letter with its record."""
+    letter, topics = _find(caller, backend, place)
     return {
-        **_row(letter, source_topics(site.kafka, site.names.raw("")) | existing.names),
+        **_summary(letter, topics),
         "entry": letter.entry,
         "remedy": remedy(letter),
         "commands": list(ways_out(letter)),
@@ -56,100 +73,105 @@ def show_dead_letter(scope: Scope, place: str) -> dict[str, Any]:
     }
 
 
-@operation("/operations/dead-letters/replay", "operator", is_heavy=True)
+@implements(declared.replay_dead_letters)
 def replay_dead_letters(
-    scope: Scope,
-    places: Annotated[tuple[str, ...], msgspec.Meta(max_length=1_000)] = (),
+    caller: Caller,
+    backend: Backend,
+    places: tuple[str, ...] = (),
     code: str = "",
     topic: str = "",
     every: bool = False,
     to: str = "",
     source: str = "",
     again: bool = False,
-) -> list[dict[str, Any]]:
-    """Sends the records of dead letters again. The fields `to` and `source` need a token for all tenants."""
+) -> list[ReplayedRecord]:
+    """Send the records again. Those of an existing topic are mapped with its current Source instead."""
     if not (places or code or topic or every):
         raise UsageError("specify which dead letters to replay: PARTITION:INDEX, --code, --topic or --all")
     if to or source:
-        scope.require_all_tenants("replaying records to another topic or as another source")
-    site = scope.site
-    topics = source_topics(site.kafka, site.names.raw(""))
-    existing = ExistingTopics(site)
-    target = _topic_of(site, to, topics)
-    if target and target not in topics.values():
-        raise UsageError(f"source topic {target} does not exist; use one of {', '.join(sorted({*topics.values()}))}")
-    chosen = [_find(scope, existing, place) for place in places] if places else list(_visible(scope, existing))
-    found = _choose(iter(chosen), code, _topic_of(site, topic, existing.names), topics | existing.names)
-    more = [(NAMED, source_by_name(source).name.encode())] if source else []
+        caller.require_all_tenants("replaying records to another topic or as another source")
+    letters, topics = visible_dead_letters(caller, backend, Freshness.CURRENT)
+    target = _replay_target(to, topics)
+    chosen = _at_places(backend, letters, places) if places else list(letters)
+    found = _matching(chosen, code, topic, topics)
+    headers = [(NAMED, source_by_name(source).name.encode())] if source else []
+    existing = backend.status.existing_topics()
     mapped = [] if to or source else [letter for letter in found if existing.has(letter)]
-    rest = [letter for letter in found if not (mapped and existing.has(letter))]
-    done = reoffer(site.kafka, rest, topics, target, again, more) + (existing.replay(mapped, again) if mapped else [])
-    if sent := [place for row in done if not row.why for place in row.letters]:
-        shown = {"count": len(sent), "letters": " ".join(sent), "to": to, "source": source}
-        for tenant in sorted(scope.caller.tenants or [""]):
-            record_change(scope.notes, "replay", "dead-letters", None, shown, tenant=tenant, via=scope.write)
-    return [{**row._asdict(), "letters": list(row.letters), "sent": not row.why} for row in done]
+    raw = [letter for letter in found if not (mapped and existing.has(letter))]
+    results = backend.status.resend(raw, target, again, headers) + (existing.replay(mapped, again) if mapped else [])
+    if sent := [place for row in results if not row.why for place in row.letters]:
+        audited = {"count": len(sent), "letters": " ".join(sent), "to": to, "source": source}
+        notes = backend.notes
+        for tenant in sorted(caller.tenants or [""]):
+            record_change(notes.records, "replay", "dead-letters", None, audited, tenant=tenant, via=notes.write)
+    return [
+        ReplayedRecord(
+            letters=list(row.letters), topic=row.topic, partition=row.partition, why=row.why, sent=not row.why
+        )
+        for row in results
+    ]
 
 
-def _visible(scope: Scope, existing: ExistingTopics, partitions: Iterator[int] | None = None) -> Iterator[Letter]:
-    """A record belongs to the tenants whose Sources read its topic, or else to that of its job, or else to the site."""
-    owners = {topic: existing.tenants_of(topic) for topic in existing.names}
-    is_own = {topic: all(map(scope.caller.sees, tenants)) for topic, tenants in owners.items() if tenants}
-    for letter in letters_of(scope.site, partitions):
-        if is_own.get(letter.origin.topic_id if letter.origin else "", scope.sees_job(letter.job)):
-            yield letter
+def _replay_target(to: str, topics: DeadLetterTopics) -> str:
+    own = {name for name in topics.names.values() if name.startswith(topics.prefix)}
+    target = to if not to or to.startswith(topics.prefix) else topics.prefix + to
+    if target and target not in own:
+        raise UsageError(f"source topic {target} does not exist; use one of {', '.join(sorted(own))}")
+    return target
 
 
-def _choose(letters: Iterator[Letter], code: str, topic: str, topics: dict[str, str]) -> list[Letter]:
-    every = list(letters)
-    if code and every and code not in codes_of(every):
-        raise UsageError(f"no dead letter has the code {code}; codes found: {', '.join(codes_of(every))}")
-    return [row for row in every if code in ("", row.code) and topic in ("", _topic_name(row, topics))]
+def _matching(letters: list[Letter], code: str, topic: str, topics: DeadLetterTopics) -> list[Letter]:
+    """`topic` is the name of a topic or of a source."""
+    if code and letters and code not in codes_of(letters):
+        raise UsageError(f"no dead letter has the code {code}; codes found: {', '.join(codes_of(letters))}")
+    if topic and topic not in topics.names.values() and not topic.startswith(topics.prefix):
+        topic = topics.prefix + topic
+    return [letter for letter in letters if code in ("", letter.code) and topic in ("", topic_name(letter, topics))]
 
 
-def _find(scope: Scope, existing: ExistingTopics, text: str) -> Letter:
-    place = place_of(text)
-    if place is None or place[0] >= scope.site.genesis.partitions:
+def _find(caller: Caller, backend: Backend, text: str) -> tuple[Letter, DeadLetterTopics]:
+    letters, topics = visible_dead_letters(caller, backend, Freshness.CURRENT, _position(backend, text)[0])
+    return _at_places(backend, letters, [text])[0], topics
+
+
+def _at_places(backend: Backend, letters: Iterable[Letter], places: Sequence[str]) -> list[Letter]:
+    wanted = {text: _position(backend, text) for text in places}
+    positions = set(wanted.values())
+    found = {position: letter for letter in letters if (position := (letter.partition, letter.number)) in positions}
+    for text, position in wanted.items():
+        if position not in found:
+            raise NotFound(f"there is no dead letter at {text}; run 'finality dead-letters list' to list them")
+    return [found[wanted[text]] for text in places]
+
+
+def _position(backend: Backend, text: str) -> tuple[int, int]:
+    position = place_of(text)
+    if position is None or position[0] >= backend.commands.partitions:
         raise UsageError(f"{text!r} is not a valid dead letter position; use PARTITION:INDEX, such as 0:17")
-    for letter in _visible(scope, existing, iter((place[0],))):
-        if letter.number == place[1]:
-            return letter
-    raise NotFound(f"there is no dead letter at {text}; run 'finality dead-letters list' to list them")
+    return position
 
 
-def _topic_of(site: OpenSite, word: str, topics: dict[str, str]) -> str:
-    """A source topic by its own name or that of its source."""
-    return word if not word or word in topics.values() or word.startswith(site.names.raw("")) else site.names.raw(word)
-
-
-def _topic_name(letter: Letter, topics: dict[str, str]) -> str:
-    return "" if letter.origin is None else topics.get(letter.origin.topic_id, "")
-
-
-def _origin(letter: Letter, topics: dict[str, str]) -> str:
-    if letter.origin is None:
-        return "no source topic"
-    topic = _topic_name(letter, topics) or f"a deleted topic ({letter.origin.topic_id})"
-    return f"{topic} {letter.origin.partition}@{letter.origin.offset}"
-
-
-def _time(letter: Letter) -> str:
-    return datetime.fromtimestamp(letter.at / 1000, UTC).strftime("%Y-%m-%d %H:%M:%SZ") if letter.at >= 0 else ""
-
-
-def _row(letter: Letter, topics: dict[str, str]) -> dict[str, Any]:
-    origin = letter.origin
+def _summary(letter: Letter, topics: DeadLetterTopics) -> ListedDeadLetter:
+    origin = "no source topic"
     source = None
-    if origin is not None:
-        source = {"topic": _topic_name(letter, topics), "partition": origin.partition, "offset": origin.offset}
-    return {
-        "code": letter.code,
-        **letter.fault,
-        "job": letter.job,
-        "length": len(letter.value),
-        "origin": _origin(letter, topics),
-        "place": letter.place,
-        "position": letter.entry.get("position", 0),
-        "published": _time(letter),
-        "source": source,
-    }
+    if letter.origin is not None:
+        topic = topic_name(letter, topics)
+        source = RecordPosition(topic=topic, partition=letter.origin.partition, offset=letter.origin.offset)
+        shown_topic = topic or f"a deleted topic ({letter.origin.topic_id})"
+        origin = f"{shown_topic} {letter.origin.partition}@{letter.origin.offset}"
+    published = datetime.fromtimestamp(letter.at / MS_PER_S, UTC) if letter.at >= 0 else None
+    fault = letter.fault
+    return ListedDeadLetter(
+        place=letter.place,
+        code=letter.code,
+        detail=fault["detail"],
+        field=fault["field"],
+        found=fault["found"],
+        wanted=fault["wanted"],
+        job=letter.job,
+        length=len(letter.value),
+        position=letter.entry.get("position", 0),
+        published=published.strftime("%Y-%m-%d %H:%M:%SZ") if published else "",
+        origin=origin,
+        source=source,
+    )

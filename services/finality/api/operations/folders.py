@@ -4,65 +4,67 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-import msgspec
-
-from finality.api.operations.definition import Wait, operation
-from finality.api.operations.scope import Scope
+from finality.api.backend.backend import Backend
+from finality.api.backend.freshness import Freshness
+from finality.api.backend.notes import private_notes
+from finality.api.declarations import folders as declared
+from finality.api.declarations.folders import FolderChanges
+from finality.api.operations.caller import Caller, implements
 from finality.api.operations.sources import check_remote_sources
 from finality.core.errors import UsageError
-from finality.core.names import Names
+from finality.core.notes import Notes
 from finality.core.plurals import counted
-from finality.features.folders.documents import read_documents
-from finality.features.folders.plan import Plan, Step
+from finality.features.folders.documents import Documents, read_documents
+from finality.features.folders.plan import Plan
 from finality.features.kubernetes.owners import owners_in
 from finality.formats.document_files import DocumentFiles
-from finality.kafka.notes_topic import read_notes
-from finality.site.await_command import await_command
 
-__all__ = ["FolderChanges", "apply_folder", "compare_folder"]
+__all__ = ["apply_folder", "compare_folder"]
 
 
-class FolderChanges(msgspec.Struct):
-    """`unprocessed` counts the partitions that did not process the changes in time."""
-
-    documents: list[Step]
-    warnings: list[str]
-    notes: list[str] = []
-    unprocessed: int = 0
-
-
-@operation("/operations/folders/diff", "reader")
-def compare_folder(scope: Scope, files: DocumentFiles, prune: bool = False) -> FolderChanges:
-    """Returns what applying the files would change."""
-    plan = _plan(scope, files, prune)
+@implements(declared.compare_folder)
+def compare_folder(caller: Caller, backend: Backend, files: DocumentFiles, prune: bool = False) -> FolderChanges:
+    """Return the plan for the files without carrying it out."""
+    documents = _checked_documents(caller, backend, files)
+    plan = _plan(caller, backend, documents, prune, backend.notes.read(Freshness.CURRENT))
     return FolderChanges(plan.steps, plan.warnings)
 
 
-@operation("/operations/folders/apply", "operator")
-def apply_folder(scope: Scope, files: DocumentFiles, prune: bool = False, wait: Wait = 30) -> FolderChanges:
-    """Applies the documents if all are valid. With `prune`, it removes the other documents of their tenants."""
-    plan, site = _plan(scope, files, prune), scope.site
-    last = plan.carry_out(lambda step: scope.report(step.title))
-    missing = site.genesis.partitions - len(await_command(site, last, wait)) if last is not None and wait else 0
-    return FolderChanges(plan.steps, plan.warnings, scope.messages, missing)
+@implements(declared.apply_folder)
+def apply_folder(
+    caller: Caller, backend: Backend, files: DocumentFiles, prune: bool = False, wait: float = 30
+) -> FolderChanges:
+    """Carry out the plan for the files, and wait for the partitions."""
+    documents = _checked_documents(caller, backend, files)
+    plan = _plan(caller, backend, documents, prune, private_notes(backend.opened()))
+    last = plan.carry_out(lambda step: caller.report(step.title))
+    unprocessed = 0
+    if last is not None and wait:
+        unprocessed = backend.commands.partitions - len(backend.commands.wait(last, wait))
+    return FolderChanges(plan.steps, plan.warnings, caller.messages, unprocessed)
 
 
-def _plan(scope: Scope, files: DocumentFiles, prune: bool) -> Plan:
-    documents = read_documents(files, scope.tenant_of)
-    _reject(scope, documents.errors)
-    for key in (*documents.contracts, *documents.sources, *documents.policies):
-        scope.require_tenant(key[0])  # A plan shows and prunes only the tenants of its documents.
-    check_remote_sources(scope, documents.sources.values())
-    site = scope.site
-    notes, _ = read_notes({site.name: site.kafka}, Names.of(site.context.namespace))
-    plan = Plan(site, documents, prune, owners_in(notes), notes)
-    _reject(scope, plan.errors)
+def _checked_documents(caller: Caller, backend: Backend, files: DocumentFiles) -> Documents:
+    documents = read_documents(files, backend.tenant_of)
+    _reject(caller, documents.errors)
+    for tenant, _ in (*documents.contracts, *documents.sources, *documents.policies):
+        caller.require_tenant(tenant)  # A plan shows and prunes only the tenants of its documents.
+    check_remote_sources(caller, backend, documents.sources.values())
+    return documents
+
+
+def _plan(caller: Caller, backend: Backend, documents: Documents, prune: bool, notes: Notes) -> Plan:
+    site = backend.opened()
+    plan = Plan(
+        site, documents, prune, owners_in(notes), notes, backend.notes.catalog(backend.settings, Freshness.CURRENT)
+    )
+    _reject(caller, plan.errors)
     plan.warnings += documents.warnings
     return plan
 
 
-def _reject(scope: Scope, errors: Sequence[str]) -> None:
+def _reject(caller: Caller, errors: Sequence[str]) -> None:
     for line in errors:
-        scope.report(line)
+        caller.report(line)
     if errors:
         raise UsageError(f"nothing was changed; correct {counted(len(errors), 'error')}, and run the command again")

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import time
-
-from finality.api.operations.definition import operation
-from finality.api.operations.jobs import show_job
-from finality.api.operations.scope import Scope
+from finality.api.backend.backend import Backend
+from finality.api.backend.freshness import Freshness
+from finality.api.declarations import redactions as declared
+from finality.api.declarations.jobs import unknown_job_text
+from finality.api.operations.caller import Caller, implements
+from finality.api.operations.jobs import find_run
 from finality.core.errors import NotFound, UsageError
 from finality.core.job_key import parse_job_key
 from finality.features.redaction.records import REDACTIONS, Redaction
@@ -14,25 +15,24 @@ from finality.settings.scrubbing import scrub
 
 __all__ = ["redact_job", "undo_redaction"]
 
-_LONGEST = 200
+_MAX_REASON = 200  # characters
 
 
-@operation("/operations/jobs/redact", "operator")
-def redact_job(scope: Scope, key: str, reason: str = "") -> None:
-    """Hides a job's message, URL, labels and action output. The certified log does not change."""
-    scope.require_job(key)
-    if len(reason) > _LONGEST:
-        raise UsageError(f"the reason can have {_LONGEST} characters; shorten it")
-    if scope.jobs.job(key) is None:
-        show_job(scope, key)  # The log may outlast the index. This raises `NotFound` if both lack the job.
-    redaction = Redaction(parse_job_key(key).tenant, scrub(reason))
-    REDACTIONS.put(scope.notes, key, redaction, time.time_ns(), via=scope.write)
+@implements(declared.redact_job)
+def redact_job(caller: Caller, backend: Backend, key: str, reason: str = "") -> None:
+    """Mark a job as redacted, if the job index or the log has it. Either may outlast the other."""
+    caller.require_job(key)
+    if len(reason) > _MAX_REASON:
+        raise UsageError(f"the reason can have {_MAX_REASON} characters; shorten it")
+    if backend.runs.complete_index().job(key) is None and find_run(caller, backend, key, Freshness.CURRENT) is None:
+        raise NotFound(unknown_job_text(key))
+    backend.notes.put(REDACTIONS, key, Redaction(parse_job_key(key).tenant, scrub(reason)))
 
 
-@operation("/operations/jobs/unredact", "admin")
-def undo_redaction(scope: Scope, key: str) -> None:
-    """Shows the text of a redacted job again."""
-    scope.require_job(key)
-    if REDACTIONS.get(scope.notes, key, time.time_ns()) is None:
+@implements(declared.undo_redaction)
+def undo_redaction(caller: Caller, backend: Backend, key: str) -> None:
+    """Remove the mark of a redacted job."""
+    caller.require_job(key)
+    if REDACTIONS.get(backend.notes.records, key, backend.now_ns()) is None:
         raise NotFound(f"job {key} is not redacted; 'finality audit --kind redaction' lists the redactions")
-    REDACTIONS.delete(scope.notes, key, time.time_ns(), via=scope.write)
+    backend.notes.delete(REDACTIONS, key)

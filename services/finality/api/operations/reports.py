@@ -1,12 +1,13 @@
-"""Opens a compliance report for the route and for the command. It is not an `Operation`, because it streams files."""
+"""Opens a compliance report for the route and for the command. It has no declaration, because it streams files."""
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from finality.api.operations.scope import Scope
+from finality.api.backend.backend import Backend
+from finality.api.operations.caller import Caller
+from finality.clock import NS_PER_S
 from finality.features.alerts.outbox.notified import notices_in
 from finality.features.objectives.compliance import compliance_report
 from finality.features.objectives.documents import ReportScope
@@ -20,15 +21,25 @@ __all__ = ["open_report"]
 
 @contextmanager
 def open_report(
-    scope: Scope, site: str, contracts: ContractHistory, span: Span, tenant: str, contract: str, max_s: float
+    caller: Caller,
+    backend: Backend,
+    site: str,
+    contracts: ContractHistory,
+    span: Span,
+    tenant: str,
+    contract: str,
+    max_s: float,
 ) -> Iterator[Callable[[Format, str], Iterator[bytes]]]:
-    """A function that writes the report in a format, given the dashboard's address. All files show one state."""
-    tenants = None if scope.caller.tenants is None else sorted(scope.caller.tenants)
+    """Yield a function that writes the report in a format, given the dashboard's address. All files show one state."""
+    tenants = None if caller.tenants is None else sorted(caller.tenants)
     if tenant:
-        tenants = [tenant] if scope.caller.sees(tenant) else []
-    index, notes, now = scope.jobs, scope.notes, time.time_ns()
-    facts = NotedFacts(notes, now, notices_in(notes, now))
-    inputs = ReportInputs(site, ReportScope(tenants=tenants, contract=contract), contracts, facts, now - now % 10**9)
+        tenants = [tenant] if caller.sees(tenant) else []
+    index = backend.runs.complete_index()
+    notes = backend.notes.records
+    now_ns = backend.now_ns()
+    facts = NotedFacts(notes, now_ns, notices_in(notes, now_ns))
+    scope = ReportScope(tenants=tenants, contract=contract)
+    inputs = ReportInputs(site, scope, contracts, facts, now_ns - now_ns % NS_PER_S)
     with index.snapshot(max_s) as base:
         jobs = PeriodJobs(base, span)
         report = compliance_report(jobs, inputs)

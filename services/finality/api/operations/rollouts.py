@@ -2,116 +2,103 @@
 
 from __future__ import annotations
 
-import time
-from typing import Annotated, Any
-
-import msgspec
-
-from finality.api.operations.definition import operation
-from finality.api.operations.scope import Scope
+from finality.api.backend.backend import Backend
+from finality.api.backend.freshness import Freshness
+from finality.api.declarations import rollouts as declared
+from finality.api.declarations.rollouts import AbortedRollout, PlannedRollout, PromotedRollout, RolloutOptions
+from finality.api.operations.caller import Caller, implements
+from finality.clock import NS_PER_S
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.errors import NotProcessed, UsageError
 from finality.features.contracts.admission import admit
-from finality.features.contracts.apply import load
+from finality.features.contracts.files import load
 from finality.features.kubernetes.owners import owners_in
 from finality.features.rollouts import commands
 from finality.features.rollouts.documents import RolloutPlan, RolloutStatus
-from finality.features.rollouts.ledger import Ledger
-from finality.features.rollouts.measure import MOST_RUNS
-from finality.features.rollouts.status import rollout_notes, status_of
+from finality.features.rollouts.status import status_of
 from finality.formats.document_files import DocumentFile
-from finality.kafka.notes_topic import read_notes
-from finality.site.await_command import await_command
 from finality.site.open_jobs.commands import require_version_3
-from finality.site.open_site import OpenSite
 
-__all__ = ["PlannedRollout", "RolloutOptions", "abort_rollout", "list_rollouts", "promote_rollout", "start_rollout"]
+__all__ = ["abort_rollout", "list_rollouts", "promote_rollout", "start_rollout"]
 
 _WAIT_S = 30.0
-_MOST_STEPS = 10
+_MAX_STEPS = 10
+_MAX_STEP_S = 90 * 86_400
+_MAX_REASON = 200  # characters
 
 
-class RolloutOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The options of `finality rollouts start`."""
-
-    steps: str = "5,20,50,100"
-    step_runs: Annotated[int, msgspec.Meta(ge=1, le=MOST_RUNS)] = 1_000
-    step_time: str = "1h"
-    tolerance: float = 0.1
-
-
-class PlannedRollout(msgspec.Struct):
-    """`percent` is that of the first step. `documents` are the stable and the new version as JSON texts."""
-
-    tenant: str
-    name: str
-    version: str
-    percent: int
-    documents: list[str]
-    warnings: list[str]
-
-
-@operation("/operations/rollouts/start", "operator")
-def start_rollout(scope: Scope, file: DocumentFile, options: RolloutOptions, dry_run: bool = False) -> PlannedRollout:
-    """Checks a changed contract, and starts its rollout unless `dry_run` is set. It runs no backtest."""
+@implements(declared.start_rollout)
+def start_rollout(
+    caller: Caller, backend: Backend, file: DocumentFile, options: RolloutOptions, dry_run: bool = False
+) -> PlannedRollout:
+    """Check the options and the new version against the current contracts, and send the first step."""
     if not 0 <= options.tolerance <= 100:
         raise UsageError("--tolerance must be a number from 0 to 100")
     plan = RolloutPlan(
         steps=_steps(options.steps),
         step_runs=options.step_runs,
-        step_seconds=_seconds(options.step_time),
+        step_seconds=_step_seconds(options.step_time),
         tolerance=options.tolerance,
     )
-    new, ledger = load(file, scope.tenant_of), Ledger()
-    scope.require_tenant(new.tenant)
-    _require_supported(scope.site, new)
-    standing, build = ledger.read(scope.site), commands.start(new, plan)
-    build(standing)
-    warnings = [fault.render() for fault in admit(scope.site, new, list(standing.contracts.values()))]
+    new = load(file, backend.tenant_of)
+    caller.require_tenant(new.tenant)
+    _require_supported(backend, new)
+    standing = backend.contracts.rollouts(Freshness.CURRENT)
+    build = commands.start(new, plan)
+    build(standing)  # This raises if no rollout can start.
+    warnings = [fault.render() for fault in admit(backend.opened(), new, list(standing.contracts.values()))]
     documents = [commands.stable_of(standing, new).document.decode(), new.document.decode()]
     if not dry_run:
-        _send(scope.site, ledger, build)
+        _send(backend, build, waits=True)
     return PlannedRollout(new.tenant, new.name, new.version, plan.steps[0], documents, warnings)
 
 
-@operation("/operations/rollouts/status", "reader")
-def list_rollouts(scope: Scope, tenant: str = "") -> RolloutStatus:
-    """Lists the running and the latest rollouts, and the revision that each consumer of a bundle runs."""
-    standing, noted = Ledger().read(scope.site), rollout_notes(scope.notes, time.time_ns())
-    return status_of(standing, noted, lambda owner: tenant in ("", owner) and scope.caller.sees(owner))
+@implements(declared.list_rollouts)
+def list_rollouts(
+    caller: Caller, backend: Backend, tenant: str = "", *, freshness: Freshness = Freshness.LATEST
+) -> RolloutStatus:
+    """Return the caller's rollouts and the consumers of their bundles."""
+    standing = backend.contracts.rollouts(freshness)
+    return status_of(standing, backend.notes.rollouts, lambda owner: tenant in ("", owner) and caller.sees(owner))
 
 
-@operation("/operations/rollouts/promote", "operator")
-def promote_rollout(scope: Scope, name: str, tenant: str = "", full: bool = False) -> dict[str, Any]:
-    """Ends the current step, or all steps. The result's `percent` is null once the new version is applied."""
-    key, ledger = (scope.tenant(tenant), name), Ledger()
-    _send(scope.site, ledger, commands.advance(key, "an operator promoted its rollout", full=full))
-    running = ledger.read(scope.site).running.get(key)
-    return {"tenant": key[0], "name": name, "percent": running.rollout.percent if running else None}
+@implements(declared.promote_rollout)
+def promote_rollout(
+    caller: Caller, backend: Backend, name: str, tenant: str = "", full: bool = False, *, waits: bool = True
+) -> PromotedRollout:
+    """Send the next step of a rollout. The dashboard does not wait for the partitions."""
+    tenant = caller.tenant(tenant)
+    _send(backend, commands.advance((tenant, name), "an operator promoted its rollout", full=full), waits)
+    running = backend.contracts.rollouts(Freshness.CURRENT).running.get((tenant, name))
+    return PromotedRollout(tenant=tenant, name=name, percent=running.rollout.percent if running else None)
 
 
-@operation("/operations/rollouts/abort", "operator")
-def abort_rollout(scope: Scope, name: str, tenant: str = "", reason: str = "") -> dict[str, Any]:
-    """Ends a rollout, and keeps the stable version."""
-    if len(reason) > 200 or not reason.isprintable():
-        raise UsageError("--reason can have at most 200 printable characters; shorten it")
-    key, text = (scope.tenant(tenant), name), "an operator aborted it" + (f": {reason}" if reason else "")
-    _send(scope.site, Ledger(), commands.abort(key, text))
-    return {"tenant": key[0], "name": name}
+@implements(declared.abort_rollout)
+def abort_rollout(
+    caller: Caller, backend: Backend, name: str, tenant: str = "", reason: str = "", *, waits: bool = True
+) -> AbortedRollout:
+    """Send the end of a rollout. The dashboard does not wait for the partitions."""
+    if len(reason) > _MAX_REASON or not reason.isprintable():
+        raise UsageError(f"--reason can have at most {_MAX_REASON} printable characters; shorten it")
+    tenant = caller.tenant(tenant)
+    _send(backend, commands.abort((tenant, name), "an operator aborted it" + (f": {reason}" if reason else "")), waits)
+    return AbortedRollout(tenant=tenant, name=name)
 
 
-def _require_supported(site: OpenSite, new: Contract) -> None:
+def _require_supported(backend: Backend, new: Contract) -> None:
+    site = backend.opened()
     require_version_3(site, "a rollout")
     if site.genesis.parameters.log_time != "ticks":
         raise UsageError("a rollout needs a site whose log time is 'ticks', not 'events'; apply the contract instead")
-    owner = owners_in(read_notes({site.name: site.kafka}, site.names)[0]).get(f"contract/{new.tenant}/{new.name}")
+    owner = owners_in(backend.notes.read(Freshness.CURRENT)).get(f"contract/{new.tenant}/{new.name}")
     if owner is not None:
         raise UsageError(f"contract {new.name} belongs to the Kubernetes resource {owner.resource}; change it there")
 
 
-def _send(site: OpenSite, ledger: Ledger, build: commands.Build) -> None:
-    if len(await_command(site, commands.send(site, ledger, build), _WAIT_S)) < site.genesis.partitions:
+def _send(backend: Backend, build: commands.Build, waits: bool) -> None:
+    place = backend.commands.change_rollout(build)
+    if waits and len(backend.commands.wait(place, _WAIT_S)) < backend.commands.partitions:
         raise NotProcessed(
             f"the command is stored, but not all partitions processed it within {_WAIT_S:g} s; check 'finality site "
             "status'"
@@ -121,16 +108,16 @@ def _send(site: OpenSite, ledger: Ledger, build: commands.Build) -> None:
 def _steps(text: str) -> tuple[int, ...]:
     words = [word.strip().removesuffix("%") for word in text[:100].split(",")]
     steps = [int(word) for word in words if word.isascii() and word.isdecimal()]
-    if len(steps) != len(words) or len(steps) > _MOST_STEPS or steps != sorted(set(steps) & set(range(1, 101))):
-        raise UsageError(f"--steps must list up to {_MOST_STEPS} rising percentages from 1 to 100, such as 5,20,50,100")
+    if len(steps) != len(words) or len(steps) > _MAX_STEPS or steps != sorted(set(steps) & set(range(1, 101))):
+        raise UsageError(f"--steps must list up to {_MAX_STEPS} rising percentages from 1 to 100, such as 5,20,50,100")
     return tuple(steps)
 
 
-def _seconds(text: str) -> int:
+def _step_seconds(text: str) -> int:
     try:
-        seconds = parse_written_duration(text[:64]) // 10**9
+        seconds = parse_written_duration(text[:64]) // NS_PER_S
     except ValueError as error:
         raise UsageError(f"--step-time {text[:64]!r} {error}") from None
-    if not 1 <= seconds <= 90 * 86_400:
+    if not 1 <= seconds <= _MAX_STEP_S:
         raise UsageError("--step-time is out of range; use 1s to 90d")
     return seconds

@@ -1,25 +1,31 @@
-"""The operations that manage series and excuse runs. An empty tenant means the only one that has the series."""
+"""Lists and manages series, and excuses runs. An empty tenant means the only one that has the series."""
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from threading import Lock
 
-from finality.api.operations.definition import operation
-from finality.api.operations.scope import Scope
-from finality.core.errors import NotFound, UsageError
+from finality.api.backend.backend import Backend
+from finality.api.backend.freshness import Freshness
+from finality.api.declarations import series as declared
+from finality.api.documents import SeriesPage
+from finality.api.http.show_series import series_page
+from finality.api.operations.caller import Caller, implements, requires
+from finality.core.contracts.contract_set import ContractSet
+from finality.core.errors import DependencyError, NotFound, UsageError
 from finality.core.job_key import is_job_key, parse_job_key
-from finality.features.series.documents import Excused, SeriesSettings, excuse_document
+from finality.features.series.documents import Excused, SeriesSettings, SharedSeries, excuse_document
 from finality.features.series.editor import Editor
-from finality.features.series.overview import Overview
+from finality.features.series.overview import Overview, Selection
 from finality.features.series.records import EXCUSES
-from finality.features.series.registry import Registry
+from finality.index.find_series import SeriesQuery
 
 __all__ = [
     "excuse_job",
-    "overview_of",
+    "list_series",
+    "list_shared_series",
     "pause_series",
+    "recent_overview",
     "resume_series",
     "retire_series",
     "set_series",
@@ -29,20 +35,57 @@ __all__ = [
     "withdraw_excuse",
 ]
 
+_CONTRACTS_WAIT_S = 0.5  # A list of series does not wait longer for the schedules in the contracts.
 _MAX_NAME = 512
 _editing = Lock()  # A change reads a note and writes it back.
 
 
-@operation("/series/show", "reader")
-def show_series(scope: Scope, tenant: str, name: str) -> SeriesSettings:
-    """Returns the settings and the state of a series, even if it has not run yet."""
-    overview = overview_of(scope)
-    return overview.settings(_tenant_of(scope, overview, tenant, name), name)
+def recent_overview(backend: Backend) -> Overview:
+    """Return the series of all tenants for a list. They lack their schedules if the contracts cannot be read."""
+    index = backend.runs.index
+    try:
+        contracts = backend.contracts.as_set(Freshness.RECENT, _CONTRACTS_WAIT_S)
+    except DependencyError:
+        contracts = ContractSet({})
+    return Overview(index, backend.notes.series, contracts)
 
 
-@operation("/series/settings", "operator")
+@requires("reader")
+def list_series(
+    caller: Caller,
+    backend: Backend,
+    limit: int,
+    offset: int = 0,
+    *,
+    tenant: str = "",
+    status: str = "",
+    text: str = "",
+    owner: str = "",
+    labels: dict[str, str] | None = None,
+    retired: bool = False,
+) -> SeriesPage:
+    """Return one page of the caller's series, most urgent first."""
+    query = SeriesQuery(caller.tenants, tenant, status=status, text=text)
+    return series_page(recent_overview(backend), query, Selection(owner, labels or {}, retired), limit, offset)
+
+
+@requires("reader")
+def list_shared_series(caller: Caller, backend: Backend) -> list[SharedSeries]:
+    """Return the series that other tenants share with the caller's, each with only its status."""
+    return Overview(backend.runs.index, backend.notes.series, ContractSet({})).shared(caller.tenants)
+
+
+@implements(declared.show_series)
+def show_series(caller: Caller, backend: Backend, tenant: str, name: str) -> SeriesSettings:
+    """Return the settings and the state of a series, even if it has not run yet."""
+    overview = _current_overview(backend)
+    return overview.settings(_tenant_of(caller, overview, tenant, name), name)
+
+
+@implements(declared.set_series)
 def set_series(
-    scope: Scope,
+    caller: Caller,
+    backend: Backend,
     tenant: str,
     name: str,
     *,
@@ -53,80 +96,89 @@ def set_series(
     labels: dict[str, str] | None = None,
     reason: str = "",
 ) -> SeriesSettings:
-    """Sets fields and labels of a series. An omitted one stays as it is, and an empty one is cleared."""
+    """Set fields and labels of a series. An omitted one stays as it is, and an empty one is cleared."""
     given = {"owner": owner, "description": description, "runbook": runbook, "severity": severity}
     fields = {field: text for field, text in given.items() if text is not None}
-    return _edit(scope, tenant, name, reason, lambda editor, own: editor.describe(own, name, fields, labels or {}))
+    return _edit(
+        caller, backend, tenant, name, reason, lambda editor, own: editor.describe(own, name, fields, labels or {})
+    )
 
 
-@operation("/series/pause", "operator")
-def pause_series(scope: Scope, tenant: str, name: str, duration: str, reason: str = "") -> SeriesSettings:
-    """Expects no runs of a series for a duration such as 3d, and closes its alerts about missed runs."""
-    return _edit(scope, tenant, name, reason, lambda editor, own: editor.pause(own, name, duration))
+@implements(declared.pause_series)
+def pause_series(
+    caller: Caller, backend: Backend, tenant: str, name: str, duration: str, reason: str = ""
+) -> SeriesSettings:
+    """Expect no runs of a series for a duration such as 3d, and close its alerts about missed runs."""
+    return _edit(caller, backend, tenant, name, reason, lambda editor, own: editor.pause(own, name, duration))
 
 
-@operation("/series/resume", "operator")
-def resume_series(scope: Scope, tenant: str, name: str, reason: str = "") -> SeriesSettings:
-    """Ends the pause or the retirement of a series."""
-    return _edit(scope, tenant, name, reason, lambda editor, own: editor.resume(own, name))
+@implements(declared.resume_series)
+def resume_series(caller: Caller, backend: Backend, tenant: str, name: str, reason: str = "") -> SeriesSettings:
+    """End the pause or the retirement of a series."""
+    return _edit(caller, backend, tenant, name, reason, lambda editor, own: editor.resume(own, name))
 
 
-@operation("/series/retire", "operator")
-def retire_series(scope: Scope, tenant: str, name: str, reason: str) -> SeriesSettings:
-    """Closes the alerts of a series, and removes it from the overview until it runs again."""
-    return _edit(scope, tenant, name, reason, lambda editor, own: editor.retire(own, name))
+@implements(declared.retire_series)
+def retire_series(caller: Caller, backend: Backend, tenant: str, name: str, reason: str) -> SeriesSettings:
+    """Close the alerts of a series, and remove it from the overview until it runs again."""
+    return _edit(caller, backend, tenant, name, reason, lambda editor, own: editor.retire(own, name))
 
 
-@operation("/series/share", "admin")
-def share_series(scope: Scope, tenant: str, name: str, tenants: list[str], reason: str = "") -> SeriesSettings:
-    """Lets other tenants see the status of a series and require it in `after`."""
-    return _edit(scope, tenant, name, reason, lambda editor, own: editor.share(own, name, added=tenants))
+@implements(declared.share_series)
+def share_series(
+    caller: Caller, backend: Backend, tenant: str, name: str, tenants: list[str], reason: str = ""
+) -> SeriesSettings:
+    """Let other tenants see the status of a series and require it in `after`."""
+    return _edit(caller, backend, tenant, name, reason, lambda editor, own: editor.share(own, name, added=tenants))
 
 
-@operation("/series/unshare", "admin")
-def unshare_series(scope: Scope, tenant: str, name: str, tenants: list[str], reason: str = "") -> SeriesSettings:
-    """Stops sharing a series with these tenants."""
-    return _edit(scope, tenant, name, reason, lambda editor, own: editor.share(own, name, removed=tenants))
+@implements(declared.unshare_series)
+def unshare_series(
+    caller: Caller, backend: Backend, tenant: str, name: str, tenants: list[str], reason: str = ""
+) -> SeriesSettings:
+    """Stop sharing a series with these tenants."""
+    return _edit(caller, backend, tenant, name, reason, lambda editor, own: editor.share(own, name, removed=tenants))
 
 
-@operation("/excuses", "operator")
-def excuse_job(scope: Scope, job: str, reason: str) -> Excused:
-    """Excuses a run that missed its contract. Its alert closes, and its outcome stays as it is."""
-    if not _is_visible(scope, job) or (row := scope.jobs.job(job)) is None:
+@implements(declared.excuse_job)
+def excuse_job(caller: Caller, backend: Backend, job: str, reason: str) -> Excused:
+    """Excuse a run that missed its contract. Its alert closes, and its outcome stays as it is."""
+    if not _is_visible(caller, job) or (row := backend.runs.complete_index().job(job)) is None:
         raise NotFound("no job has this key; run 'finality jobs list' to list the jobs")
-    return excuse_document(job, _editor(scope, reason).excuse(row.said))
+    return excuse_document(job, _editor(backend, reason).excuse(row.run))
 
 
-@operation("/excuses/withdraw", "operator")
-def withdraw_excuse(scope: Scope, job: str, reason: str = "") -> Excused:
-    """Removes the excuse of a run and returns it. An alert that it has closed stays closed."""
-    if not _is_visible(scope, job) or (excuse := EXCUSES.get(scope.notes, job, time.time_ns())) is None:
+@implements(declared.withdraw_excuse)
+def withdraw_excuse(caller: Caller, backend: Backend, job: str, reason: str = "") -> Excused:
+    """Remove the excuse of a run and return it. An alert that it has closed stays closed."""
+    if not _is_visible(caller, job) or (excuse := EXCUSES.get(backend.notes.records, job, backend.now_ns())) is None:
         raise NotFound("no excused job has this key")
-    _editor(scope, reason).withdraw_excuse(job)
+    _editor(backend, reason).withdraw_excuse(job)
     return excuse_document(job, excuse)
 
 
-def overview_of(scope: Scope) -> Overview:
-    """The series of all tenants."""
-    return Overview(scope.jobs, Registry(scope.notes, time.time_ns), scope.recent_contracts())
+def _current_overview(backend: Backend) -> Overview:
+    return Overview(backend.runs.complete_index(), backend.notes.series, backend.contracts.as_set())
 
 
-def _editor(scope: Scope, reason: str) -> Editor:
-    return Editor(Registry(scope.notes, time.time_ns), scope.jobs, reason, scope.write)
+def _editor(backend: Backend, reason: str) -> Editor:
+    return Editor(backend.notes.series, backend.runs.complete_index(), reason, backend.notes.write)
 
 
-def _edit(scope: Scope, tenant: str, name: str, reason: str, change: Callable[[Editor, str], None]) -> SeriesSettings:
-    overview = overview_of(scope)
-    tenant = _tenant_of(scope, overview, tenant, name)
+def _edit(
+    caller: Caller, backend: Backend, tenant: str, name: str, reason: str, change: Callable[[Editor, str], None]
+) -> SeriesSettings:
+    overview = _current_overview(backend)
+    tenant = _tenant_of(caller, overview, tenant, name)
     with _editing:
-        change(_editor(scope, reason), tenant)
+        change(_editor(backend, reason), tenant)
     return overview.settings(tenant, name)
 
 
-def _tenant_of(scope: Scope, overview: Overview, tenant: str, name: str) -> str:
+def _tenant_of(caller: Caller, overview: Overview, tenant: str, name: str) -> str:
     if not 0 < len(name) <= _MAX_NAME or name.encode(errors="replace").decode() != name:
         raise UsageError(f"the name of a series must be UTF-8 text of 1 to {_MAX_NAME} characters")
-    found = sorted(one for one in overview.tenants_of(name) if scope.caller.sees(one) and tenant in ("", one))
+    found = sorted(one for one in overview.tenants_of(name) if caller.sees(one) and tenant in ("", one))
     if len(found) > 1:
         raise UsageError(f"the tenants {', '.join(found[:5])} each have this series; choose one with --tenant")
     if not found:
@@ -135,5 +187,5 @@ def _tenant_of(scope: Scope, overview: Overview, tenant: str, name: str) -> str:
     return found[0]
 
 
-def _is_visible(scope: Scope, job: str) -> bool:
-    return is_job_key(job) and scope.caller.sees(parse_job_key(job).tenant)
+def _is_visible(caller: Caller, job: str) -> bool:
+    return is_job_key(job) and caller.sees(parse_job_key(job).tenant)

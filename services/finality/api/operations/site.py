@@ -1,78 +1,77 @@
-"""The status of the sites, and the audit trail."""
+"""Shows the status of the sites and the audit trail."""
 
 from __future__ import annotations
 
-import time
-from typing import Annotated, Any
+from typing import Any, cast
 
-import msgspec
-
-from finality.api.operations.definition import operation
-from finality.api.operations.scope import Scope
-from finality.clock import moment_of
-from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.notes_topic import read_notes
-from finality.site.audit.changes import Change
+from finality.api.backend.backend import Backend
+from finality.api.backend.freshness import Freshness
+from finality.api.declarations import site as declared
+from finality.api.declarations.site import AuditTrail, SiteStatus
+from finality.api.operations.caller import Caller, implements
+from finality.clock import NS_PER_MS, moment_of
 from finality.site.audit.trail import Trail
-from finality.site.roles import statuses_of
 
-__all__ = ["AuditTrail", "list_changes", "show_site_status"]
+__all__ = ["list_changes", "show_site_status"]
 
 _ADMIN_KINDS = ("token", "setting")
 _HIDDEN = "a token for all tenants shows the details"
-_PUBLIC = ("site", "active", "epoch", "fold", "quorum", "voters", "partitions", "role", "generation", "debts")
+_PUBLIC = (
+    "site",
+    "active",
+    "epoch",
+    "fold",
+    "quorum",
+    "voters",
+    "partitions",
+    "role",
+    "generation",
+    "debts",
+    "copy_behind",
+)
 
 
-class AuditTrail(msgspec.Struct):
-    """`total` counts all matches. Changes that only the `unreachable` sites have stored are missing."""
-
-    changes: list[Change]
-    total: int
-    unreachable: list[str]
-
-
-@operation("/operations/site/status", "reader")
-def show_site_status(scope: Scope, name: str = "") -> list[dict[str, Any]]:
-    """Returns the status of one site or all. Only a token for all tenants sees processes and the texts of problems."""
-    context = scope.context
-    if name:
-        context.site(name)
-    found = statuses_of(context, [name] if name else list(context.sites))
-    return found if scope.caller.tenants is None else list(map(_without_details, found))
+@implements(declared.show_site_status)
+def show_site_status(
+    caller: Caller, backend: Backend, name: str = "", *, freshness: Freshness = Freshness.LATEST
+) -> list[SiteStatus]:
+    """Return the status of one site or of all, without the details that a team must not see."""
+    statuses = backend.status.sites(name, freshness)
+    return cast(list[SiteStatus], statuses if caller.tenants is None else list(map(_without_details, statuses)))
 
 
-@operation("/operations/audit", "reader")
+@implements(declared.list_changes)
 def list_changes(
-    scope: Scope,
+    caller: Caller,
+    backend: Backend,
     kind: str = "",
     name: str = "",
     tenant: str = "",
     by: str = "",
     since: str = "",
-    limit: Annotated[int, msgspec.Meta(ge=1, le=100_000)] = 50,
+    limit: int = 50,
 ) -> AuditTrail:
-    """Lists the audit trail, newest first. Only an admin sees the changes to tokens and settings."""
-    now, caller = time.time_ns(), scope.caller
-    first = moment_of(since[:64], now) // 10**6 if since else 0
+    """Return the newest matching changes from the control topic and the notes."""
+    now_ns = backend.now_ns()
+    since_ms = moment_of(since[:64], now_ns) // NS_PER_MS if since else 0
     if kind in _ADMIN_KINDS:
-        scope.require_role("admin")
-    site = scope.site
-    notes, away = read_notes({key: KafkaSettings.of(row.kafka) for key, row in site.context.sites.items()}, site.names)
+        caller.require_role("admin")
+    trail = Trail(backend.opened())
     found = [
         row
-        for row in reversed(Trail(site).changes(notes, now))
-        if caller.sees(row.tenant) and (row.kind not in _ADMIN_KINDS or caller.may("admin"))
+        for row in reversed(trail.changes(backend.notes.read(Freshness.CURRENT), now_ns))
+        if caller.sees(row.tenant) and (row.kind not in _ADMIN_KINDS or caller.visitor.may("admin"))
         if kind in ("", row.kind) and name in ("", row.name, row.subject) and tenant in ("", row.tenant)
-        if by in row.by and row.at >= first
+        if by in row.by and row.at >= since_ms
     ]
-    return AuditTrail([row.scrubbed() for row in found[:limit]], len(found), list(away))
+    return AuditTrail([row.scrubbed() for row in found[:limit]], len(found), backend.status.unreachable_sites())
 
 
 def _without_details(status: dict[str, Any]) -> dict[str, Any]:
     """The texts can name servers and other tenants' jobs. What decides the command's exit code stays."""
     alerts = [{**row, "replica": "", "cause": "", "text": f"{row['name']}: {_HIDDEN}"} for row in status["alerts"]]
     return {
-        **{field: status[field] for field in _PUBLIC},
+        **{field: status[field] for field in _PUBLIC if field in status},
         "alerts": alerts,
         "unreachable": [f"a server cannot be reached; {_HIDDEN}"] * bool(status["unreachable"]),
         "problems": [f"site {status['site']} has a problem; {_HIDDEN}"] * bool(status["problems"]),

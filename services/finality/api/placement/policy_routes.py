@@ -13,7 +13,8 @@ from litestar.exceptions import NotFoundException, TooManyRequestsException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody, Parameter
 
-from finality.api.http.given import Given
+from finality.api.backend.freshness import Freshness
+from finality.api.backend.served import ServedBackend
 from finality.api.http.methods import with_options
 from finality.api.http.problems import may_answer
 from finality.api.http.visitors import acting_for, visitor_of
@@ -52,14 +53,14 @@ class PolicyRow(PolicySpec, frozen=True, kw_only=True, omit_defaults=False):
     warnings: list[str]
 
 
-def policy_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def policy_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/v1/policy/elastic`."""
-    checking, noted = Lock(), given.noted
+    checking = Lock()
 
     @get("/policy/elastic", summary="List placement policies", responses=may_answer(), sync_to_thread=False)
     def policies(request: Ask) -> list[PolicyRow]:
         """Lists the policies of the caller's tenants."""
-        return [_row(policy, []) for key, policy in noted.policies.items() if visitor_of(request).sees(key[0])]
+        return [_row(policy, []) for key, policy in backend.notes.policies.items() if visitor_of(request).sees(key[0])]
 
     @post(
         "/policy/elastic",
@@ -71,21 +72,25 @@ def policy_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     def apply_policy(request: Ask, data: JSONBody[PolicyAsked]) -> PolicyRow:
         """Stores a policy if it can be satisfied together with the tenant's other policies, its contracts and the
         capacity. Otherwise answers 400 with the smallest set of conflicting constraints. Requires the operator role."""
-        policy = _policy_of(data, given)
+        policy = _policy_of(data, backend)
         tenant = policy.key[0]
         operator_of(request, tenant)
-        if fault := scope_fault(policy, given.tenant_of):
+        if fault := scope_fault(policy, backend.settings.kubernetes.tenant_of):
             raise UsageError(fault)
-        contracts = [row.contract for row in given.contracts() if row.contract.tenant == tenant]
+        contracts = [
+            row.contract for row in backend.contracts.applied(Freshness.CURRENT) if row.contract.tenant == tenant
+        ]
         if not checking.acquire(timeout=LIMIT_S):
             raise TooManyRequestsException("other policies are being checked; retry", headers={"Retry-After": "5"})
         try:
-            others = [row for key, row in noted.policies.items() if key[0] == tenant and key != policy.key]
-            capacity = capacity_in(noted.notes, time.time_ns())
+            others = [row for key, row in backend.notes.policies.items() if key[0] == tenant and key != policy.key]
+            capacity = capacity_in(backend.notes.records, time.time_ns())
             warnings = admit_policies([*others, policy], contracts, capacity, [data.policy_id])
-            if noted.policies.get(policy.key) != policy:
+            if backend.notes.policies.get(policy.key) != policy:
                 with acting_for(visitor_of(request)):
-                    POLICIES.put(noted.notes, "/".join(policy.key), policy, time.time_ns(), via=given.say)
+                    POLICIES.put(
+                        backend.notes.records, "/".join(policy.key), policy, time.time_ns(), via=backend.notes.write
+                    )
         finally:
             checking.release()
         return _row(policy, warnings)
@@ -99,17 +104,21 @@ def policy_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     def remove_policy(request: Ask, policy_id: _Name, tenant: Word = "default") -> None:
         """Removes a policy. Requires the operator role."""
         operator_of(request, tenant)
-        if (tenant, policy_id) not in noted.policies:
+        if (tenant, policy_id) not in backend.notes.policies:
             raise NotFoundException(f"tenant {tenant} has no such policy; name its tenant with ?tenant=")
         with acting_for(visitor_of(request)):
-            POLICIES.delete(noted.notes, f"{tenant}/{policy_id}", time.time_ns(), via=given.say)
+            POLICIES.delete(backend.notes.records, f"{tenant}/{policy_id}", time.time_ns(), via=backend.notes.write)
 
     return [*with_options(policies, apply_policy), remove_policy]
 
 
-def _policy_of(asked: PolicyAsked, given: Given) -> Policy:
+def _policy_of(asked: PolicyAsked, backend: ServedBackend) -> Policy:
     entries = (entry.partition(":") for entry in asked.scope)
-    named = (v if kind == "tenant" else given.tenant_of(v) for kind, _, v in entries if kind in ("tenant", "namespace"))
+    named = (
+        v if kind == "tenant" else backend.settings.kubernetes.tenant_of(v)
+        for kind, _, v in entries
+        if kind in ("tenant", "namespace")
+    )
     try:
         tenant = msgspec.convert(asked.tenant or next(named, "default"), TenantName)
     except msgspec.ValidationError:
@@ -118,5 +127,6 @@ def _policy_of(asked: PolicyAsked, given: Given) -> Policy:
 
 
 def _row(policy: Policy, warnings: list[str]) -> PolicyRow:
-    spec, (tenant, name) = policy.spec, policy.key
+    spec = policy.spec
+    (tenant, name) = policy.key
     return PolicyRow(spec.scope, spec.constraints, spec.actions, policy_id=name, tenant=tenant, warnings=warnings)

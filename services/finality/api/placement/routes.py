@@ -12,7 +12,7 @@ from litestar.exceptions import HTTPException, NotFoundException, PermissionDeni
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody, Parameter
 
-from finality.api.http.given import Given
+from finality.api.backend.served import ServedBackend
 from finality.api.http.methods import with_options
 from finality.api.http.problems import may_answer
 from finality.api.http.visitors import must_be, visitor_of
@@ -50,40 +50,40 @@ def operator_of(request: Ask, tenant: str) -> str:
     return visitor.name
 
 
-def placement_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def placement_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/claims`, `/api/v1/placements` and `/api/v1/quotas`."""
 
     @get("/placements", summary="List placement decisions", responses=may_answer(), sync_to_thread=True)
     def placements(request: Ask, tenant: Word = "", limit: _Limit = 50) -> list[Placement]:
         """Lists the caller's decisions among the latest 2,000, newest first."""
-        visitor, found = visitor_of(request), given.placer.recent() if given.placer is not None else []
+        visitor = visitor_of(request)
+        found = backend.placer.recent() if backend.placer is not None else []
         return [row for row in found if visitor.sees(row.tenant) and tenant in ("", row.tenant)][:limit]
 
     @get("/quotas", summary="Get quotas and their use", responses=may_answer(), sync_to_thread=False)
     def quotas(request: Ask) -> QuotaReport:
         """Returns each tenant's quota and use, and the use of each zone."""
-        visitor, status = visitor_of(request), status_in(given.noted.notes, time.time_ns())
+        visitor = visitor_of(request)
+        status = status_in(backend.notes.records, time.time_ns())
         if status is None:
             return QuotaReport()
         own = [row for row in status.quotas if visitor.sees(row.tenant)]
         found = QuotaReport(at=status.at, advise=status.advise, trouble=status.trouble, quotas=own)
         if visitor.tenants is None:
-            found.zones, found.fragmentation, found.rebalancings = (
-                status.zones,
-                status.fragmentation,
-                status.rebalancings,
-            )
+            found.zones = status.zones
+            found.fragmentation = status.fragmentation
+            found.rebalancings = status.rebalancings
         return found
 
-    return [placements, quotas, *_claim_routes(given)]
+    return [placements, quotas, *_claim_routes(backend)]
 
 
-def _claim_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def _claim_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     def ask(path: str, body: object, form: type[T]) -> T:
-        if given.placer is None:
+        if backend.placer is None:
             raise NotFoundException("placement is not enabled; add [placement] with enabled = true, and run the placer")
         try:
-            return given.placer.ask(path, body, form)
+            return backend.placer.ask(path, body, form)
         except Failed as error:
             raise HTTPException(str(error), status_code=409) from None
 

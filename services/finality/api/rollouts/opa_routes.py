@@ -19,10 +19,11 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.openapi.datastructures import ResponseSpec
 from litestar.params import JSONBody, Parameter
 
-from finality.api.http.given import Given
+from finality.api.backend.served import ServedBackend
 from finality.api.http.problems import may_answer
 from finality.api.http.visitors import still_counts, visitor_of
 from finality.api.rollouts.signed_bundles import Bundle, SignedBundles
+from finality.core.errors import Retry
 from finality.core.note_collections import CollectionFull
 from finality.features.rollouts.documents import BundleConsumer
 from finality.features.rollouts.status import CONSUMERS
@@ -32,9 +33,11 @@ __all__ = ["opa_routes"]
 _MEDIA_TYPE = "application/vnd.openpolicyagent.bundles"  # It tells OPA that the server supports long polling.
 _WAIT = re.compile(r"\bwait=([0-9]{1,9})")
 _LONGEST_WAIT_S = 120
+_MAX_OUTAGE_S = 60.0  # An old bundle could replace a newer one that a consumer got from another site.
 _POLL_S = 0.5
 _RENEW_MS = 300_000
-_LABELS, _TEXT = 8, 100
+_LABELS = 8
+_TEXT = 100
 Ask = Request[Any, Any, Any]
 Tenant = Annotated[str, Parameter(max_length=63, pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]*$")]
 
@@ -54,9 +57,9 @@ class OpaStatus(msgspec.Struct):
     bundles: dict[str, OpaBundleStatus] = {}
 
 
-def opa_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def opa_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """The addresses under `/api/v1/opa`. Raises `UsageError` for an unusable key."""
-    bundles = SignedBundles(given.bundle_key_file) if given.bundle_key_file else None
+    bundles = SignedBundles(backend.settings.api.bundle_key_file) if backend.settings.api.bundle_key_file else None
     archive = ResponseSpec(bytes, generate_examples=False, media_type=_MEDIA_TYPE, description="A signed .tar.gz file.")
     answers = {**may_answer(404), 200: archive, 304: ResponseSpec(None, description="The bundle has not changed.")}
 
@@ -71,15 +74,18 @@ def opa_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     async def opa_bundle(request: Ask, tenant: Tenant) -> Response[bytes]:
         """Returns the contracts and policies as a signed OPA bundle. With `If-None-Match` and `Prefer: wait=SECONDS`,
         the response waits for a change, for at most 120 seconds."""
-        signed, known = require_access(request, tenant), request.headers.get("if-none-match", "").removeprefix("W/")
+        signed = require_access(request, tenant)
+        known = request.headers.get("if-none-match", "").removeprefix("W/")
         wait = _WAIT.search(request.headers.get("prefer", ""))
         over = time.monotonic() + min(int(wait[1]) if wait else 0, _LONGEST_WAIT_S)
 
         def current() -> Bundle:
-            return signed.of(given.standing(), tenant, given.noted.rollouts.policies.get(tenant, {}))
+            if backend.outage_s() > _MAX_OUTAGE_S:
+                raise Retry("Kafka is unreachable, so the bundle may be outdated; keep the one that you have")
+            return signed.of(backend.contracts.rollouts(), tenant, backend.notes.rollouts.policies.get(tenant, {}))
 
         bundle = await asyncio.to_thread(current)
-        while bundle.etag == known and time.monotonic() + _POLL_S < over and not given.changes.ended:
+        while bundle.etag == known and time.monotonic() + _POLL_S < over and not backend.changes.ended:
             await asyncio.sleep(_POLL_S)
             if not still_counts(request)():
                 break
@@ -102,7 +108,7 @@ def opa_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         """Takes a status update from OPA, whose bundle must be named `finality`."""
         require_access(request, tenant)
         if "finality" in data.bundles and data.labels.get("id"):
-            _acknowledge(given, _consumer(tenant, visitor_of(request).name, data))
+            _acknowledge(backend, _consumer(tenant, visitor_of(request).name, data))
 
     return [opa_bundle, opa_status]
 
@@ -121,13 +127,15 @@ def _consumer(tenant: str, by: str, data: OpaStatus) -> BundleConsumer:
     )
 
 
-def _acknowledge(given: Given, new: BundleConsumer) -> None:
+def _acknowledge(backend: ServedBackend, new: BundleConsumer) -> None:
     """OPA reports after every poll, so a report that says nothing new is stored only now and then."""
-    ident, notes, now = f"{new.tenant}/{new.id}", given.noted.notes, new.seen_ms * 10**6
+    ident = f"{new.tenant}/{new.id}"
+    notes = backend.notes.records
+    now = new.seen_ms * 10**6
     old = CONSUMERS.get(notes, ident, now)
     if old and msgspec.structs.replace(old, seen_ms=new.seen_ms) == new and new.seen_ms - old.seen_ms < _RENEW_MS:
         return
     try:
-        CONSUMERS.put(notes, ident, new, now, via=given.say)
+        CONSUMERS.put(notes, ident, new, now, via=backend.notes.write)
     except CollectionFull as error:
         raise TooManyRequestsException(str(error)) from None

@@ -10,12 +10,13 @@ from litestar.exceptions import NotFoundException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
-from finality.api.http.given import Given
+from finality.api.backend.freshness import Freshness
+from finality.api.backend.served import ServedBackend
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import acting_for, must_be, visitor_of
-from finality.features.rollouts.commands import Build, abort, advance
+from finality.api.http.visitors import caller_of
+from finality.api.operations import rollouts as operations
+from finality.api.operations.caller import Caller
 from finality.features.rollouts.documents import RolloutStatus
-from finality.features.rollouts.status import status_of
 
 __all__ = ["rollout_routes"]
 
@@ -23,31 +24,32 @@ Ask = Request[Any, Any, Any]
 Name = Annotated[str, Parameter(max_length=253)]
 
 
-def rollout_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def rollout_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """The addresses under `/api/v1/rollouts`."""
-    path, answers = "/rollouts/{tenant:str}/{name:str}", may_answer(403, 404)
+    path = "/rollouts/{tenant:str}/{name:str}"
+    answers = may_answer(403, 404)
 
-    def send(request: Ask, place: tuple[str, str], build: Build) -> None:
-        visitor = visitor_of(request)
-        must_be(visitor, "operator")
-        if not visitor.sees(place[0]) or place not in given.standing().running:
+    def operator_of(request: Ask, tenant: str, name: str) -> Caller:
+        """These routes answer 404 where the operations answer 403 or 400."""
+        caller = caller_of(request)
+        caller.require_role("operator")
+        if not caller.sees(tenant) or (tenant, name) not in backend.contracts.rollouts(Freshness.CURRENT).running:
             raise NotFoundException("this contract has no running rollout")
-        with acting_for(visitor):
-            given.change_rollout(build)
+        return caller
 
     @get("/rollouts", summary="List rollouts", responses=may_answer(), sync_to_thread=True)
     def rollouts(request: Ask) -> RolloutStatus:
         """Lists the running and the latest rollouts of contracts, and the revision that each bundle consumer runs."""
-        return status_of(given.standing(), given.noted.rollouts, visitor_of(request).sees)
+        return operations.list_rollouts(caller_of(request), backend, freshness=Freshness.RECENT)
 
     @post(f"{path}/promote", summary="Promote a rollout", responses=answers, status_code=204, sync_to_thread=True)
     def promote_rollout(request: Ask, tenant: Name, name: Name) -> None:
         """Ends the current step. After the last step, the new version is applied. Requires the operator role."""
-        send(request, (tenant, name), advance((tenant, name), "an operator promoted its rollout"))
+        operations.promote_rollout(operator_of(request, tenant, name), backend, name, tenant, waits=False)
 
     @post(f"{path}/abort", summary="Abort a rollout", responses=answers, status_code=204, sync_to_thread=True)
     def abort_rollout(request: Ask, tenant: Name, name: Name) -> None:
         """Ends a rollout, and keeps the stable version. Requires the operator role."""
-        send(request, (tenant, name), abort((tenant, name), "an operator aborted it"))
+        operations.abort_rollout(operator_of(request, tenant, name), backend, name, tenant, waits=False)
 
     return [rollouts, promote_rollout, abort_rollout]

@@ -11,34 +11,35 @@ from litestar.exceptions import NotFoundException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody, Parameter
 
+from finality.api.backend.served import ServedBackend
 from finality.api.documents import ActionRow, ApprovalAsked, Job, OrderRow, RerunAsked
-from finality.api.http.given import Given
 from finality.api.http.problems import may_answer
 from finality.api.http.show_jobs import job_of, order_of
-from finality.api.http.visitors import acting_for, must_be, visitor_of
-from finality.api.operations.actions import decide_action_request
-from finality.api.operations.server_scope import ServerScope
+from finality.api.http.visitors import caller_of, must_be, visitor_of
+from finality.api.operations.actions import decide_action_request, find_action_requests
+from finality.api.operations.jobs import request_rerun
 from finality.api.routes.job import Key, visible_job
 from finality.core.event import ORDER_LABEL
 from finality.features.actions.orders import order_in
-from finality.features.actions.reruns import rerun_command
 from finality.index.job_query import JobQuery
 from finality.index.read_index import Row
 
 __all__ = ["approval_routes", "rerun_routes"]
 
 _APPROVALS = 500
+_RERUN_WAIT_S = 20.0  # The dashboard waits 30 s for a response.
 _RECENT = 3  # requests whose rerun is searched for by label
 Ask = Request[Any, Any, Any]
 
 
-def rerun_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def rerun_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/actions`, and the reruns of a job."""
 
     @get("/actions", summary="List actions", responses=may_answer(), sync_to_thread=False)
     def actions(request: Ask) -> list[ActionRow]:
         """Lists the actions that the executor has loaded."""
-        known, visitor = given.noted.actions, visitor_of(request)
+        known = backend.notes.actions
+        visitor = visitor_of(request)
         return [
             ActionRow(tenant=tenant, name=name, needs_approval=bool(action.approval_s))
             for tenant, own in sorted(known.tenants.items() if known else ())
@@ -49,8 +50,8 @@ def rerun_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     @get("/jobs/{key:str}/reruns", summary="List a job's reruns", responses=may_answer(404), sync_to_thread=True)
     def reruns(request: Ask, key: Key) -> list[Job]:
         """Lists the jobs that count as later attempts of this one, oldest first."""
-        job, row = visible_job(given, visitor_of(request), key)
-        return [job_of(found) for found in _reruns(given, job, row)]
+        job, row = visible_job(backend, visitor_of(request), key)
+        return [job_of(found) for found in _reruns(backend, job, row)]
 
     @post(
         "/jobs/{key:str}/rerun",
@@ -61,24 +62,22 @@ def rerun_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     )
     def rerun(request: Ask, key: Key, data: JSONBody[RerunAsked]) -> None:
         """Requests an action for a finished job, and returns when that is certified. Requires the operator role."""
-        visitor = visitor_of(request)
-        must_be(visitor, "operator")
-        job, _ = visible_job(given, visitor, key)
-        with acting_for(visitor):
-            given.rerun(rerun_command(job, data.action, visitor.name, given.noted.actions))
+        caller = caller_of(request)
+        caller.require_role("operator")
+        job, _ = visible_job(backend, caller.visitor, key)
+        request_rerun(caller, backend, job, data.action, wait_s=_RERUN_WAIT_S)
 
     return [actions, reruns, rerun]
 
 
-def approval_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def approval_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/approvals`."""
 
     @get("/approvals", summary="List requests that wait for approval", responses=may_answer(), sync_to_thread=False)
     def approvals(request: Ask) -> list[OrderRow]:
         """Lists the newest 500 action requests that a person can still approve or reject."""
-        visitor, now = visitor_of(request), time.time_ns() // 10**6
-        waiting = [(ident, done) for ident, done in given.noted.approvals.items() if done.is_waiting(now)]
-        return [order_of(ident, done) for ident, done in waiting if visitor.sees(done.tenant)][:_APPROVALS]
+        waiting = find_action_requests(caller_of(request), backend, waiting=True)
+        return [order_of(*row) for row in waiting[:_APPROVALS]]
 
     @put(
         "/approvals/{ident:str}",
@@ -92,21 +91,21 @@ def approval_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         """Records the caller's decision, on which the executor then acts. Requires the operator role."""
         visitor = visitor_of(request)
         must_be(visitor, "operator")
-        done = order_in(given.noted.notes, ident, time.time_ns())
+        done = order_in(backend.notes.records, ident, time.time_ns())
         if done is None or done.approval is None or not visitor.sees(done.tenant):
             raise NotFoundException("no action request with this ID needs approval")
-        decide_action_request(ServerScope(given, visitor), ident, data.decision == "approved", data.comment)
-        return order_of(ident, order_in(given.noted.notes, ident, time.time_ns()) or done)
+        decide_action_request(caller_of(request), backend, ident, data.decision == "approved", data.comment)
+        return order_of(ident, order_in(backend.notes.records, ident, time.time_ns()) or done)
 
     return [approvals, decide_request]
 
 
-def _reruns(given: Given, job: str, row: Row) -> list[Row]:
+def _reruns(backend: ServedBackend, job: str, row: Row) -> list[Row]:
     """The entries of a finished job name a rerun only once it has ended, so a running one is found by its label."""
-    found = {key: known for key in row.said.reruns if (known := given.jobs.job(key)) is not None}
-    for ident, done in reversed(given.noted.orders(job)[:_RECENT]):
+    found = {key: known for key in row.run.reruns if (known := backend.runs.index.job(key)) is not None}
+    for ident, done in reversed(backend.notes.orders(job)[:_RECENT]):
         query = JobQuery(tenant=done.tenant, labels=(f"{ORDER_LABEL}={ident}",), outcome="OPEN")
-        for known in given.jobs.page(query, 100)[0]:
-            if not known.said.parent:
-                found.setdefault(known.said.job, known)
+        for known in backend.runs.index.page(query, 100)[0]:
+            if not known.run.parent:
+                found.setdefault(known.run.job, known)
     return list(found.values())

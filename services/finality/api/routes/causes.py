@@ -3,24 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import partial
 from typing import Annotated, Any
 
 from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
-from finality.api.http.given import Given
-from finality.api.http.limits import CAUSES_RUNS, CAUSES_S
+from finality.api.backend.served import ServedBackend
 from finality.api.http.moments import moment
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import visitor_of
+from finality.api.http.visitors import caller_of, visitor_of
+from finality.api.operations.analyses import explain_run, find_causes
 from finality.api.routes.job import Key, require_current, visible_job
 from finality.api.routes.jobs import InSeries, Since, Until, Word
-from finality.core.errors import DependencyError
+from finality.clock import NS_PER_MS
 from finality.features.causes.documents import CauseReport, Explanation
-from finality.features.causes.from_index import indexed_report
-from finality.features.causes.graph import explain
 from finality.features.causes.timing import MOST_THRESHOLD_MS, THRESHOLD
 from finality.index.job_query import JobQuery
 
@@ -36,7 +33,7 @@ By = Annotated[
 ]
 
 
-def cause_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def cause_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/causes` and `/api/v1/jobs/KEY/explanation`."""
 
     @get("/causes", summary="Find common causes of misses", responses=may_answer(), sync_to_thread=True)
@@ -49,29 +46,18 @@ def cause_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         since: Since = None,
         until: Until = None,
         by: By = "",
-        drift_threshold_ms: Threshold = THRESHOLD // 10**6,
+        drift_threshold_ms: Threshold = THRESHOLD // NS_PER_MS,
     ) -> CauseReport:
         """Ranks what is over-represented among the misses of the newest 100,000 matching runs."""
-        query = JobQuery(visitor_of(request).tenants, tenant, source, contract, series=series)
+        query = JobQuery(None, tenant, source, contract, series=series)
         query = query._replace(since=moment("since", since), until=moment("until", until))
-        require_current(given.jobs.catching_up)
-        call = partial(indexed_report, given.jobs, query, CAUSES_RUNS, CAUSES_S, drift_threshold_ms * 10**6, by)
-        return given.analyses.run(query.tenants, call)
+        require_current(backend.runs.index.catching_up)
+        return find_causes(caller_of(request), backend, query, drift_threshold_ms * NS_PER_MS, by)
 
     @get("/jobs/{key:str}/explanation", summary="Explain a job", responses=may_answer(404), sync_to_thread=True)
-    def explanation(request: Ask, key: Key, drift_threshold_ms: Threshold = THRESHOLD // 10**6) -> Explanation:
+    def explanation(request: Ask, key: Key, drift_threshold_ms: Threshold = THRESHOLD // NS_PER_MS) -> Explanation:
         """Returns the graph of what led to a job's outcome, with its critical path and any scheduling drift."""
-        job, row = visible_job(given, visitor_of(request), key)
-        try:
-            history, trouble = [one.entry for one in given.history(job, row.partition)[1]], ""
-        except DependencyError as error:
-            history, trouble = [], f"Earlier attempts and actions are not shown: {error}"
-        found = explain(given.jobs, row, history, drift_threshold_ms * 10**6)
-        found.unknown += [trouble] if trouble else []
-        try:
-            found.placements = given.placer.placements(job, row.said.began) if given.placer and not trouble else []
-        except DependencyError:
-            found.unknown.append("The placement is not shown, because Kafka did not answer.")
-        return found
+        job, _ = visible_job(backend, visitor_of(request), key)
+        return explain_run(caller_of(request), backend, job, drift_threshold_ms * NS_PER_MS)
 
     return [list_causes, explanation]

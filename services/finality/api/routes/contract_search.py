@@ -12,8 +12,8 @@ from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
+from finality.api.backend.served import ServedBackend
 from finality.api.documents import ExpectedRuns
-from finality.api.http.given import Given
 from finality.api.http.limits import PAGE
 from finality.api.http.moments import time_of
 from finality.api.http.problems import may_answer
@@ -56,9 +56,9 @@ class ContractPage(msgspec.Struct, kw_only=True):
     tenants: list[str]
 
 
-def contract_search_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def contract_search_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/contracts/search`."""
-    objectives = ObjectiveCache(given)
+    objectives = ObjectiveCache(backend)
 
     @get("/contracts/search", summary="Search contracts", responses=may_answer(), sync_to_thread=True)
     def search_contracts(
@@ -71,11 +71,13 @@ def contract_search_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         cursor: _Cursor = None,
     ) -> ContractPage:
         """Lists one page of the applied contracts by name, with their schedules and error budgets."""
-        visitor, words, first = visitor_of(request), set(text.casefold().split()), int(cursor or 0)
-        visible = [row.contract for row in given.contracts() if visitor.sees(row.contract.tenant)]
+        visitor = visitor_of(request)
+        words = set(text.casefold().split())
+        first = int(cursor or 0)
+        visible = [row.contract for row in backend.contracts.applied() if visitor.sees(row.contract.tenant)]
         found = [one for one in visible if tenant in ("", one.tenant) and name in ("", one.name) and _has(one, words)]
         found.sort(key=lambda one: (one.name not in words, one.name, one.tenant))
-        selected = _last_selected(given)
+        selected = _last_selected(backend)
         groups = {
             "all": found,
             "scheduled": [one for one in found if one.expect is not None],
@@ -84,7 +86,7 @@ def contract_search_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         }
         chosen = groups[only or "all"]
         return ContractPage(
-            contracts=[_entry(given, one, selected, objectives.status) for one in chosen[first : first + limit]],
+            contracts=[_entry(backend, one, selected, objectives.status) for one in chosen[first : first + limit]],
             next=str(first + limit) if first + limit < len(chosen) else None,
             counts={group: len(members) for group, members in groups.items()},
             tenants=sorted({one.tenant for one in visible}),
@@ -104,19 +106,19 @@ def _has(contract: Contract, words: set[str]) -> bool:
     return all(word in text for word in words)
 
 
-def _last_selected(given: Given) -> _Selected:
+def _last_selected(backend: ServedBackend) -> _Selected:
     """None while the index is incomplete or busy."""
     with suppress(DependencyError):
-        return None if given.jobs.catching_up else given.jobs.last_selected()
+        return None if backend.runs.index.catching_up else backend.runs.index.last_selected()
     return None
 
 
 def _entry(
-    given: Given, contract: Contract, selected: _Selected, status: Callable[[Contract], ObjectiveStatus]
+    backend: ServedBackend, contract: Contract, selected: _Selected, status: Callable[[Contract], ObjectiveStatus]
 ) -> ContractEntry:
     document = msgspec.json.decode(contract.document)
     entry = ContractEntry(tenant=contract.tenant, name=contract.name, version=contract.version, document=document)
-    for row in outlook([contract], given.noted.timetables, time.time_ns(), registry=given.noted.series):
+    for row in outlook([contract], backend.notes.timetables, time.time_ns(), registry=backend.notes.series):
         entry.expected = expected_runs_of(row)
     if selected is not None:
         entry.last_selected = time_of(selected.get((contract.tenant, contract.name)))

@@ -15,16 +15,17 @@ from litestar.params import JSONBody
 
 from finality.api.analysis.checks import check_contracts, fault_row
 from finality.api.analysis.dry_runs import sound_contract
+from finality.api.backend.served import ServedBackend
 from finality.api.documents import (
     CheckedContract,
     ContractRow,
     ContractText,
 )
-from finality.api.http.given import Given
 from finality.api.http.methods import with_options
 from finality.api.http.moments import time_of
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import acting_for, must_be, visitor_of
+from finality.api.http.visitors import caller_of, must_be, visitor_of
+from finality.api.operations.contracts import store_contracts, visible_contracts
 from finality.api.routes.dry_runs import dry_run_routes
 from finality.core.contracts.contract import Fault
 from finality.core.contracts.read_yaml import load_contract
@@ -36,15 +37,13 @@ __all__ = ["contract_routes"]
 _NAME = "contract"  # of the document, in faults
 
 
-def contract_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def contract_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """The addresses under `/api/v1/contracts`."""
 
     @get("/contracts", summary="List contracts", responses=may_answer(), sync_to_thread=True)
     def contracts(request: Request[Any, Any, Any]) -> list[ContractRow]:
         """Lists the latest version of every applied contract."""
-        visitor = visitor_of(request)
-        rows = [_row(applied) for applied in given.contracts() if visitor.sees(applied.contract.tenant)]
-        return _with_last_selected(given, rows)
+        return _with_last_selected(backend, list(map(_row, visible_contracts(caller_of(request), backend))))
 
     @post(
         "/contracts/check",
@@ -55,32 +54,34 @@ def contract_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     )
     def check(request: Request[Any, Any, Any], data: JSONBody[ContractText]) -> list[CheckedContract]:
         """Validates each document of a contract file, alone and against the applied contracts. Applies nothing."""
-        visitor = visitor_of(request)
-        ruling = [applied.contract for applied in given.contracts() if visitor.sees(applied.contract.tenant)]
-        return given.checks.run(visitor.tenants, partial(check_contracts, data.text, given.tenant_of, ruling))
+        caller = caller_of(request)
+        ruling = [applied.contract for applied in visible_contracts(caller, backend)]
+        return backend.checks.run(
+            caller.tenants, partial(check_contracts, data.text, backend.settings.kubernetes.tenant_of, ruling)
+        )
 
     @put("/contracts", summary="Apply a contract", responses=may_answer(403, 413), sync_to_thread=True)
     def apply(request: Request[Any, Any, Any], data: JSONBody[ContractText]) -> ContractRow:
         """Applies a new version of a contract to jobs that start from now on. Requires the operator role."""
         visitor = visitor_of(request)
         must_be(visitor, "operator")
-        contract = sound_contract(*load_contract(data.text, _NAME, tenant_of=given.tenant_of))
+        contract = sound_contract(*load_contract(data.text, _NAME, tenant_of=backend.settings.kubernetes.tenant_of))
         if not visitor.sees(contract.tenant):
             raise PermissionDeniedException(
                 f"{visitor.name} does not have permission to apply contracts for tenant {contract.tenant}"
             )
-        with acting_for(visitor):
-            number, warnings = given.apply(contract)
-        return _with_last_selected(given, [_row(Applied(contract, number), warnings)])[0]
+        warnings: list[Fault] = []
+        (stored,) = store_contracts(caller_of(request), backend, [contract], warnings.append)
+        return _with_last_selected(backend, [_row(Applied(contract, stored.place[1]), warnings)])[0]
 
-    return [*with_options(contracts, apply), check, *dry_run_routes(given)]
+    return [*with_options(contracts, apply), check, *dry_run_routes(backend)]
 
 
-def _with_last_selected(given: Given, rows: list[ContractRow]) -> list[ContractRow]:
+def _with_last_selected(backend: ServedBackend, rows: list[ContractRow]) -> list[ContractRow]:
     """The time stays unknown while the index is incomplete or busy."""
-    if not given.jobs.catching_up:
+    if not backend.runs.index.catching_up:
         with suppress(Retry):
-            selected = given.jobs.last_selected()
+            selected = backend.runs.index.last_selected()
             for row in rows:
                 row.last_selected = time_of(selected.get((row.tenant, row.name)))
     return rows

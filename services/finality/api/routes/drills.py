@@ -13,8 +13,8 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.openapi.datastructures import ResponseSpec
 from litestar.params import FromPath
 
+from finality.api.backend.served import ServedBackend
 from finality.api.documents import DrillRow
-from finality.api.http.given import Given
 from finality.api.http.moments import time_of_ms
 from finality.api.http.problems import may_answer
 from finality.api.http.visitors import visitor_of
@@ -31,14 +31,14 @@ _HEADERS = {  # it needs its own style, and nothing else
 }
 
 
-def drill_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def drill_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """The addresses under `/api/v1/drills`."""
 
     @get("/drills", summary="List drills", responses=may_answer(), sync_to_thread=True)
     def drills(request: Ask) -> list[DrillRow]:
         """Lists the failover drills whose reports are stored on this machine, newest first."""
         sees_all = visitor_of(request).tenants is None
-        return [_drill(row, sees_all) for row in reversed(given.drills())]
+        return [_drill(row, sees_all) for row in reversed(backend.drills())]
 
     @get(
         "/drills/{drill:str}/report",
@@ -53,7 +53,7 @@ def drill_routes(given: Given) -> Sequence[HTTPRouteHandler]:
             raise PermissionDeniedException(
                 "the report contains jobs of all tenants, so it requires a token for all tenants"
             )
-        folders = [Path(row["report"]) for row in given.drills()]
+        folders = [Path(row["report"]) for row in backend.drills()]
         found = next((folder / "report.html" for folder in folders if folder.name == drill), None)
         if found is None or not found.is_file():
             raise NotFoundException("this drill report does not exist; /api/v1/drills lists the available reports")

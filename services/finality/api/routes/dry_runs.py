@@ -10,12 +10,13 @@ from litestar import Request, get, post
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import JSONBody, QueryParameter
 
-from finality.api.analysis.dry_runs import on_events, on_history, suggest
+from finality.api.analysis.dry_runs import on_events, on_history
+from finality.api.backend.served import ServedBackend
 from finality.api.documents import Rehearsal, RehearsalAsked
-from finality.api.http.given import Given
 from finality.api.http.limits import EVENTS_BODY
 from finality.api.http.problems import may_answer
-from finality.api.http.visitors import visitor_of
+from finality.api.http.visitors import caller_of, visitor_of
+from finality.api.operations.analyses import suggest_contracts
 from finality.api.visitor import Visitor
 from finality.core.contracts.contract import Contract
 from finality.core.errors import UsageError
@@ -24,11 +25,11 @@ from finality.features.contracts.documents import Suggestions
 __all__ = ["dry_run_routes"]
 
 
-def dry_run_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def dry_run_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """The work itself is done in a worker process."""
 
     def applied(visitor: Visitor) -> list[Contract]:
-        return [row.contract for row in given.contracts() if visitor.sees(row.contract.tenant)]
+        return [row.contract for row in backend.contracts.applied() if visitor.sees(row.contract.tenant)]
 
     @post(
         "/contracts/dry-run",
@@ -44,10 +45,18 @@ def dry_run_routes(given: Given) -> Sequence[HTTPRouteHandler]:
             raise UsageError("specify either 'events' or 'history', such as \"history\": \"30d\"")
         visitor = visitor_of(request)
         if data.events is None:
-            call = partial(on_history, data, given.tenant_of, visitor, given.jobs, applied(visitor), given.ticks())
+            call = partial(
+                on_history,
+                data,
+                backend.settings.kubernetes.tenant_of,
+                visitor,
+                backend.runs.index,
+                applied(visitor),
+                backend.runs.has_ticks(),
+            )
         else:
-            call = partial(on_events, data, given.tenant_of, given.rules)
-        return given.analyses.run(visitor.tenants, call)
+            call = partial(on_events, data, backend.settings.kubernetes.tenant_of, backend.rules)
+        return backend.analyses.run(visitor.tenants, call)
 
     @get("/contracts/suggestions", summary="Suggest contracts", responses=may_answer(), sync_to_thread=True)
     def suggestions(
@@ -57,9 +66,6 @@ def dry_run_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         zone: Annotated[str, QueryParameter(description="The time zone to prefer.", max_length=64)] = "",
     ) -> Suggestions:
         """Suggests one contract for each series from its stored runs. Applies nothing."""
-        visitor = visitor_of(request)
-        tenants = frozenset(filter(visitor.sees, [tenant])) if tenant else visitor.tenants
-        call = partial(suggest, given.jobs, tenants, applied(visitor), history, given.ticks(), zone)
-        return given.analyses.run(visitor.tenants, call)
+        return suggest_contracts(caller_of(request), backend, history, tenant, zone)
 
     return [dry_run, suggestions]

@@ -2,35 +2,30 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from typing import Any
 
 from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 
+from finality.api.backend.freshness import Freshness
+from finality.api.backend.served import ServedBackend
 from finality.api.documents import ExpectedRuns
-from finality.api.http.given import Given
 from finality.api.http.problems import may_answer
 from finality.api.http.show_contracts import expected_runs_of
-from finality.api.http.visitors import visitor_of
-from finality.features.schedules.expected_runs import outlook
+from finality.api.http.visitors import caller_of
+from finality.api.operations.contracts import find_expected_runs
 
 __all__ = ["expected_routes"]
 
 
-def expected_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def expected_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/expected`."""
 
     @get("/expected", summary="List expected runs", responses=may_answer(), sync_to_thread=True)
     def expected(request: Request[Any, Any, Any]) -> list[ExpectedRuns]:
         """Lists upcoming and missed runs for each contract that expects runs, soonest first."""
-        visitor = visitor_of(request)
-        contracts = [row.contract for row in given.contracts() if visitor.sees(row.contract.tenant)]
-        rows = sorted(
-            outlook(contracts, given.noted.timetables, time.time_ns(), registry=given.noted.series),
-            key=lambda row: (row.next, row.contract),
-        )
-        return list(map(expected_runs_of, rows))
+        rows = find_expected_runs(caller_of(request), backend, Freshness.RECENT)
+        return list(map(expected_runs_of, sorted(rows, key=lambda row: (row.next, row.contract))))
 
     return [expected]

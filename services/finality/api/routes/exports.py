@@ -13,8 +13,8 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.openapi.datastructures import ResponseSpec
 from litestar.response import Stream
 
+from finality.api.backend.served import ServedBackend
 from finality.api.documents import Job
-from finality.api.http.given import Given
 from finality.api.http.limits import EXPORT_S, EXPORTS
 from finality.api.http.problems import may_answer
 from finality.api.http.shared_slots import SharedSlots
@@ -33,7 +33,7 @@ _LINES = "application/x-ndjson"
 _WAIT = {"Retry-After": "10"}
 
 
-def export_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def export_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/jobs.csv` and `/api/v1/jobs.ndjson`, with the filters of `/api/v1/jobs`."""
     free = SharedSlots(EXPORTS)
 
@@ -42,7 +42,7 @@ def export_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     ) -> Iterator[bytes]:
         try:
             yield b""
-            for rows in given.jobs.every(query, EXPORT_S):
+            for rows in backend.runs.index.every(query, EXPORT_S):
                 yield shape(map(job_of, rows))
         finally:
             free.release(tenants)

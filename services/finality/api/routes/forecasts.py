@@ -9,7 +9,7 @@ from typing import Any
 from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 
-from finality.api.http.given import Given
+from finality.api.backend.served import ServedBackend
 from finality.api.http.problems import may_answer
 from finality.api.http.visitors import visitor_of
 from finality.api.routes.jobs import InSeries, Word
@@ -25,21 +25,24 @@ _MAX_AGE_S = 60.0
 _DUTY = 20  # A forecast is reused for this many times its duration, because every open page asks for it.
 Ask = Request[Any, Any, Any]
 
+_CONTRACTS_WAIT_S = 0.5  # The forecast is part of the overview, which must not wait for Kafka.
 
-def forecast_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+
+def forecast_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/at-risk` and `/api/v1/series/dependencies`."""
     kept: list[AtRisk] = []
     kept_until = 0.0
 
     def contracts() -> list[Contract]:
-        return [row.contract for row in (given.contracts_soon or given.contracts)()]
+        return [row.contract for row in backend.contracts.applied(patience_s=_CONTRACTS_WAIT_S)]
 
     def every_risk() -> list[AtRisk]:
         nonlocal kept, kept_until
         if time.monotonic() >= kept_until:
             applied = contracts()
-            now, began = time.time_ns() if given.ticks() else given.jobs.newest_second() * 10**9, time.monotonic()
-            found = [risk for _, risk in Forecast(given.jobs, now).at_risk(applied)]
+            now = backend.runs.log_time_ns(backend.now_ns())
+            began = time.monotonic()
+            found = [risk for _, risk in Forecast(backend.runs.index, now).at_risk(applied)]
             kept = sorted(found, key=lambda risk: (not risk.due, risk.due, risk.key))
             kept_until = began + min(_MAX_AGE_S, _DUTY * (time.monotonic() - began))
         return kept
@@ -60,6 +63,6 @@ def forecast_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         if not any(one.terms for one in own):
             return Dependencies(series=[], dependencies=[], truncated=False)
         late = {risk.series for risk in every_risk() if risk.tenant == tenant}
-        return dependencies_of(name, own, given.jobs.series_states(tenant), late)
+        return dependencies_of(name, own, backend.runs.index.series_states(tenant), late)
 
     return [at_risk, dependencies]

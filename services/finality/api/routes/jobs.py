@@ -11,8 +11,8 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.openapi.spec import OpenAPIType, Schema
 from litestar.params import Parameter, SkipValidation
 
+from finality.api.backend.served import ServedBackend
 from finality.api.documents import JobPage
-from finality.api.http.given import Given
 from finality.api.http.limits import PAGE, PAGE_MOST
 from finality.api.http.moments import moment
 from finality.api.http.problems import may_answer
@@ -21,7 +21,7 @@ from finality.api.http.visitors import visitor_of
 from finality.api.visitor import Visitor
 from finality.core.errors import UsageError
 from finality.index.job_query import CURSOR, JobQuery, decode_cursor, encode_cursor, text_of
-from finality.index.said import searchable
+from finality.index.search_text import searchable
 
 __all__ = [
     "FILTERS",
@@ -127,7 +127,7 @@ FILTERS = {"filters": Provide(job_filters, sync_to_thread=False)}
 Filters = NamedDependency[SkipValidation[JobQuery]]
 
 
-def jobs_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def jobs_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/jobs`."""
 
     @get("/jobs", summary="List jobs", responses=may_answer(), dependencies=FILTERS, sync_to_thread=True)
@@ -139,9 +139,9 @@ def jobs_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         ] = None,
     ) -> JobPage:
         """Lists the jobs that match all filters, by default the most recently changed first."""
-        rows, after = given.jobs.page(filters, limit, decode_cursor(cursor) if cursor else None)
+        rows, after = backend.runs.index.page(filters, limit, decode_cursor(cursor) if cursor else None)
         return JobPage(
-            jobs=[with_excuse(job_of(row), given.noted.series) for row in rows],
+            jobs=[with_excuse(job_of(row), backend.notes.series) for row in rows],
             next=encode_cursor(after) if after else None,
         )
 

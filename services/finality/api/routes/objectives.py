@@ -15,21 +15,19 @@ from litestar.openapi.spec import OpenAPIMediaType, OpenAPIType, Schema
 from litestar.params import QueryParameter
 from litestar.response import Stream
 
-from finality.api.http.given import Given
+from finality.api.backend.served import ServedBackend
 from finality.api.http.limits import EXPORT_S, EXPORTS
 from finality.api.http.moments import moment
 from finality.api.http.problems import may_answer
 from finality.api.http.shared_slots import SharedSlots
 from finality.api.http.show_contracts import ObjectiveCache
-from finality.api.http.visitors import visitor_of
+from finality.api.http.visitors import caller_of, visitor_of
 from finality.api.operations.reports import open_report
-from finality.api.operations.server_scope import ServerScope
 from finality.api.routes.job import require_current
 from finality.api.routes.jobs import Since, Until, Word
 from finality.features.objectives.compliance import period_of
 from finality.features.objectives.documents import ComplianceReport, ObjectiveStatus
 from finality.features.objectives.report_files import FILES, Format
-from finality.site.contract_commands import ContractChange, ContractHistory
 
 __all__ = ["document_formats", "objective_routes"]
 
@@ -39,17 +37,17 @@ Chosen = Annotated[
 ]
 
 
-def objective_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def objective_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/objectives` and `/api/v1/report`."""
     free = SharedSlots(EXPORTS)
-    cache = ObjectiveCache(given)
+    cache = ObjectiveCache(backend)
 
     @get("/objectives", summary="List objectives", responses=may_answer(), sync_to_thread=True)
     def objectives(request: Ask) -> list[ObjectiveStatus]:
         """Lists the error budget and the burn rates of each contract that has an objective."""
         visitor = visitor_of(request)
-        require_current(given.jobs.catching_up)
-        contracts = [row.contract for row in given.contracts() if visitor.sees(row.contract.tenant)]
+        require_current(backend.runs.index.catching_up)
+        contracts = [row.contract for row in backend.contracts.applied() if visitor.sees(row.contract.tenant)]
         return [cache.status(contract) for contract in contracts if contract.objective is not None]
 
     described = ResponseSpec(ComplianceReport, generate_examples=False, description="The report in the chosen format.")
@@ -64,14 +62,17 @@ def objective_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         kind: Chosen = "json",
     ) -> Stream:
         """Reports how each contract fared in a period, by default the last 30 days and at most 400."""
-        visitor, span = visitor_of(request), period_of(moment("since", since), moment("until", until), time.time_ns())
-        require_current(given.jobs.catching_up)
-        scope, history = ServerScope(given, visitor), _history_of(given)
+        visitor = visitor_of(request)
+        span = period_of(moment("since", since), moment("until", until), time.time_ns())
+        require_current(backend.runs.index.catching_up)
+        history = backend.contracts.history()
 
         def parts() -> Iterator[bytes]:
             try:
-                with open_report(scope, given.site, history, span, tenant, contract, EXPORT_S) as write:
-                    yield from write(kind, given.link)
+                with open_report(
+                    caller_of(request), backend, backend.site, history, span, tenant, contract, EXPORT_S
+                ) as write:
+                    yield from write(kind, backend.settings.alerts.link)
             finally:
                 free.release(visitor.tenants)
 
@@ -79,18 +80,12 @@ def objective_routes(given: Given) -> Sequence[HTTPRouteHandler]:
             raise TooManyRequestsException(
                 "too many reports are in progress; retry later", headers={"Retry-After": "10"}
             )
-        body, (name, media_type) = parts(), FILES[kind]
+        body = parts()
+        (name, media_type) = FILES[kind]
         headers = {"Content-Disposition": f'attachment; filename="{name}"', "Cache-Control": "no-store"}
         return Stream(chain((next(body),), body), media_type=media_type, headers=headers)
 
     return [objectives, compliance]
-
-
-def _history_of(given: Given) -> ContractHistory:
-    if given.contract_history is not None:
-        return given.contract_history()
-    contracts = (row.contract for row in given.contracts())
-    return ContractHistory({(one.tenant, one.name): [ContractChange(0, one.document)] for one in contracts})
 
 
 def document_formats(app: Litestar, root: str) -> None:

@@ -40,7 +40,8 @@ _Request = Request[Any, Any, Any]
 
 def receiver_routes(gate: Gate, options: Callable[[], AlertOptions]) -> Router:
     """`/api/v1/receivers`. `options` returns the current settings, which a reload can change."""
-    starting, free = Lock(), SharedSlots(_AT_ONCE)
+    starting = Lock()
+    free = SharedSlots(_AT_ONCE)
 
     @get("/", summary="List receivers", responses=may_answer(403), sync_to_thread=True)
     def list_receivers(request: _Request) -> ReceiverList:
@@ -51,7 +52,8 @@ def receiver_routes(gate: Gate, options: Callable[[], AlertOptions]) -> Router:
     @post("/test", summary="Test a receiver", responses=may_answer(403, 404, 413), status_code=200, sync_to_thread=True)
     def test_receiver(request: _Request, data: JSONBody[ReceiverTestRequest]) -> ReceiverTestResult:
         """Sends a test alert and resolves it, at most once a minute. Requires the admin role."""
-        visitor, current = visitor_of(request), options()
+        visitor = visitor_of(request)
+        current = options()
         must_be(visitor, "admin")
         if data.receiver not in (known := routable(current, visitor.tenants)):
             advice = f"use one of {', '.join(known)}" if known else "ask the site's administrator to add it"
@@ -73,15 +75,16 @@ def receiver_routes(gate: Gate, options: Callable[[], AlertOptions]) -> Router:
 
 
 def _listing(gate: Gate, options: AlertOptions, visitor: Visitor) -> ReceiverList:
-    deliveries = deliveries_of(gate.noted.notes, visitor.sees, gate.now())
+    deliveries = deliveries_of(gate.notes.records, visitor.sees, gate.now())
     tests = {
         test.receiver: LastDelivery(time_of_ms(test.at), test.accepted)
-        for test in sorted(RECEIVER_TESTS.all(gate.noted.notes, gate.now()).values(), key=lambda test: test.at)
+        for test in sorted(RECEIVER_TESTS.all(gate.notes.records, gate.now()).values(), key=lambda test: test.at)
         if test.accepted is not None and visitor.sees(test.tenant)
     }
     rows = []
     for name, receiver in routable(options, visitor.tenants).items():
-        is_own, last = all(map(visitor.sees, receiver.tenants or ("",))), deliveries.last.get(name)
+        is_own = all(map(visitor.sees, receiver.tenants or ("",)))
+        last = deliveries.last.get(name)
         row = ReceiverRow(
             name=name,
             kind=receiver.kind,
@@ -101,7 +104,7 @@ def _listing(gate: Gate, options: AlertOptions, visitor: Visitor) -> ReceiverLis
 def _start(gate: Gate, tenant: str, name: str, visitor: Visitor) -> ReceiverTest:
     """The test is stored first, so that it is audited and other API processes apply the limit too."""
     test = ReceiverTest(tenant, name, gate.now() // 10**6)
-    last = RECEIVER_TESTS.get(gate.noted.notes, f"{tenant}/{name}", gate.now())
+    last = RECEIVER_TESTS.get(gate.notes.records, f"{tenant}/{name}", gate.now())
     if last is not None and (wait_s := ceil((last.at + _INTERVAL_MS - test.at) / 1000)) > 0:
         raise TooManyRequestsException(
             f"receiver {name} can be tested once a minute; retry in {wait_s} s", headers={"Retry-After": str(wait_s)}
@@ -113,7 +116,7 @@ def _start(gate: Gate, tenant: str, name: str, visitor: Visitor) -> ReceiverTest
 def _store(gate: Gate, test: ReceiverTest, visitor: Visitor) -> None:
     ident = f"{test.tenant}/{test.receiver}"
     with acting_for(visitor):
-        RECEIVER_TESTS.put(gate.noted.notes, ident, test, gate.now(), via=gate.say)
+        RECEIVER_TESTS.put(gate.notes.records, ident, test, gate.now(), via=gate.say)
 
 
 def _send(options: AlertOptions, name: str) -> list[ReceiverAnswer]:

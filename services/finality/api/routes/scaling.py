@@ -10,8 +10,8 @@ from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
+from finality.api.backend.served import ServedBackend
 from finality.api.documents import AchievedRow, Achievement, DecisionRow, FleetRow, RuleRow
-from finality.api.http.given import Given
 from finality.api.http.moments import moment, time_of, time_of_ms
 from finality.api.http.problems import may_answer
 from finality.api.http.visitors import visitor_of
@@ -38,7 +38,7 @@ At = Annotated[
 ]
 
 
-def scaling_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def scaling_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/achievement`, `/api/v1/fleets` and `/api/v1/decisions`."""
 
     @get("/achievement", summary="Get contract achievement", responses=may_answer(), sync_to_thread=True)
@@ -46,9 +46,10 @@ def scaling_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         request: Ask, window: Window = "2m", at: At = None, tenant: Word = "", source: Word = "", contract: Word = ""
     ) -> Achievement:
         """Counts the jobs that met their contract among those that ended or were due. All sites agree on it."""
-        until = _until(given, moment("at", at))
-        found = given.jobs.achieved(until - _seconds(window), until)
-        visitor, wanted = visitor_of(request), JobKind(tenant, source, contract)
+        until = _until(backend, moment("at", at))
+        found = backend.runs.index.achieved(until - _seconds(window), until)
+        visitor = visitor_of(request)
+        wanted = JobKind(tenant, source, contract)
         rows = [
             _row(kind, row)
             for kind, row in sorted(found.items())
@@ -70,15 +71,15 @@ def scaling_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         visitor = visitor_of(request)
         return [
             FleetRow(name=name, workers=row.size, mode=row.mode, since=time_of_ms(row.at), advised=row.advised)
-            for name, row in sorted(given.noted.fleets.items())
-            if _sees(given, visitor, name)
+            for name, row in sorted(backend.notes.fleets.items())
+            if _sees(backend, visitor, name)
         ]
 
     @get("/decisions", summary="List scaling decisions", responses=may_answer(), sync_to_thread=False)
     def decisions(request: Ask, fleet: Word = "") -> list[DecisionRow]:
         """Lists the latest 500 scaling decisions from the last seven days."""
         visitor = visitor_of(request)
-        rows = [row for row in given.noted.decisions if fleet in ("", row[0]) and _sees(given, visitor, row[0])]
+        rows = [row for row in backend.notes.decisions if fleet in ("", row[0]) and _sees(backend, visitor, row[0])]
         return [
             DecisionRow(
                 fleet=name,
@@ -92,11 +93,11 @@ def scaling_routes(given: Given) -> Sequence[HTTPRouteHandler]:
     return [achievement, fleets, decisions]
 
 
-def _until(given: Given, asked: int | None) -> int:
+def _until(backend: ServedBackend, asked: int | None) -> int:
     """Seconds of log time."""
     if asked is not None:
         return asked // 10**9
-    return int(time.time()) if given.ticks() else given.jobs.newest_second() + 1
+    return int(time.time()) if backend.runs.has_ticks() else backend.runs.index.newest_second() + 1
 
 
 def _seconds(window: str) -> int:
@@ -114,9 +115,9 @@ def _row(kind: JobKind, found: Achieved) -> AchievedRow:
     )
 
 
-def _sees(given: Given, visitor: Visitor, name: str) -> bool:
+def _sees(backend: ServedBackend, visitor: Visitor, name: str) -> bool:
     """A fleet tells of all jobs that it does, so who sees some tenants only sees those that work for them alone."""
     if visitor.tenants is None:
         return True
-    options = given.fleets.get(name.rpartition("/")[2])
+    options = backend.settings.fleets.get(name.rpartition("/")[2])
     return options is not None and bool(options.tenants) and all(map(visitor.sees, options.tenants))

@@ -13,23 +13,19 @@ from litestar.exceptions import NotFoundException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
+from finality.api.backend.served import ServedBackend
 from finality.api.documents import SeriesAction, SeriesDay, SeriesDetail, SeriesPage
-from finality.api.http.given import Given
 from finality.api.http.limits import PAGE, SERIES_MOST
 from finality.api.http.problems import may_answer
-from finality.api.http.show_contracts import contract_set_of
 from finality.api.http.show_jobs import order_of
-from finality.api.http.show_series import limits_of, member_of_row, series_of, series_page
-from finality.api.http.visitors import visitor_of
+from finality.api.http.show_series import limits_of, member_of_row, series_of
+from finality.api.http.visitors import caller_of, visitor_of
+from finality.api.operations import series as operations
 from finality.api.routes.job import require_current
 from finality.api.routes.jobs import Word
-from finality.core.contracts.contract_set import ContractSet
 from finality.core.contracts.profile_fields import MAX_OWNER
-from finality.core.errors import DependencyError
 from finality.features.series.documents import SharedSeries
-from finality.features.series.overview import Overview, Selection
 from finality.features.series.profile import parse_labels
-from finality.index.find_series import SeriesQuery
 from finality.index.read_index import SeriesRuns
 
 __all__ = ["Name", "series_routes"]
@@ -44,7 +40,7 @@ Labels = Annotated[list[str] | None, Parameter(description="Only series with all
 Name = Annotated[str, Parameter(min_length=1, max_length=512)]
 
 
-def series_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def series_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """The routes that read series. Those that change them are in `api/operations/series.py`."""
 
     @get("/series", summary="List series", responses=may_answer(), sync_to_thread=True)
@@ -63,9 +59,19 @@ def series_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         retired: Annotated[bool, Parameter(description="List the retired series instead of the others.")] = False,
     ) -> SeriesPage:
         """Lists recurring jobs with their status and recent runs: failing first, then late, running and ok."""
-        query = SeriesQuery(visitor_of(request).tenants, tenant, status=status, text=text)
-        selection = Selection(owner, parse_labels(filter(None, label or ())), retired)
-        return series_page(_overview(given), query, selection, limit, int(cursor or 0))
+        labels = parse_labels(filter(None, label or ()))
+        return operations.list_series(
+            caller_of(request),
+            backend,
+            limit,
+            int(cursor or 0),
+            tenant=tenant,
+            status=status,
+            text=text,
+            owner=owner,
+            labels=labels,
+            retired=retired,
+        )
 
     @get("/series/detail", summary="Get a series", responses=may_answer(404), sync_to_thread=True)
     def series_detail(
@@ -77,47 +83,32 @@ def series_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         ] = "UTC",
     ) -> SeriesDetail:
         """Returns one series with a calendar of its runs, its contract's limits and its action requests."""
-        catching_up = given.jobs.catching_up
-        overview = _overview(given)
+        catching_up = backend.runs.index.catching_up
+        overview = operations.recent_overview(backend)
         if not visitor_of(request).sees(tenant) or (row := overview.find(tenant, name)) is None:
             require_current(catching_up)
             raise NotFoundException("no series has this tenant and name")
-        said, now, place = row.latest.said, time.time_ns(), _zone(zone)
+        latest = row.latest.run
+        place = _zone(zone)
         return SeriesDetail(
             series=series_of(row, overview),
             zone=place.key,
-            days=_days(given, row, place, now),
-            limits=limits_of(said.expected, overview.contracts.get((tenant, said.contract[0]))),
-            members=[member_of_row(member, overview) for member in given.jobs.members(tenant, name, _MEMBERS)],
+            days=_days(backend, row, place, time.time_ns()),
+            limits=limits_of(latest.expected, overview.contracts.get((tenant, latest.contract[0]))),
+            members=[member_of_row(member, overview) for member in backend.runs.index.members(tenant, name, _MEMBERS)],
             actions=[
                 SeriesAction(job=run.key, order=order_of(*found))
                 for run in row.runs
-                for found in given.noted.orders(run.key)
+                for found in backend.notes.orders(run.key)
             ],
         )
 
-    return [list_series, series_detail, _shared_route(given)]
-
-
-def _shared_route(given: Given) -> HTTPRouteHandler:
     @get("/series/shared", summary="List shared series", responses=may_answer(), sync_to_thread=True)
     def shared_series(request: Ask) -> list[SharedSeries]:
         """Lists the series that are shared with the caller's tenants, each with only its status."""
-        return Overview(given.jobs, given.noted.series, ContractSet({})).shared(visitor_of(request).tenants)
+        return operations.list_shared_series(caller_of(request), backend)
 
-    return shared_series
-
-
-def _overview(given: Given) -> Overview:
-    return Overview(given.jobs, given.noted.series, _contracts(given))
-
-
-def _contracts(given: Given) -> ContractSet:
-    """Series are listed without their schedules while Kafka is unreachable."""
-    try:
-        return contract_set_of((given.contracts_soon or given.contracts)())
-    except DependencyError:
-        return ContractSet({})
+    return [list_series, series_detail, shared_series]
 
 
 def _zone(name: str) -> ZoneInfo:
@@ -127,7 +118,7 @@ def _zone(name: str) -> ZoneInfo:
         return ZoneInfo("UTC")
 
 
-def _days(given: Given, row: SeriesRuns, zone: ZoneInfo, now: int) -> list[SeriesDay]:
+def _days(backend: ServedBackend, row: SeriesRuns, zone: ZoneInfo, now: int) -> list[SeriesDay]:
     """Twelve weeks that start on a Monday and normally end today."""
     latest, today = (datetime.fromtimestamp(at // 10**9, zone).date() for at in (row.runs[0].began, now))
     last = max(latest, min(today, latest + timedelta(days=_IDLE_DAYS)))
@@ -136,5 +127,5 @@ def _days(given: Given, row: SeriesRuns, zone: ZoneInfo, now: int) -> list[Serie
     bounds = [int(datetime(day.year, day.month, day.day, tzinfo=zone).timestamp()) * 10**9 for day in dates]
     return [
         SeriesDay(date=day.isoformat(), runs={str(state): count for state, count in runs.items()}, job=worst)
-        for day, (runs, worst) in zip(dates, given.jobs.periods(row.tenant, row.name, bounds), strict=False)
+        for day, (runs, worst) in zip(dates, backend.runs.index.periods(row.tenant, row.name, bounds), strict=False)
     ]

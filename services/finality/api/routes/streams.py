@@ -13,7 +13,7 @@ from litestar.openapi.datastructures import ResponseSpec
 from litestar.params import HeaderParameter
 from litestar.response import Stream
 
-from finality.api.http.given import Given
+from finality.api.backend.served import ServedBackend
 from finality.api.http.limits import STREAMS
 from finality.api.http.live import stream_of
 from finality.api.http.missed_jobs import MissedJobs
@@ -37,10 +37,10 @@ class StreamEvent(msgspec.Struct):
 _EVENTS = ResponseSpec(StreamEvent, generate_examples=False, description="Events.", media_type="text/event-stream")
 
 
-def stream_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def stream_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/events/stream`."""
 
-    missed = MissedJobs(given.jobs)
+    missed = MissedJobs(backend.runs.index)
 
     @get(
         "/events/stream",
@@ -53,9 +53,9 @@ def stream_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         request: Request[Any, Any, Any], last_id: Annotated[str, HeaderParameter(name="Last-Event-ID")] = ""
     ) -> Stream:
         """Streams job changes in the format of the job list. Send Last-Event-ID to resume a stream."""
-        if given.changes.streams >= STREAMS and not given.changes.slots.has_room(visitor_of(request).tenants):
+        if backend.changes.streams >= STREAMS and not backend.changes.slots.has_room(visitor_of(request).tenants):
             raise ServiceUnavailableException("too many streams are open; retry later", headers={"Retry-After": "30"})
-        body = stream_of(given.changes, visitor_of(request), last_id, missed, still_counts(request))
+        body = stream_of(backend.changes, visitor_of(request), last_id, missed, still_counts(request))
         return Stream(body, media_type="text/event-stream", headers=_HEADERS)
 
     return [stream]

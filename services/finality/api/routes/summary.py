@@ -11,8 +11,8 @@ from litestar import Request, get
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Parameter
 
+from finality.api.backend.served import ServedBackend
 from finality.api.documents import BrokenContract, Job, Summary
-from finality.api.http.given import Given
 from finality.api.http.problems import may_answer
 from finality.api.http.show_jobs import job_of, with_excuse
 from finality.api.http.show_sites import alerts_of, sites_for
@@ -32,7 +32,7 @@ _BROKEN = ("VIOLATED", "EXPIRED", "CANCELLED")  # Unproven and overdue runs have
 _WithBroken = Annotated[bool, Parameter(description="If false, the field `broken` is empty, which is much faster.")]
 
 
-def summary_routes(given: Given) -> Sequence[HTTPRouteHandler]:
+def summary_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
     """`/api/v1/summary`."""
 
     @get("/summary", summary="Get a summary", responses=may_answer(), sync_to_thread=True)
@@ -41,23 +41,23 @@ def summary_routes(given: Given) -> Sequence[HTTPRouteHandler]:
         visitor = visitor_of(request)
         own = JobQuery(visitor.tenants, order="time")
         now = time.time_ns()
-        owing, _ = given.jobs.page(own._replace(owing=True), _OWING)
+        owing, _ = backend.runs.index.page(own._replace(owing=True), _OWING)
         try:
-            sites = given.sites(_PATIENCE_S)
+            sites = backend.status.sites(patience_s=_PATIENCE_S)
         except DependencyError:  # the servers are away, or slow: jobs are known all the same
             sites = []
-        newest = max([at for _, at in given.jobs.marks().values()], default=0)
-        counts = given.jobs.counts(own)
+        newest = max([at for _, at in backend.runs.index.marks().values()], default=0)
+        counts = backend.runs.index.counts(own)
         return Summary(
-            outcomes=dict(given.jobs.counts(own._replace(since=now - _DAY_NS))),
+            outcomes=dict(backend.runs.index.counts(own._replace(since=now - _DAY_NS))),
             open=counts[""],
             unproven=counts["UNPROVEN"],
-            broken=sorted(_broken(given, visitor), key=_newest, reverse=True) if broken else [],
-            owing=[with_excuse(job_of(row), given.noted.series) for row in owing],
-            all_owing=given.jobs.counts(own._replace(owing=True)).total(),
-            has_receivers=given.has_receivers(),
+            broken=sorted(_broken(backend, visitor), key=_newest, reverse=True) if broken else [],
+            owing=[with_excuse(job_of(row), backend.notes.series) for row in owing],
+            all_owing=backend.runs.index.counts(own._replace(owing=True)).total(),
+            has_receivers=backend.has_receivers(),
             alerts=alerts_of(sites, visitor),
-            sites=sites_for(sites, visitor, given.site),
+            sites=sites_for(sites, visitor, backend.site),
             behind=max(0, now // 1_000_000 - newest) // 1000 if newest > 0 else None,
         )
 
@@ -73,14 +73,14 @@ def _time(job: Job) -> datetime:
     return datetime.fromisoformat(job.time or "1970-01-01T00:00:00Z")
 
 
-def _broken(given: Given, visitor: Visitor) -> Iterator[BrokenContract]:
+def _broken(backend: ServedBackend, visitor: Visitor) -> Iterator[BrokenContract]:
     """Contracts with jobs whose last word is that they missed it."""
-    found = given.jobs.contracts(JobQuery(visitor.tenants, unmet=True), _BROKEN)
+    found = backend.runs.index.contracts(JobQuery(visitor.tenants, unmet=True), _BROKEN)
     for (tenant, contract), jobs in found.most_common(_MOST_CONTRACTS):
         rows: list[Job] = []
         for outcome in _BROKEN:
             asked = JobQuery(visitor.tenants, tenant, contract=contract, outcome=outcome, unmet=True, order="time")
-            rows += [with_excuse(job_of(row), given.noted.series) for row in given.jobs.page(asked, _EACH)[0]]
+            rows += [with_excuse(job_of(row), backend.notes.series) for row in backend.runs.index.page(asked, _EACH)[0]]
         rows.sort(key=_time, reverse=True)
         if rows:
             yield BrokenContract(contract=contract, tenant=tenant, more=jobs, jobs=rows[:_EACH])

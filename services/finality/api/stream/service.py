@@ -16,7 +16,8 @@ from finality.index.job_index import JobIndex
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
 from finality.index.redacting_reader import RedactingReader
-from finality.index.write_index import Change, Said
+from finality.index.runs import Run
+from finality.index.write_index import Change
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.telemetry.serve_pages import Address
 from finality.site.open_site import OpenSite
@@ -24,7 +25,7 @@ from finality.site.open_site import OpenSite
 __all__ = ["JobStream"]
 
 _FILL_S = 300.0
-_said = msgspec.json.Decoder(Said)
+_said = msgspec.json.Decoder(Run)
 
 
 class _FilteredFeed(ChangeFeed):
@@ -45,12 +46,12 @@ class _FilteredFeed(ChangeFeed):
     def written(self, changes: Sequence[Change], numbers: Mapping[int, int], epoch: int) -> None:
         """See `Subscriber`."""
         for change in changes:
-            self._add(change.said)
+            self._add(change.run)
         super().written(changes, numbers, epoch)
 
-    def _add(self, said: Said) -> None:
-        if said.outcome:
-            self.outcomes.add(parse_job_key(said.job).tenant, said.job)
+    def _add(self, run: Run) -> None:
+        if run.outcome:
+            self.outcomes.add(parse_job_key(run.job).tenant, run.job)
 
 
 class JobStream:

@@ -46,7 +46,7 @@ def _earlier(run: Run, quantity: str, target: str, history: History, limit: int)
     """A run that ended after this one does not count, so overlapping runs do not change each other's baselines."""
     for other in history.member_runs(run.tenant, run.group, run.member, (run.began, 0), limit):
         is_earlier = (other.began, other.job) < (run.began, run.job)
-        has_ended_before = None in (run.ended, other.ended) or int(other.end) <= int(run.end)
+        has_ended_before = None in (run.reported_end_ns, other.reported_end_ns) or int(other.end) <= int(run.end)
         has_succeeded = other.phase == target and other.actual.get("phase") != "CONFLICT"
         if is_earlier and has_ended_before and has_succeeded and (value := _value(other, quantity)) is not None:
             yield other.job, value
@@ -56,7 +56,7 @@ def _value(run: Run, quantity: str) -> Fraction | None:
     if quantity.startswith("metrics."):
         text = run.metrics.get(quantity.removeprefix("metrics."))
         return None if text is None else Fraction(text)
-    begin, end = run.start if quantity == "runTime" else run.created, run.ended
+    begin, end = run.start if quantity == "runTime" else run.created, run.reported_end_ns
     return Fraction(end - int(begin)) if begin and end is not None and end >= int(begin) else None
 
 

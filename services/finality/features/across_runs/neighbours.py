@@ -45,7 +45,7 @@ def after_finding(
     except (KeyError, OSError, ValueError):
         return Finding("the time zone is unknown to the validator", "", "UNKNOWN")
     has_ended = upstream is not None and upstream.phase in ENDED
-    needed = int(run.time or 0)
+    needed = run.time_ns
     if (upstream is None or not (upstream.outcome or has_ended)) and known < needed:
         return needed
     if known < LATEST and (_is_undated(upstream) if upstream else _is_settling_undated(run, term.series, history)):
@@ -73,10 +73,13 @@ def follow_up_finding(
     if applies == "false":
         return Finding("not required", "", "MET")
     missing = [name for name in term.same_labels if name not in run.labels]
-    if applies != "true" or missing or run.ended is None:
+    if applies != "true" or missing or run.reported_end_ns is None:
         lacking = f"the label {missing[0]}" if missing else "the end of this run"
         return Finding(f"{lacking} is MISSING" if applies == "true" else f"the condition is {applies}", "", "UNKNOWN")
-    due, labels = run.ended + parse_duration(term.within), {name: run.labels[name] for name in term.same_labels}
+    due, labels = (
+        run.reported_end_ns + parse_duration(term.within),
+        {name: run.labels[name] for name in term.same_labels},
+    )
     others = history.runs(run.tenant, term.series, (run.began, LATEST), _FEW * 5, labels)
     later = [one for one in others if one.job != run.job and one.reason != "NEVER_BEGAN" and one.appeared >= run.began]
     is_elsewhere = any(one.member.instance != run.member.instance for one in later)
@@ -84,17 +87,17 @@ def follow_up_finding(
         later = [one for one in later if own.overlaps(one.member)]
     first = min(later, key=lambda one: (one.appeared, one.job), default=None)
     if first is not None and first.appeared <= due:
-        return Finding(f"followed after {_span(first.appeared - run.ended)}", first.job, "MET")
-    if known < (needed := max(due, int(run.time or 0))):
+        return Finding(f"followed after {_span(first.appeared - run.reported_end_ns)}", first.job, "MET")
+    if known < (needed := max(due, run.time_ns)):
         return needed
-    if has_gap(run.ended, due):
+    if has_gap(run.reported_end_ns, due):
         return Finding(MAY_BE_LOST, "", "UNKNOWN")
     return Finding(f"no run followed within {term.within}", "", "UNMET")
 
 
 def _is_settling_undated(run: Run, series: str, history: History) -> bool:
     """A run whose ending arrived first shows its times only with its outcome, and may then be the upstream run."""
-    recent = history.runs(run.tenant, series, (int(run.time or 0) + _ARRIVAL_SPREAD, 0), _FEW)
+    recent = history.runs(run.tenant, series, (run.time_ns + _ARRIVAL_SPREAD, 0), _FEW)
     return any(map(_is_undated, recent))
 
 
@@ -136,7 +139,7 @@ def _upstream(run: Run, series: str, is_in_period: Callable[[Run], bool], histor
 
 def _is_backfill(run: Run) -> bool:
     """Schedulers do not label the runs with which they catch up, so a slot more than a day ago counts too."""
-    return run.labels.get(TRIGGER) == "backfill" or (bool(run.slot) and run.appeared - int(run.slot) > DAY)
+    return run.labels.get(TRIGGER) == "backfill" or (bool(run.slot) and run.appeared - run.slot_ns > DAY)
 
 
 def _same_period(run: Run, term: After, default_zone: str) -> Callable[[Run], bool]:
@@ -144,13 +147,13 @@ def _same_period(run: Run, term: After, default_zone: str) -> Callable[[Run], bo
     zone, pattern, start = ZoneInfo(term.zone or default_zone), _PERIODS[term.period or "day"], run.began
 
     def is_in_period(other: Run) -> bool:
-        own, theirs = start, min(start, other.ended if other.ended is not None else other.began)
+        own, theirs = start, min(start, other.reported_end_ns if other.reported_end_ns is not None else other.began)
         if term.within and own - theirs > parse_duration(term.within):
             return False
         if _is_backfill(other) and not other.slot and not _is_backfill(run):
             return False
         if other.slot and (_is_backfill(other) or (run.slot and not term.within)):
-            own, theirs = int(run.slot or start), int(other.slot)
+            own, theirs = int(run.slot or start), other.slot_ns
         if term.within:
             return abs(own - theirs) <= parse_duration(term.within)
         first, second = (datetime.fromtimestamp(time // 10**9, zone).strftime(pattern) for time in (own, theirs))
@@ -160,7 +163,7 @@ def _same_period(run: Run, term: After, default_zone: str) -> Callable[[Run], bo
 
 
 def _of_upstream(upstream: Run, start: int) -> Finding | int:
-    ended = upstream.ended
+    ended = upstream.reported_end_ns
     if upstream.reason == "NEVER_BEGAN":
         return Finding("its scheduled run never started", upstream.job, "UNMET")
     if upstream.phase not in ENDED and upstream.outcome in ("UNPROVEN", "CANCELLED"):
@@ -186,8 +189,8 @@ def _facts(run: Run) -> Facts:
     texts = {"name": run.name, "phase": run.phase, "reason": run.reason, "word": run.word}
     numbers = {"attempts": float(run.attempts), "retries": run.attempts - 1.0} if run.attempts else {}
     for name, begin in (("run_time_ms", run.start), ("latency_ms", run.created)):
-        if begin and run.ended is not None and run.ended >= int(begin):
-            numbers[name] = (run.ended - int(begin)) / 10**6
+        if begin and run.reported_end_ns is not None and run.reported_end_ns >= int(begin):
+            numbers[name] = (run.reported_end_ns - int(begin)) / 10**6
     metrics = {name: float(text) for name, text in run.metrics.items()}
     is_contested = run.actual.get("phase") == "CONFLICT"
     return Facts(texts, numbers, "LEASE_LOST" in run.marks, run.labels, metrics, is_contested, frozenset())

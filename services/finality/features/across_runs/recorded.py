@@ -18,7 +18,6 @@ from finality.index.runs import Run
 
 __all__ = ["RecordedTerms"]
 
-_INHERITED = ("name", "series", "labels", "metrics", "slot", "created", "start", "attempts")
 _Place = tuple[str, ...]  # tenant and series, and optionally a label's name and value
 
 
@@ -41,14 +40,13 @@ class RecordedTerms:
         run.time = ""  # All of a recording has arrived before anything is evaluated.
         run.split = self._split.get((run.tenant, run.contract[0]), ())
         if (before := self._runs.get(run.job)) is not None:
-            for field in _INHERITED:
-                setattr(run, field, getattr(run, field) or getattr(before, field))
+            run.inherit(before)
         self._runs[run.job] = run
 
     def evidence(self) -> Iterator[EvidenceRecord]:
         """The evidence for all runs, until none changes. Pass each record's entries to `take` before the next one."""
         self._order()
-        known = max([run.ended or run.began for run in self._runs.values()], default=0)
+        known = max([run.reported_end_ns or run.began for run in self._runs.values()], default=0)
         jobs = [key for _, key in sorted((run.began, key) for key, run in self._runs.items() if run.basis)]
         for _ in range(len(jobs) + 1):  # An upstream run normally comes first, so the second round finds nothing.
             is_changed = False

@@ -24,9 +24,9 @@ from finality.features.across_runs.neighbours import HasGap, no_gap
 from finality.features.series.records import SHARES
 from finality.features.series.registry import Registry
 from finality.index.find_runs import RunQuery
-from finality.index.indexed_runs import IndexedRuns, run_of
+from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.set_aside import SetAside
 
@@ -86,7 +86,7 @@ class EvidenceSender:
         self._history, self._dependents = IndexedRuns(jobs), Dependents(jobs, ())
         self._contracts: dict[tuple[str, str, str], Contract] = {}
         self._changes, self._read, self._read_at, self._needs_scan = 1, 0, 0, False
-        self._changed: deque[Said] = deque()
+        self._changed: deque[Run] = deque()
         self._due: OrderedDict[str, None] = OrderedDict()
         self._scan: Iterator[str] = iter(())
         self._failed = SetAside("the evidence of job", clock)
@@ -95,7 +95,7 @@ class EvidenceSender:
         self._sent: OrderedDict[str, Findings] = OrderedDict()
         self._known = self._newest = self._resume_at = self._rest_at = self._count = self._errors = 0
 
-    def notice(self, changes: Sequence[Said]) -> None:
+    def notice(self, changes: Sequence[Run]) -> None:
         """The index has written these entries. Any thread may call this."""
         named = self._dependents.named
         if len(self._changed) > _MOST:
@@ -118,7 +118,7 @@ class EvidenceSender:
     def step(self, is_caught_up: bool = True) -> int:
         """Evaluate some jobs and return their number. is_caught_up: the index is at the end of the certified log."""
         self._follow_contracts()
-        changed = [run_of(self._changed[number]) for number in range(min(len(self._changed), _AT_ONCE))]
+        changed = [self._changed[number] for number in range(min(len(self._changed), _AT_ONCE))]
         self._due |= dict.fromkeys([*(run.job for run in changed if run.basis), *self._dependents.of(changed)])
         for _ in changed:  # Only now, because a query can fail.
             self._changed.popleft()
@@ -203,7 +203,7 @@ class EvidenceSender:
 
     def _evaluate(self, key: str) -> None:
         row = self._jobs.job(key)
-        run = run_of(row.said) if row is not None else None
+        run = row.run if row is not None else None
         contract = self._contracts.get((run.tenant, *run.contract)) if run is not None else None
         if row is None or run is None or contract is None:
             self._held.pop(key, None)

@@ -6,6 +6,7 @@ The API and the command line can then check the name of an action without access
 from __future__ import annotations
 
 import time
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -14,8 +15,9 @@ from finality.core.contracts.quantity import format_duration
 from finality.core.errors import FinalityError
 from finality.core.note_collections import Collection
 from finality.core.notes import Notes
-from finality.kafka.notes_topic import read_notes
-from finality.site.open_site import OpenSite
+
+if TYPE_CHECKING:
+    from finality.site.open_site import OpenSite
 
 __all__ = ["ACTIONS", "LOADED", "KnownAction", "KnownActions", "action_faults", "actions_at", "actions_in"]
 
@@ -53,6 +55,8 @@ def actions_in(notes: Notes, now: int) -> KnownActions | None:
 
 def actions_at(site: OpenSite) -> KnownActions | None:
     """Like `actions_in`, from a site's notes. Also None if the caller cannot read them."""
+    from finality.kafka.notes_topic import read_notes
+
     try:
         return actions_in(read_notes({site.name: site.kafka}, site.names)[0], time.time_ns())
     except FinalityError:

@@ -15,7 +15,7 @@ from finality.features.actions.orders import ORDERS, Done
 from finality.features.series.registry import Registry
 from finality.features.series.slot_ids import slot_id
 from finality.index.find_runs import RunQuery
-from finality.index.indexed_runs import IndexedRuns, run_of
+from finality.index.indexed_runs import IndexedRuns
 from finality.index.members import EXPECTED, is_placeholder_key
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
@@ -41,8 +41,8 @@ def _switched_off(jobs: IndexReader, registry: Registry, question: Question) -> 
     """An excused or retired run needs no action, and Finality does not start a job that somebody has paused."""
     if not registry.dismissals or (row := jobs.job(question.order.job)) is None:
         return ""
-    period = registry.current_break(question.order.tenant, row.said.group, jobs) if question.is_rerun else None
-    return registry.dismissal(row.said) or (period.text if period else "")
+    period = registry.current_break(question.order.tenant, row.run.group, jobs) if question.is_rerun else None
+    return registry.dismissal(row.run) or (period.text if period else "")
 
 
 def reason_to_withdraw(jobs: IndexReader, question: Question, sent: Callable[[], Iterable[Done]]) -> str | None:
@@ -50,11 +50,12 @@ def reason_to_withdraw(jobs: IndexReader, question: Question, sent: Callable[[],
     order = question.order
     if jobs.catching_up or (row := jobs.job(order.job)) is None:
         return None
-    said, made = row.said, int(order.time)
-    run, has_news = run_of(said), int(said.time or 0) > made
-    if said.outcome == "SATISFIED" or (has_news and said.phase in ENDED and not (said.delta or said.outcome)):
+    run = row.run
+    made = int(order.time)
+    has_news = run.time_ns > made
+    if run.outcome == "SATISFIED" or (has_news and run.phase in ENDED and not (run.delta or run.outcome)):
         return "the job has met its contract since"
-    if said.outcome and order.ends <= question.asked * 10**6:
+    if run.outcome and order.ends <= question.asked * 10**6:
         return "the job has its outcome and no longer waits for it"
     if later := later_run(jobs, order):
         return f"the failure was reported late and {later} has run since"
@@ -62,7 +63,7 @@ def reason_to_withdraw(jobs: IndexReader, question: Question, sent: Callable[[],
         return f"the action has already run for its slot, {missed}"
     if not question.is_rerun:
         return ""
-    if has_news and said.phase not in ENDED and int(said.start or 0) > made:
+    if has_news and run.phase not in ENDED and run.start_ns > made:
         return "another attempt of the job is running"
     if is_placeholder_key(order.job):
         late = _run_for_slot(jobs, run)
@@ -76,7 +77,7 @@ def later_run(jobs: IndexReader, order: Order) -> str:
     A run in another instance, or with another value of a label such as `host`, does not count.
     """
     row = jobs.job(order.job) if DELAYED in order.labels and not order.requested_by else None
-    if row is None or not (run := run_of(row.said)).group:
+    if row is None or not (run := row.run).group:
         return ""
     for other in IndexedRuns(jobs).runs(run.tenant, run.group, (MAX_TIME, run.began), _MOST_RUNS):
         is_alike = all(other.labels.get(name, value) == value for name, value in order.labels.items())
@@ -118,9 +119,9 @@ def _is_named_after_slot(jobs: IndexReader, job: str, run: Run) -> bool:
     """A failover can lose the job of a missed slot, but not the record of its action."""
     if not run.slot or not is_placeholder_key(job) or (key := parse_job_key(job)).tenant != run.tenant:
         return False
-    if key.id.removeprefix(f"{EXPECTED}:") != slot_id(run.contract[0], int(run.slot)):
+    if key.id.removeprefix(f"{EXPECTED}:") != slot_id(run.contract[0], run.slot_ns):
         return False
-    return (row := jobs.job(job)) is None or row.said.series in ("", run.group)
+    return (row := jobs.job(job)) is None or row.run.series in ("", run.group)
 
 
 def _was_sent(done: Done) -> bool:
@@ -132,7 +133,7 @@ def _is_unmarked_rerun(jobs: IndexReader, run: Run, action: str, sent: Callable[
     if not run.group:
         return False
     query = RunQuery(run.tenant, _MOST_CHAINS * _UNMARKED_RUNS + 1, run.group, "", 0, run.began, newest_first=True)
-    latest = [row.said for row in jobs.runs(query)]
+    latest = [row.run for row in jobs.runs(query)]
     chains = [latest[::step][: _UNMARKED_RUNS + 1] for step in range(1, _MOST_CHAINS + 1)]
     chains = [
         chain
@@ -143,10 +144,7 @@ def _is_unmarked_rerun(jobs: IndexReader, run: Run, action: str, sent: Callable[
     ]
     keys = {one.job for chain in chains for one in chain}
     requests = [done for done in sent() if done.job in keys and done.action == action] if keys else []
-    return any(
-        all(any(_has_started(done, *pair) for done in requests) for pair in pairwise(map(run_of, chain)))
-        for chain in chains
-    )
+    return any(all(any(_has_started(done, *pair) for done in requests) for pair in pairwise(chain)) for chain in chains)
 
 
 def _has_started(done: Done, later: Run, earlier: Run) -> bool:
@@ -154,4 +152,9 @@ def _has_started(done: Done, later: Run, earlier: Run) -> bool:
     began = later.appeared // 10**6
     was_sent = done.job == earlier.job and _was_sent(done)
     is_prompt = done.begun <= began <= (done.ended or began) + _START_MS
-    return was_sent and is_prompt and earlier.began // 10**6 <= done.begun and (earlier.ended or 0) < later.appeared
+    return (
+        was_sent
+        and is_prompt
+        and earlier.began // 10**6 <= done.begun
+        and (earlier.reported_end_ns or 0) < later.appeared
+    )

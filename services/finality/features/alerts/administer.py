@@ -4,44 +4,22 @@ from __future__ import annotations
 
 import re
 
-import msgspec
-
 from finality.core.contracts.profile_fields import MAX_OWNER
 from finality.core.errors import UsageError
 from finality.core.event import MAX_SERIES
-from finality.core.job_key import check_tenant, partition_of
+from finality.core.job_key import check_tenant
 from finality.features.alerts.listing import Listed
 from finality.features.alerts.outbox.records import Closing
-from finality.features.alerts.progress import position_of
 from finality.features.alerts.recurrence import every_of
 from finality.features.alerts.silences import Silence
 from finality.features.series.profile import check_labels
-from finality.index.said import Said, decode_said
-from finality.index.write_index import change_of
-from finality.site.jobs import history_of, saved_job
-from finality.site.open_site import OpenSite
 from finality.sources.reading.times import zone_of
 
-__all__ = ["check_silence", "closing_of", "exactly", "latest_entry"]
+__all__ = ["check_silence", "closing_of", "exactly"]
 
 _LONGEST = 200  # characters of a reason or name
 _LATEST_MS = 253_370_764_800_000  # the start of the year 9999
 _WEEK_MS = 7 * 86_400_000
-
-
-def latest_entry(site: OpenSite, job: str) -> tuple[Said, int, int]:
-    """A job's latest entry with its partition and position. Raises `UsageError` for an unknown job."""
-    home = partition_of(job.encode(), site.genesis.partitions)
-    order = sorted(range(site.genesis.partitions), key=lambda number: number != home)
-    partition, history, _ = history_of(site, job, order)
-    if entries := [(row, change.said) for row in history if (change := change_of(row, partition, 0))]:
-        last, said = entries.pop()
-        for _, earlier in reversed(entries):
-            said.inherit(earlier)
-        return said, partition, position_of(last.epoch, last.number)
-    if (saved := saved_job(site, job, order)) is None:
-        raise UsageError(f"job {job} is not in the certified log; run 'finality jobs list' to list the jobs")
-    return decode_said(msgspec.json.encode({**saved, "kind": "remembered", "job": job})), home, 0
 
 
 def closing_of(row: Listed, comment: str) -> Closing:

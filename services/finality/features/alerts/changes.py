@@ -10,15 +10,16 @@ from collections.abc import Callable
 
 import msgspec
 
+from finality.clock import NS_PER_MS
 from finality.core.figures import Figure
 from finality.core.interfaces import Clock
 from finality.core.note_collections import Collection
 from finality.core.notes import Notes
 from finality.features.alerts.http_post import Answer, receiver_route
 from finality.features.alerts.news import News
-from finality.features.alerts.postman import Postman
 from finality.features.alerts.receivers.chosen import kind_of
 from finality.features.alerts.receivers.kind import Verdict
+from finality.features.alerts.sender import Senders, retry_pause_ms
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.set_aside import SetAside
 from finality.settings import AlertOptions
@@ -29,8 +30,7 @@ __all__ = ["ChangeSender", "news_of_change"]
 
 _CAUSE = "CHANGE"
 _REMEMBERED = 500  # IDs in a note. Clocks differ, so a change may appear with an earlier time than the last one sent.
-_LOOK_MS = 60_000
-_RETRY_MS = (1_000, 300_000)  # the first and the longest pause
+_LOOK_MS = 60_000  # The trail is read again after this long, even without a sign of a change.
 
 
 class _Sent(msgspec.Struct, frozen=True):
@@ -49,90 +49,101 @@ def news_of_change(change: Change) -> News:
     return News(ident, 1, True, change.tenant, change.name, _CAUSE, 0, (), change.at, 0, "", change=change)
 
 
-class _Outlet:
-    """The changes that one receiver still has to accept."""
+class _UnsentChanges:
+    """The changes that one receiver still has to accept. They stay here while the receiver is disabled."""
 
-    def __init__(self, name: str, options: AlertOptions, notes: Notes) -> None:
-        self.name, self.waiting = name, list[Change]()
-        self._kind = kind_of(name, options.receivers[name])
-        self._tenants = options.receivers[name].tenants
+    def __init__(self, name: str, options: AlertOptions, notes: Notes, clock: Clock, senders: Senders) -> None:
+        receiver = options.receivers[name]
+        self.name = name
+        self.waiting: list[Change] = []
+        self._kind = kind_of(name, receiver)
+        self._tenants = receiver.tenants
         self._notes = notes
-        self.postman = Postman(name, receiver_route(options))
+        self.channel = senders.channel(name, receiver, self._kind, receiver_route(options), clock)
         self._failed = SetAside(f"the notification to {name} about change")
-        self._next_at = self._pause = 0
+        self._attempt = 1
+        self._retry_at_ms = 0
 
-    def refill(self, changes: list[Change], now: int) -> None:
+    def refill(self, changes: list[Change], now_ms: int) -> None:
         """Compare the whole trail with what was sent. A new receiver gets no changes from before it was configured."""
-        sent = self._sent(now)
-        head = self.waiting[:1] if self.postman.is_away else []
+        sent = self._sent(now_ms)
+        head = self.waiting[:1] if self.channel.is_sending else []
         rows = [row for row in changes if row.at >= sent.since and row.id not in sent.changes and row not in head]
         self.waiting = head + [row for row in rows if not self._tenants or row.tenant in self._tenants]
 
-    def step(self, now: int) -> None:
+    def step(self, now_ms: int) -> None:
         """Take the response to the last request, and send the next one when it is due."""
-        if (answer := self.postman.answer(0)) is not None:
-            self._answered(answer, now)
-        if self.waiting and not self.postman.is_away and now >= self._next_at:
+        if (answer := self.channel.answer()) is not None:
+            self._take(answer, now_ms)
+        self.channel.share_disabled_state(self._notes, now_ms * NS_PER_MS)
+        if self.waiting and now_ms >= self._retry_at_ms and self.channel.is_ready():
             with self._failed.guard(self.waiting[0].id):
-                self.postman.give(self._kind.post(news_of_change(self.waiting[0]), now))
-            if not self.postman.is_away:  # The next refill brings the failed change back.
+                self.channel.give(self._kind.post(news_of_change(self.waiting[0]), now_ms), self._attempt)
+            if not self.channel.is_sending:  # The next refill brings the failed change back.
                 del self.waiting[0]
 
-    def _answered(self, answer: Answer, now: int) -> None:
+    def _take(self, answer: Answer, now_ms: int) -> None:
         verdict = self._kind.verdict(answer)
         if verdict is not Verdict.TAKEN:
             text = f"receiver {self.name} did not accept a change ({answer.status or 'no response'}: {answer.text})"
             SERVICE_LOG.event("change_not_sent", text, "warning", receiver=self.name)
-        if verdict is Verdict.LATER:
-            self._pause = min(max(2 * self._pause, _RETRY_MS[0]), _RETRY_MS[1])
-            self._next_at = now + max(self._pause, min(int((answer.after_s or 0) * 1_000), _RETRY_MS[1]))
+        if verdict in (Verdict.LATER, Verdict.GONE):
+            self._retry_at_ms = now_ms + retry_pause_ms(self._attempt, answer)
+            self._attempt += 1
             return
-        self._pause, self._next_at = 0, now + self._kind.rhythm.gap
-        change, sent = self.waiting.pop(0), self._sent(now)
+        self._attempt = 1
+        change = self.waiting.pop(0)
+        sent = self._sent(now_ms)
         known = sent.changes | {change.id: change.at}
         since = max([sent.since, *sorted(known.values())[-_REMEMBERED - 1 : -_REMEMBERED]])
-        self._keep(_Sent(since, {ident: at for ident, at in known.items() if at >= since}), now)
+        self._store(_Sent(since, {ident: at for ident, at in known.items() if at >= since}), now_ms)
 
-    def _sent(self, now: int) -> _Sent:
-        sent = _SENT.get(self._notes, self.name, now * 10**6)
+    def _sent(self, now_ms: int) -> _Sent:
+        sent = _SENT.get(self._notes, self.name, now_ms * NS_PER_MS)
         if sent is None:
-            self._keep(sent := _Sent(now), now)
+            sent = _Sent(now_ms)
+            self._store(sent, now_ms)
         return sent
 
-    def _keep(self, sent: _Sent, now: int) -> None:
-        _SENT.put(self._notes, self.name, sent, now * 10**6)
+    def _store(self, sent: _Sent, now_ms: int) -> None:
+        _SENT.put(self._notes, self.name, sent, now_ms * NS_PER_MS)
 
 
 class ChangeSender:
-    """Called from one thread, at the active site. trail: all changes, oldest first; it may raise `DependencyError`."""
+    """One thread calls it, at the active site. `trail` returns all changes, oldest first, and may raise."""
 
-    def __init__(self, options: AlertOptions, notes: Notes, clock: Clock, trail: Callable[[], list[Change]]) -> None:
-        self._outlets = [
-            _Outlet(name, options, notes) for name, row in options.receivers.items() if _CAUSE in row.causes
-        ]
-        self._notes, self._clock, self._trail = notes, clock, trail
-        self._look_at, self._seen = 0, -1
+    def __init__(
+        self, options: AlertOptions, notes: Notes, clock: Clock, trail: Callable[[], list[Change]], senders: Senders
+    ) -> None:
+        names = [name for name, receiver in options.receivers.items() if _CAUSE in receiver.causes]
+        self._receivers = [_UnsentChanges(name, options, notes, clock, senders) for name in names]
+        self._notes = notes
+        self._clock = clock
+        self._trail = trail
+        self._look_at_ms = 0
+        self._audit_revision = -1
 
     def commands_changed(self) -> None:
         """The control topic has a new command."""
-        self._look_at = 0
+        self._look_at_ms = 0
 
     def step(self) -> None:
         """Send what is due. It never waits for a receiver."""
-        now = self._clock.wall_ns() // 10**6
-        if self._outlets and (now >= self._look_at or self._seen != AUDIT.changes(self._notes)):
+        now_ms = self._clock.wall_ns() // NS_PER_MS
+        if self._receivers and (now_ms >= self._look_at_ms or self._audit_revision != AUDIT.changes(self._notes)):
             changes = self._trail()
-            self._look_at, self._seen = now + _LOOK_MS, AUDIT.changes(self._notes)
-            for outlet in self._outlets:
-                outlet.refill(changes, now)
-        for outlet in self._outlets:
-            outlet.step(now)
+            self._look_at_ms = now_ms + _LOOK_MS
+            self._audit_revision = AUDIT.changes(self._notes)
+            for receiver in self._receivers:
+                receiver.refill(changes, now_ms)
+        for receiver in self._receivers:
+            receiver.step(now_ms)
 
     def figures(self) -> list[Figure]:
-        """How many changes wait for each receiver."""
-        return [Figure("finality_unsent_changes", len(outlet.waiting), (outlet.name,)) for outlet in self._outlets]
+        """Return how many changes wait for each receiver."""
+        return [Figure("finality_unsent_changes", len(one.waiting), (one.name,)) for one in self._receivers]
 
     def close(self) -> None:
-        """End the threads that send."""
-        for outlet in self._outlets:
-            outlet.postman.close()
+        """Close the channels."""
+        for receiver in self._receivers:
+            receiver.channel.close()

@@ -1,4 +1,4 @@
-"""Sends the messages that are due to one receiver, one at a time, and retries them. It never waits."""
+"""Chooses the next alert message for one receiver, and records its response. It never waits."""
 
 from __future__ import annotations
 
@@ -8,13 +8,14 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from finality.clock import NS_PER_MS
 from finality.core.interfaces import Clock, Log
 from finality.features.alerts.audience import mismatch
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.news import News, news_of
 from finality.features.alerts.outbox.delivery import GIVEN_UP_MS, Backlog, condition_backlog, is_repeat, next_message
-from finality.features.alerts.postman import Postman
 from finality.features.alerts.receivers.kind import Kind, Verdict
+from finality.features.alerts.sender import Senders, retry_pause_ms
 from finality.features.alerts.standing import Standing, Told
 from finality.outbound.route import Route
 from finality.runtime.set_aside import SetAside
@@ -22,10 +23,6 @@ from finality.settings import ReceiverOptions
 
 __all__ = ["GIVEN_UP_MS", "Line", "ReceiverHealth"]
 
-_FIRST_PAUSE_MS = 5_000
-_LONGEST_PAUSE_MS = 20_000  # A receiver that is back must hear of a miss within a minute.
-_LONGEST_THROTTLE_MS = 240_000
-_FAILED_GAP_MS = 1_000
 _CALM_S = 300.0  # A fault counts as over after this time, which is longer than any pause.
 
 
@@ -53,7 +50,7 @@ class _Pause(NamedTuple):
 
 
 class Line:
-    """`sent` counts the requests by result, and `is_gone` says that the receiver is disabled.
+    """The alerts of one receiver. `sent` counts the requests by result, and `senders` are those of the process.
 
     `renewed` is when its settings were last reloaded, in ms UTC. What it rejected until then is sent once more.
     """
@@ -68,19 +65,34 @@ class Line:
         clock: Clock,
         route: Route | None = None,
         top_cause: Callable[[Standing], str] = lambda alert: "",
+        senders: Senders | None = None,
     ) -> None:
-        self.name, self.health = name, ReceiverHealth(name)
+        self.name = name
+        self.health = ReceiverHealth(name)
         self.sent: Counter[str] = Counter()
-        self.is_gone = False
         self.renewed = 0
-        self._options, self._kind, self._link, self._top_cause = options, kind, link, top_cause
-        self._log, self._clock = log, clock
-        self._postman = Postman(name, route)
+        self.channel = (senders or Senders()).channel(name, options, kind, route, clock)
+        self._options = options
+        self._kind = kind
+        self._link = link
+        self._top_cause = top_cause
+        self._log = log
+        self._clock = clock
         self._failed = SetAside(f"the notification to {name} about", clock)
         self._request: _Request | None = None
         self._prepared: Post | None = None
-        self._not_before = 0  # This and the pauses use the monotonic clock, in ms.
-        self._pauses: dict[str, _Pause] = {}
+        self._pauses: dict[str, _Pause] = {}  # They use the monotonic clock, in ms.
+
+    @property
+    def is_gone(self) -> bool:
+        """Whether the receiver is disabled. Once set, it stays so until the receiver's settings change."""
+        return self.channel.is_disabled
+
+    @is_gone.setter
+    def is_gone(self, is_gone: bool) -> None:
+        """Disable the receiver if the value is true."""
+        if is_gone:
+            self.channel.disable()
 
     def step(
         self, alerts: Mapping[str, Standing], now: int, silenced: Collection[str], acknowledged: Collection[str] = ()
@@ -94,7 +106,7 @@ class Line:
     @property
     def is_sending(self) -> bool:
         """Whether a response is outstanding."""
-        return self._postman.is_away
+        return self.channel.is_sending
 
     def wants(self, alert: Standing) -> bool:
         """Whether this receiver gets such alerts."""
@@ -115,7 +127,7 @@ class Line:
         complete: Callable[[str, News, Told], News] = lambda ident, news, message: news,
     ) -> set[str]:
         """Prepare the most urgent request. Return the key of its alert if that must be stored before `dispatch`."""
-        if self._request is not None or self.is_gone or self._tick() < self._not_before:
+        if self._request is not None or not self.channel.is_ready():
             return set()
         if (request := self._most_urgent(alerts, now, backlog, acknowledged)) is None:
             return set()
@@ -126,7 +138,7 @@ class Line:
             top_cause = self._top_cause(alert) if message.open else ""
             news = news._replace(reminder=message.reminders, top_cause=top_cause, is_late=message.is_late)
             self._prepared = self._kind.post(complete(ident, news, message), now)._replace(only=message.deferred)
-            self._request, self._not_before = request, self._tick() + self._kind.rhythm.gap
+            self._request = request
             if not is_repeat(before, message):
                 alert.told[self.name] = replace(message, how="doubtful")
                 return {ident}
@@ -134,16 +146,18 @@ class Line:
 
     def dispatch(self) -> None:
         """Send the prepared request, if there is one."""
-        post, self._prepared = self._prepared, None
-        if post is not None:
-            self._postman.give(post)
+        if self._prepared is not None and self._request is not None:
+            self.channel.give(self._prepared, self._request.attempt)
+        self._prepared = None
 
     def take(self, alerts: Mapping[str, Standing], now: int, wait_s: float = 0) -> set[str]:
         """Record the response, if it has arrived or arrives in time. Return the key of its alert if that changed."""
-        answer, request = self._postman.answer(wait_s), self._request
+        answer = self.channel.answer(wait_s)
+        request = self._request
         if answer is None or request is None:
             return set()
-        self._request, verdict = None, self._kind.verdict(answer)
+        self._request = None
+        verdict = self._kind.verdict(answer)
         is_complete = verdict is Verdict.TAKEN and not (answer.deferred or answer.rejected)
         fault = "" if is_complete else f"{answer.status or ''} {answer.text}".strip()
         self._count(request, answer, verdict, fault, now)
@@ -165,17 +179,19 @@ class Line:
         self._pauses.pop(ident, None)
 
     def close(self) -> None:
-        """End the thread without waiting."""
-        self._postman.close()
+        """Close the channel without waiting."""
+        self.channel.close()
 
     def _tick(self) -> int:
-        return self._clock.monotonic_ns() // 10**6
+        return self._clock.monotonic_ns() // NS_PER_MS
 
     def _most_urgent(
         self, alerts: Mapping[str, Standing], now: int, backlog: Callable[[str], Backlog], acknowledged: Collection[str]
     ) -> _Request | None:
         """A message that keeps failing, or that only repeats an earlier one, must not hold up the others."""
-        due, rhythm, tick = [], self._kind.rhythm, self._tick()
+        due = []
+        rhythm = self._kind.rhythm
+        tick = self._tick()
         self._pauses = {ident: pause for ident, pause in self._pauses.items() if ident in alerts}
         for ident, alert in alerts.items():
             told = alert.told.get(self.name)
@@ -200,16 +216,9 @@ class Line:
             return
         self.forget(request.ident)
         self._log.ends("alerts_not_sent", about=self.name)
-        if verdict is Verdict.GONE:
-            self.is_gone = True
-            text = f"receiver {self.name} responded with 410 Gone; it gets no more job alerts until its settings change"
-            self._log.event("alerts_unwanted", text, "error", receiver=self.name)
 
     def _pause(self, request: _Request, answer: Answer) -> None:
-        longest = _LONGEST_THROTTLE_MS if answer.status == 429 or answer.deferred else _LONGEST_PAUSE_MS
-        pause = min(_FIRST_PAUSE_MS << min(request.attempt - 1, 10), longest)
-        gap = max(pause, self._kind.rhythm.calm) if answer.status == 429 else _FAILED_GAP_MS
-        self._not_before = self._tick() + (gap if answer.after_s is None else round(answer.after_s * 1_000))
+        pause = retry_pause_ms(request.attempt, answer)
         self._pauses[request.ident] = _Pause(request.attempt, self._tick() + pause, request.message.identity)
         reason = f"it responded with {answer.status} {answer.text}".rstrip() if answer.status else answer.text
         text = f"receiver {self.name} is not accepting job alerts: {reason}"
@@ -217,7 +226,8 @@ class Line:
 
     def _refused(self, alert: Standing, request: _Request, fault: str) -> None:
         """A receiver that rejects an update still needs the ending."""
-        before, message = request.before, request.message
+        before = request.before
+        message = request.message
         has_opening = message.reminders > 0 or (before is not None and before.open and before.how != "doubtful")
         alert.told[self.name] = replace(message, open=message.open and has_opening, how="refused", deferred=())
         text = (

@@ -9,10 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
-from hashlib import sha256
 from time import monotonic
-
-import msgspec
 
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.errors import DependencyError
@@ -30,20 +27,22 @@ from finality.features.alerts.outbox.machine import Outbox
 from finality.features.alerts.outbox.receipts import Receiver
 from finality.features.alerts.outbox.records import CLOSINGS, MISSES, miss_of
 from finality.features.alerts.problem import CAUSES, ENDINGS, Problem
-from finality.features.alerts.progress import MARKS, UNWANTED, Mark, Unwanted
+from finality.features.alerts.progress import MARKS, Mark
 from finality.features.alerts.receivers.chosen import kind_of
 from finality.features.alerts.redacted import redacted_news
+from finality.features.alerts.sender import Senders
 from finality.features.alerts.silences import Silence, silences_of
 from finality.features.alerts.standing import ALERTS, Standing, Told, short_name
 from finality.features.series.registry import Registry
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.set_aside import SetAside, report_item
-from finality.settings import AlertOptions, ReceiverOptions
+from finality.settings import AlertOptions
 
 __all__ = ["GIVEN_UP_MS", "Alerting"]
 
 _CURSOR_NS = 5 * 10**9
-_CLOSE_S, _HANDOVER_S = 5.0, 2.0
+_CLOSE_S = 5.0
+_HANDOVER_S = 2.0
 _CALM_S = 30.0
 _NOTHING = Backlog()
 
@@ -57,16 +56,22 @@ class Alerting:
         notes: Followed,
         clock: Clock,
         top_cause: Callable[[Standing], str] = lambda alert: "",
+        senders: Senders | None = None,
     ) -> None:
         """The notes are closed along with this. Raises `UsageError` for an unusable receiver key or CA file."""
-        self._options, self._followed, self._notes, self._clock = options, notes, notes.notes, clock
+        self._options = options
+        self._followed = notes
+        self._notes = notes.notes
+        self._clock = clock
         self.registry = Registry(notes.notes, clock.wall_ns)
         self._quiet = parse_written_duration(options.quiet) // 10**6
         self._unknown: set[str] = set()  # receivers of routes that were reported as missing
         self._failed = SetAside("the alert", clock)
+        self.senders = senders or Senders()
         route = receiver_route(options)
+        kinds = {name: kind_of(name, row) for name, row in options.receivers.items()}
         self._lines = [
-            Line(name, row, kind_of(name, row), options.link, SERVICE_LOG, clock, route, top_cause)
+            Line(name, row, kinds[name], options.link, SERVICE_LOG, clock, route, top_cause, self.senders)
             for name, row in options.receivers.items()
         ]
         self._outbox: Outbox | None = None
@@ -127,7 +132,8 @@ class Alerting:
 
     def only(self, cause: str, jobs: Collection[str], unknown: Collection[tuple[str, str]] = ()) -> None:
         """Only these jobs still have this condition. The alerts of the contracts in `unknown` stay as they are."""
-        names, now = {short_name(job) for job in jobs}, self.now()
+        names = {short_name(job) for job in jobs}
+        now = self.now()
         self.outbox.clear_conditions(
             cause, lambda alert: (alert.tenant, alert.contract) not in unknown and alert.keep_only(names, now)
         )
@@ -203,7 +209,8 @@ class Alerting:
 
     def close(self) -> None:
         """Wait some seconds for outstanding responses, store the state, and release the connections."""
-        end, outbox = monotonic() + _CLOSE_S, self._outbox
+        end = monotonic() + _CLOSE_S
+        outbox = self._outbox
         for line in self._lines:
             if outbox is not None:
                 outbox.delivered(line.take(outbox.alerts, self.now(), max(0.0, end - monotonic())))
@@ -219,7 +226,8 @@ class Alerting:
     def _stand_by(self, now: int) -> None:
         """Record the last responses, so that a switchover repeats nothing, unless a successor has already written."""
         is_last_writer = self._revision == self._notes_revision() and self.is_sending
-        outbox, end = self._outbox if is_last_writer else None, monotonic() + _HANDOVER_S
+        outbox = self._outbox if is_last_writer else None
+        end = monotonic() + _HANDOVER_S
         for line in self._lines:
             if outbox is None:
                 line.take({}, now)
@@ -227,7 +235,9 @@ class Alerting:
                 outbox.delivered(line.take(outbox.alerts, now, max(0.0, end - monotonic())))
         if outbox is not None and self._store():
             self._followed.follow()
-        self._outbox, self._cursors, self._safe_cursors = None, {}, {}
+        self._outbox = None
+        self._cursors = {}
+        self._safe_cursors = {}
 
     def _prepare(self, line: Line, outbox: Outbox, now: int) -> None:
         def backlog(ident: str) -> Backlog:
@@ -260,20 +270,16 @@ class Alerting:
         return active
 
     def _follow_disabled(self) -> None:
-        now = self._clock.wall_ns()
         for line in self._lines:
-            if (found := UNWANTED.get(self._notes, line.name, now)) is not None or line.is_gone:
-                own = Unwanted(_settings(self._options.receivers[line.name]))
-                if line.is_gone and found != own:
-                    UNWANTED.put(self._notes, line.name, own, now)
-                line.is_gone = line.is_gone or found == own
+            line.channel.share_disabled_state(self._notes, self._clock.wall_ns())
 
     def _notes_revision(self) -> int:
         return ALERTS.changes(self._notes) + MISSES.changes(self._notes)
 
     def _store(self) -> bool:
         """Write what has changed, and return whether anything had."""
-        outbox, now = self._outbox, self._clock.wall_ns()
+        outbox = self._outbox
+        now = self._clock.wall_ns()
         if outbox is None or not (outbox.changed or outbox.misses.changed):
             return False
         for key, miss in outbox.misses.changed.items():
@@ -295,11 +301,5 @@ class Alerting:
         for partition, mark in self._safe_cursors.items():
             if stored.get(partition) != mark:
                 MARKS.put(self._notes, str(partition), mark, self._clock.wall_ns())
-        self._safe_cursors, self._cursors_at = dict(self._cursors), self._clock.monotonic_ns()
-
-
-def _settings(options: ReceiverOptions) -> str:
-    """Newer settings are left out, so that the hash is the one that earlier releases stored."""
-    newer = ("sender", "recipients", "plugin", "owners", "labels")
-    hashed = {name: value for name, value in msgspec.to_builtins(options).items() if name not in newer}
-    return sha256(msgspec.json.encode(hashed)).hexdigest()
+        self._safe_cursors = dict(self._cursors)
+        self._cursors_at = self._clock.monotonic_ns()

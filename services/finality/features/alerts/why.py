@@ -16,7 +16,7 @@ from finality.features.alerts.progress import MARKS
 from finality.features.alerts.silences import SILENCES
 from finality.features.alerts.standing import ALERTS
 from finality.features.series.registry import Registry
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["MISSES_OF_JOB", "JobNotifications", "Notification", "notifications_of"]
 
@@ -46,35 +46,33 @@ class JobNotifications(msgspec.Struct):
     notifications: list[Notification]
 
 
-def notifications_of(
-    said: Said, partition: int, position: int, notes: Notes, max_age: str, now: int
-) -> JobNotifications:
-    """`said` is the job's latest entry, at `position` as in `Mark.number`. `now` is ns UTC."""
-    miss = max(MISSES_OF_JOB.get(notes, said.job, now).values(), key=lambda miss: miss.sequence, default=None)
+def notifications_of(run: Run, partition: int, position: int, notes: Notes, max_age: str, now: int) -> JobNotifications:
+    """`run` is the job's latest entry, at `position` as in `Mark.number`. `now` is ns UTC."""
+    miss = max(MISSES_OF_JOB.get(notes, run.job, now).values(), key=lambda miss: miss.sequence, default=None)
     if miss is not None:
         rows = [_receipt(name, one, miss, notes, now) for name, one in sorted(miss.receipts.items())]
         ending = f" Its failure was over at {moment(miss.ended)}." if miss.why in ("recovered", "repaired") else ""
         ending += f" It was closed, because {miss.dismissal}." if miss.dismissal else ""
         text = f"This run {miss.run.what or 'missed its contract'}.{ending}"
         none = Notification(state="no_receiver", text=f"No receiver was configured for it.{miss.unmatched}")
-        return JobNotifications(said.job, miss.cause, text, rows or [none])
-    if said.is_rerun:
-        return JobNotifications(said.job, "", "This run is an attempt of another job, which alerts in its place.", [])
-    if not said.miss:
-        state = "did not miss its contract" if said.outcome else "has no outcome yet"
-        return JobNotifications(said.job, "", f"No notification is due, because this run {state}.", [])
+        return JobNotifications(run.job, miss.cause, text, rows or [none])
+    if run.is_rerun:
+        return JobNotifications(run.job, "", "This run is an attempt of another job, which alerts in its place.", [])
+    if not run.miss:
+        state = "did not miss its contract" if run.outcome else "has no outcome yet"
+        return JobNotifications(run.job, "", f"No notification is due, because this run {state}.", [])
     cursor = MARKS.get(notes, str(partition), now)
-    row = _unrecorded(said, cursor is not None and position <= cursor.number, max_age)
-    if row.state == "unknown" and (dismissal := Registry(notes, lambda: now).dismissal(said)):
+    row = _unrecorded(run, cursor is not None and position <= cursor.number, max_age)
+    if row.state == "unknown" and (dismissal := Registry(notes, lambda: now).dismissal(run)):
         row = Notification(state="silenced", text=f"No notification is due, because {dismissal}.")
-    return JobNotifications(said.job, said.miss, "This run missed its contract.", [row])
+    return JobNotifications(run.job, run.miss, "This run missed its contract.", [row])
 
 
-def _unrecorded(said: Said, is_processed: bool, max_age: str) -> Notification:
+def _unrecorded(run: Run, is_processed: bool, max_age: str) -> Notification:
     """Imported misses get no record, because their entries already show what they are."""
     age = parse_written_duration(max_age)
-    arrived = (said.stored or said.time) if is_processed else ""
-    if is_history(arrived, said.end, said.reason, said.labels, said.marks, age):
+    arrived = (run.stored or run.time) if is_processed else ""
+    if is_history(arrived, run.end, run.reason, run.labels, run.marks, age):
         reason = f"it was imported as history, or had ended more than {max_age} before it arrived"
         return Notification(state="history", text=f"No one was notified, because {reason}.")
     if not is_processed:

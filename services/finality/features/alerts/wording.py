@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["last_line", "last_lines", "one_line", "what_happened"]
 
@@ -14,22 +14,20 @@ _PHASES = {"FAILED": "failed", "SKIPPED": "was skipped", "CANCELLED": "was cance
 _LINES, _MESSAGE, _LINE = 12, 1_000, 160
 
 
-def what_happened(said: Said) -> str:
+def what_happened(run: Run) -> str:
     """The predicate of a sentence about a miss."""
-    if said.reason == "NEVER_BEGAN":
-        found = _MISSED.match(said.word)
+    if run.reason == "NEVER_BEGAN":
+        found = _MISSED.match(run.word)
         return f"did not {_VERBS.get(found[1], 'start')} by {found[2]} UTC" if found else "did not start on time"
-    if said.miss == "EXPIRED":
+    if run.miss == "EXPIRED":
         return "did not finish in time"
-    if said.miss == "UNPROVEN":
+    if run.miss == "UNPROVEN":
         return "ended without proof that it met its contract"
-    if said.phase in _PHASES:
-        return _PHASES[said.phase]
-    if said.delta and all(item.startswith("after.") for item in said.delta):
+    if run.phase in _PHASES:
+        return _PHASES[run.phase]
+    if run.delta and all(item.startswith("after.") for item in run.delta):
         return "ran before its upstream job had succeeded"
-    return (
-        "took too long" if said.delta and said.delta.keys() <= {"runTime", "latency"} else "did not meet its contract"
-    )
+    return "took too long" if run.delta and run.delta.keys() <= {"runTime", "latency"} else "did not meet its contract"
 
 
 def one_line(text: str, longest: int) -> str:

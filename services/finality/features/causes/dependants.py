@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["is_dependant"]
 
@@ -10,11 +10,11 @@ __all__ = ["is_dependant"]
 _UPSTREAM_MISSED = ("FAILED", "VIOLATED", "EXPIRED", "UNPROVEN", "its scheduled run never started")
 
 
-def is_dependant(said: Said) -> bool:
+def is_dependant(run: Run) -> bool:
     """Whether its upstream run missed, or it did not run because of its upstream run or its parent."""
-    upstream = [item for item in said.delta if item.startswith("after.")]
-    if said.phase == "SKIPPED":
-        return bool(upstream or said.parent)
-    if said.reason == "NEVER_BEGAN":
-        return any(said.delta[item] == "UNMET" for item in upstream)
-    return any(said.actual.get(item) in _UPSTREAM_MISSED for item in upstream)
+    upstream = [item for item in run.delta if item.startswith("after.")]
+    if run.phase == "SKIPPED":
+        return bool(upstream or run.parent)
+    if run.reason == "NEVER_BEGAN":
+        return any(run.delta[item] == "UNMET" for item in upstream)
+    return any(run.actual.get(item) in _UPSTREAM_MISSED for item in upstream)

@@ -14,7 +14,7 @@ from finality.features.causes.documents import Explanation
 from finality.features.causes.graph import explain
 from finality.features.contracts.rehearsal import Rehearsal
 from finality.index.read_index import IndexReader
-from finality.index.said import Said, decode_said
+from finality.index.runs import Run, decode_run
 from finality.index.tables import open_tables
 from finality.index.write_index import Change, IndexWriter
 
@@ -34,12 +34,12 @@ class Recording(Rehearsal):
         made = list(entries)
         for entry in made:
             if entry.kind in _SAYS or entry.kind == "command":
-                self._entries[decode_said(entry.entry).job].append(entry)
+                self._entries[decode_run(entry.entry).job].append(entry)
         super()._take(made)
 
-    def latest(self) -> Iterator[Said]:
+    def latest(self) -> Iterator[Run]:
         """The latest entry of each job, as a job index would have it."""
-        return (change.said for change in self._changes())
+        return (change.run for change in self._changes())
 
     def explain(self, key: str, threshold: int) -> Explanation | None:
         """The graph of one run, from a temporary job index. None if the events have no such run."""
@@ -56,7 +56,7 @@ class Recording(Rehearsal):
     def _changes(self) -> Iterator[Change]:
         for entries in self._entries.values():
             if told := [made for made in entries if made.kind in _SAYS]:
-                said = decode_said(told[-1].entry)
+                run = decode_run(told[-1].entry)
                 for made in reversed(told[:-1]):
-                    said.inherit(decode_said(made.entry))
-                yield Change(0, told[-1].index, 0, said, told[-1].entry, None)
+                    run.inherit(decode_run(made.entry))
+                yield Change(0, told[-1].index, 0, run, told[-1].entry, None)

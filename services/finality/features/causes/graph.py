@@ -19,7 +19,7 @@ from finality.features.causes.timing import MOVED, THRESHOLD, ns_of, span_text, 
 from finality.index.advice import what_to_send
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader, Row
-from finality.index.said import Said, decode_said
+from finality.index.runs import Run, decode_run
 
 __all__ = ["explain"]
 
@@ -65,38 +65,38 @@ class _Graph:
 
 def explain(jobs: IndexReader, row: Row, history: Sequence[bytes], threshold: int = THRESHOLD) -> Explanation:
     """The graph of a run. history: its certified entries, oldest first. Only runs of its own tenant are read."""
-    said, graph = row.said, _Graph()
+    run, graph = row.run, _Graph()
     extras = [msgspec.json.decode(entry, type=_Extra) for entry in history]
-    earlier = [decode_said(entry) for entry, extra in zip(history, extras, strict=True) if extra.kind in _SAYS]
-    life = life_of(said, earlier)
-    usual, usual_runs = _usual(jobs, said)
+    earlier = [decode_run(entry) for entry, extra in zip(history, extras, strict=True) if extra.kind in _SAYS]
+    life = life_of(run, earlier)
+    usual, usual_runs = _usual(jobs, run)
     for moment in life:
-        graph.node(moment, said.job)
+        graph.node(moment, run.job)
     for place, (before, after) in enumerate(pairwise(life)):
-        graph.edge(place, place + 1, stretch_name(before, after), said.job, usual.get((before.kind, after.kind)))
-    found, more = jobs.page(JobQuery(tenant=_tenant(said.job), parent=said.job, order="time"), _MOST_CHILDREN)
-    children = [one.said for one in found if one.said.job != said.job]
-    shown = _add_children(graph, jobs, said, life, children)
-    upstream = _add_upstream(graph, jobs, said, life)
+        graph.edge(place, place + 1, stretch_name(before, after), run.job, usual.get((before.kind, after.kind)))
+    found, more = jobs.page(JobQuery(tenant=_tenant(run.job), parent=run.job, order="time"), _MOST_CHILDREN)
+    children = [one.run for one in found if one.run.job != run.job]
+    shown = _add_children(graph, jobs, run, life, children)
+    upstream = _add_upstream(graph, jobs, run, life)
     for extra in [extra for extra in extras if extra.kind == "command"][-_SHOWN:]:
-        _add_action(graph, said, life, extra)
+        _add_action(graph, run, life, extra)
     if life:
         graph.mark_path(len(life) - 1)
-    moves = moves_of([*earlier, said]) + [
+    moves = moves_of([*earlier, run]) + [
         (one.ended, f"{one.display_name} ended with the reason {one.reason}")
         for one in children
         if one.reason in MOVED and one.ended is not None
     ]
-    unknown = list(_unknown(said, life, usual_runs))
+    unknown = list(_unknown(run, life, usual_runs))
     if shown < len(children) or more:
         unknown.append(f"The graph shows {shown} of {'more than ' * bool(more)}{len(children)} children.")
     return Explanation(
-        key=said.job,
-        outcome=said.outcome,
+        key=run.job,
+        outcome=run.outcome,
         summary=_summary(graph),
         nodes=sorted(graph.nodes, key=lambda node: (graph.times[node.id], node.id)),
         stretches=sorted(graph.edges, key=lambda edge: (graph.times[edge.source], edge.source, edge.target)),
-        scheduling=gaps_of(jobs, said, life, sorted(moves), upstream, threshold),
+        scheduling=gaps_of(jobs, run, life, sorted(moves), upstream, threshold),
         threshold_s=threshold / 1e9,
         usual_runs=usual_runs,
         unknown=unknown,
@@ -107,12 +107,12 @@ def _tenant(key: str) -> str:
     return key.partition("/")[0]
 
 
-def _usual(jobs: IndexReader, said: Said) -> tuple[dict[tuple[str, str], float], int]:
+def _usual(jobs: IndexReader, run: Run) -> tuple[dict[tuple[str, str], float], int]:
     """The median of each stretch over the latest runs of the series that met their contract at the first attempt."""
-    if not said.group:
+    if not run.group:
         return {}, 0
-    query = JobQuery(tenant=_tenant(said.job), series=said.group, outcome="SATISFIED", order="time")
-    runs = [one for row in jobs.page(query, _USUAL + 1)[0] if (one := row.said).job != said.job]
+    query = JobQuery(tenant=_tenant(run.job), series=run.group, outcome="SATISFIED", order="time")
+    runs = [one for row in jobs.page(query, _USUAL + 1)[0] if (one := row.run).job != run.job]
     runs = [one for one in runs if (one.attempts or 0) <= 1][:_USUAL]
     lengths: dict[tuple[str, str], list[float]] = defaultdict(list)
     for one in runs:
@@ -121,7 +121,7 @@ def _usual(jobs: IndexReader, said: Said) -> tuple[dict[tuple[str, str], float],
     return {kinds: median(found) for kinds, found in lengths.items() if len(found) >= _LEAST_USUAL}, len(runs)
 
 
-def _add_children(graph: _Graph, jobs: IndexReader, said: Said, life: list[Moment], children: list[Said]) -> int:
+def _add_children(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment], children: list[Run]) -> int:
     """Add the chain of children that ended last, and the longest of the others. Returns their number.
 
     Sources do not report dependencies between children. A child is taken to follow the one that ended last before it.
@@ -149,23 +149,23 @@ def _add_children(graph: _Graph, jobs: IndexReader, said: Said, life: list[Momen
         own = [node for node, moment in enumerate(life) if moment.time <= start and moment.kind != "ended"]
         source = previous if place in chain and previous is not None else max(own, default=None)
         if source is not None:
-            graph.edge(source, first, f"waiting for child {one.display_name} to start", said.job)
+            graph.edge(source, first, f"waiting for child {one.display_name} to start", run.job)
         previous = last if place in chain else previous
     if previous is not None and ends and graph.times[previous] <= life[ends[-1]].time:
-        graph.edge(previous, ends[-1], "finishing after the last child", said.job)
+        graph.edge(previous, ends[-1], "finishing after the last child", run.job)
     return min(len(spans), _SHOWN)
 
 
-def _add_upstream(graph: _Graph, jobs: IndexReader, said: Said, life: list[Moment]) -> list[int]:
+def _add_upstream(graph: _Graph, jobs: IndexReader, run: Run, life: list[Moment]) -> list[int]:
     """Add the runs that the contract's `after` names, and return the times at which they ended."""
-    findings = said.evidence.items if said.evidence else {}
+    findings = run.evidence.items if run.evidence else {}
     keys = [found.job for item, found in findings.items() if item.startswith("after.")]
     ends = []
     for key in keys[:_SHOWN]:
-        row = jobs.job(key) if _tenant(key) == _tenant(said.job) else None
+        row = jobs.job(key) if _tenant(key) == _tenant(run.job) else None
         if row is None:
             continue
-        one = row.said
+        one = row.run
         times, name = times_of(one), one.group or one.display_name
         first = None
         if "started" in times:
@@ -178,22 +178,22 @@ def _add_upstream(graph: _Graph, jobs: IndexReader, said: Said, life: list[Momen
             graph.edge(first, last, f"upstream run {name}", one.job, _usual(jobs, one)[0].get(("started", "ended")))
         for node, moment in enumerate(life):
             if moment.time >= times["ended"] and moment.kind in ("created", "eligible", "bound", "started"):
-                graph.edge(last, node, f"waiting after upstream run {name}", said.job)
+                graph.edge(last, node, f"waiting after upstream run {name}", run.job)
                 break
     return ends
 
 
-def _add_action(graph: _Graph, said: Said, life: list[Moment], extra: _Extra) -> None:
+def _add_action(graph: _Graph, run: Run, life: list[Moment], extra: _Extra) -> None:
     """An action request has only the log time at which Finality made it."""
     time = ns_of(extra.time)
     if time is None:
         return
-    node = graph.node(Moment("action", f"Action {extra.action} requested", time), said.job)
+    node = graph.node(Moment("action", f"Action {extra.action} requested", time), run.job)
     before = [place for place, moment in enumerate(life) if moment.time <= time]
     if before:
-        graph.edge(before[-1], node, f"until action {extra.action} was requested", said.job)
+        graph.edge(before[-1], node, f"until action {extra.action} was requested", run.job)
     if len(before) < len(life) and life[len(before)].kind == "started":
-        graph.edge(node, len(before), f"waiting for action {extra.action}", said.job)
+        graph.edge(node, len(before), f"waiting for action {extra.action}", run.job)
 
 
 def _summary(graph: _Graph) -> str:
@@ -210,14 +210,14 @@ def _summary(graph: _Graph) -> str:
     return text
 
 
-def _unknown(said: Said, life: list[Moment], usual_runs: int) -> Iterator[str]:
+def _unknown(run: Run, life: list[Moment], usual_runs: int) -> Iterator[str]:
     kinds = [moment.kind for moment in life]
     names = {"created": "creation", "bound": "binding to a node", "started": "start", "ended": "end"}
     if missing := [name for kind, name in names.items() if kind not in kinds]:
         yield f"The source has not reported the time of: {', '.join(missing)}."
-    if advice := what_to_send(said.outcome, said.delta, said.actual):
+    if advice := what_to_send(run.outcome, run.delta, run.actual):
         yield f"The run is UNPROVEN: {advice}."
-    if (said.attempts or 0) > max(kinds.count("started"), 1):
-        yield f"The graph shows the start of {kinds.count('started')} of {said.attempts} attempts."
+    if (run.attempts or 0) > max(kinds.count("started"), 1):
+        yield f"The graph shows the start of {kinds.count('started')} of {run.attempts} attempts."
     if usual_runs < _LEAST_USUAL:
         yield f"Usual times are unknown: fewer than {_LEAST_USUAL} other runs of its series met their contract."

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from finality.features.causes.timing import MOVED, ns_of, times_of
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["Moment", "life_of", "moves_of", "stretch_name"]
 
@@ -30,10 +30,10 @@ class Moment(NamedTuple):
     time: int
 
 
-def life_of(said: Said, earlier: Sequence[Said] = ()) -> list[Moment]:
+def life_of(run: Run, earlier: Sequence[Run] = ()) -> list[Moment]:
     """The known moments in order of time. earlier: the run's deltas and outcomes, which show its earlier attempts."""
-    times = times_of(said)
-    attempts = {start: one for one in (*earlier, said) if (start := ns_of(one.start)) is not None}
+    times = times_of(run)
+    attempts = {start: one for one in (*earlier, run) if (start := ns_of(one.start)) is not None}
     starts = sorted(attempts)[-_MOST_ATTEMPTS:]
     found = [Moment(kind, text, times[kind]) for kind, text in _TEXTS.items() if kind in times]
     if "eligible" in times and times["eligible"] == times.get("created"):
@@ -46,12 +46,12 @@ def life_of(said: Said, earlier: Sequence[Said] = ()) -> list[Moment]:
         if start != starts[-1] and (end := ns_of(one.end)) is not None and end >= start:
             found.append(Moment("ended", f"{name} ended {_ending(one)}", end))
     if "ended" in times:
-        found.append(Moment("ended", f"Ended {_ending(said)}", times["ended"]))
+        found.append(Moment("ended", f"Ended {_ending(run)}", times["ended"]))
     return sorted(found, key=lambda moment: moment.time)
 
 
-def _ending(said: Said) -> str:
-    return f"{said.phase} ({said.reason})" if said.reason else said.phase
+def _ending(run: Run) -> str:
+    return f"{run.phase} ({run.reason})" if run.reason else run.phase
 
 
 def stretch_name(before: Moment, after: Moment) -> str:
@@ -65,7 +65,7 @@ def stretch_name(before: Moment, after: Moment) -> str:
     return "starting on the node" if before.kind == "bound" and after.kind == "started" else _NAMES[after.kind]
 
 
-def moves_of(entries: Sequence[Said]) -> list[tuple[int, str]]:
+def moves_of(entries: Sequence[Run]) -> list[tuple[int, str]]:
     """When a run lost or changed its node, as far as its entries show. entries: oldest first."""
     found: dict[str, int] = {}
     node = ""

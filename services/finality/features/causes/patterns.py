@@ -13,7 +13,7 @@ from finality.core.event import DELAYED
 from finality.core.jobs.marks import is_history
 from finality.features.causes.documents import DriftPattern, MissGroup, PatternName
 from finality.features.causes.timing import MOVED, ns_of, times_of, verdict_on
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["Patterns"]
 
@@ -43,12 +43,12 @@ class Patterns:
         self._misses: list[_Miss] = []
         self._seen: dict[tuple[_Subject, str], list[int]] = {}  # the first time and the number of runs of each value
 
-    def add(self, said: Said, series: str, is_miss: bool) -> None:
+    def add(self, run: Run, series: str, is_miss: bool) -> None:
         """Take one run."""
-        contract = (f"{said.job.partition('/')[0]}/{said.contract[0]}", "")
-        values = {(series, name): said.labels[name] for name in _CONFIGURATION if name in said.labels}
-        values[contract] = said.contract[1]
-        created = ns_of(said.created or said.start)
+        contract = (f"{run.job.partition('/')[0]}/{run.contract[0]}", "")
+        values = {(series, name): run.labels[name] for name in _CONFIGURATION if name in run.labels}
+        values[contract] = run.contract[1]
+        created = ns_of(run.created or run.start)
         for item in values.items() if created is not None else ():
             if (seen := self._seen.get(item)) is not None:
                 seen[:] = min(seen[0], created or 0), seen[1] + 1
@@ -56,11 +56,11 @@ class Patterns:
                 self._seen[item] = [created or 0, 1]
         if not is_miss:
             return
-        found = _writers(said) or _delivery(said) or _scheduling(said, self._threshold)
-        if said.phase == "FAILED":  # No version of a contract makes a job fail.
+        found = _writers(run) or _delivery(run) or _scheduling(run, self._threshold)
+        if run.phase == "FAILED":  # No version of a contract makes a job fail.
             del values[contract]
         subjects = () if found or created is None else tuple(values)
-        self._misses.append(_Miss(said.job, found or _failure(said), subjects, (created or 0, said.ended or 0)))
+        self._misses.append(_Miss(run.job, found or _failure(run), subjects, (created or 0, run.ended or 0)))
 
     def shares(self, misses: int) -> list[DriftPattern]:
         """The patterns of the first `misses` misses, the most frequent first."""
@@ -113,67 +113,67 @@ def _race(miss: _Miss, changes: dict[_Subject, list[tuple[int, str]]]) -> _Found
     return None
 
 
-def _writers(said: Said) -> _Found | None:
-    if "CONFLICT" in said.marks:
-        return "concurrent writers", f"conflicting states at one revision or time, from {_origin(said)}"
+def _writers(run: Run) -> _Found | None:
+    if "CONFLICT" in run.marks:
+        return "concurrent writers", f"conflicting states at one revision or time, from {_origin(run)}"
     return None
 
 
-def _delivery(said: Said) -> _Found | None:
-    start, end, logged = ns_of(said.start), ns_of(said.end), ns_of(said.time)
-    is_amended = said.kind == "amendment" and said.class_ == "outcome" and not (said.reruns or said.evidence)
-    is_late_news = is_amended and not is_history(said.stored, said.end, said.reason, said.labels, said.marks, _LATE)
+def _delivery(run: Run) -> _Found | None:
+    start, end, logged = ns_of(run.start), ns_of(run.end), ns_of(run.time)
+    is_amended = run.kind == "amendment" and run.class_ == "outcome" and not (run.reruns or run.evidence)
+    is_late_news = is_amended and not is_history(run.stored, run.end, run.reason, run.labels, run.marks, _LATE)
     if is_late_news and end is not None and logged is not None and logged - end > _LATE:
         text = "the ending arrived more than 5 minutes late and changed the outcome"
-    elif said.phase == "FAILED":  # It would have failed with any delivery.
+    elif run.phase == "FAILED":  # It would have failed with any delivery.
         return None
-    elif "GAP" in said.marks:
+    elif "GAP" in run.marks:
         text = "revisions were missing or out of order"
     elif start is not None and end is not None and end < start:
         text = "the reported end is before the reported start"
-    elif DELAYED in said.labels and said.outcome != "VIOLATED":
+    elif DELAYED in run.labels and run.outcome != "VIOLATED":
         text = "the ending waited in Kafka for ingest"
     else:
         return None
-    return "late delivery", f"{text}, from {_origin(said)}"
+    return "late delivery", f"{text}, from {_origin(run)}"
 
 
-def _origin(said: Said) -> str:
-    named = (f"{name} {said.labels[name]}" for name in ("zone", "site", "region", "cluster") if name in said.labels)
-    return next(named, "") or "source " + "/".join(said.job.split("/")[1:3])
+def _origin(run: Run) -> str:
+    named = (f"{name} {run.labels[name]}" for name in ("zone", "site", "region", "cluster") if name in run.labels)
+    return next(named, "") or "source " + "/".join(run.job.split("/")[1:3])
 
 
-def _scheduling(said: Said, threshold: int) -> _Found | None:
+def _scheduling(run: Run, threshold: int) -> _Found | None:
     """Most runs wait for a moment. A wait explains a miss only if the run would have been in time without it."""
-    if said.reason in MOVED:
-        return "scheduling drift", f"the scheduler took the run off its node ({said.reason})"
-    if said.reason == "NEVER_BEGAN" or (said.outcome == "EXPIRED" and said.phase == "PENDING"):
+    if run.reason in MOVED:
+        return "scheduling drift", f"the scheduler took the run off its node ({run.reason})"
+    if run.reason == "NEVER_BEGAN" or (run.outcome == "EXPIRED" and run.phase == "PENDING"):
         return "scheduling drift", "the run did not start before its deadline"
-    late = [item for item in said.delta if item in ("deadline", "latency")]
-    if not late or (said.phase != "RUNNING" and len(late) < len(said.delta)):
+    late = [item for item in run.delta if item in ("deadline", "latency")]
+    if not late or (run.phase != "RUNNING" and len(late) < len(run.delta)):
         return None
-    times = times_of(said)
+    times = times_of(run)
     kind = "scheduled" if "scheduled" in times and "deadline" in late else "created"
-    if not {kind, "started", "ended"} <= times.keys() or (said.attempts or 0) > 1:
+    if not {kind, "started", "ended"} <= times.keys() or (run.attempts or 0) > 1:
         return None
     if verdict_on(times[kind], times["started"], threshold, kind == "scheduled") == "drift":
         with suppress(KeyError, ValueError):
-            limit = min(parse_duration(said.expected[item].removeprefix("<= ")) for item in late)
+            limit = min(parse_duration(run.expected[item].removeprefix("<= ")) for item in late)
             if times["ended"] - times["started"] <= limit:
                 return "scheduling drift", "the run would have been in time without its wait before the start"
     return None
 
 
-def _failure(said: Said) -> _Found:
-    if said.phase == "FAILED":
-        return "job failure", f"the job failed ({said.reason})" if said.reason else "the job failed"
-    unmet = [item for item, verdict in said.delta.items() if verdict == "UNMET"]
+def _failure(run: Run) -> _Found:
+    if run.phase == "FAILED":
+        return "job failure", f"the job failed ({run.reason})" if run.reason else "the job failed"
+    unmet = [item for item, verdict in run.delta.items() if verdict == "UNMET"]
     if unmet and all(item.startswith(("after.", "followedBy.")) for item in unmet):
         if unmet[0].startswith("after."):
             return "scheduling drift", "the run started before its upstream run had succeeded"
         return "scheduling drift", "its follow-up run did not start in time"
-    if unmet and (said.end or said.outcome == "VIOLATED"):
+    if unmet and (run.end or run.outcome == "VIOLATED"):
         return "job failure", f"the job ended without meeting {', '.join(unmet[:3])}"
-    if not said.end:
+    if not run.end:
         return "unknown", "no ending has been reported"
-    return "unknown", f"the records do not say whether the job met {', '.join(list(said.delta)[:3]) or 'its contract'}"
+    return "unknown", f"the records do not say whether the job met {', '.join(list(run.delta)[:3]) or 'its contract'}"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from heapq import nlargest
 from itertools import compress
 
@@ -17,20 +17,29 @@ from finality.features.causes.patterns import Patterns
 from finality.features.causes.sample import Sample
 from finality.features.causes.search import Finding, search
 from finality.features.causes.significance import change_point
-from finality.features.causes.table import LABEL, NO_TIME, Miss, Run, RunTable, message_pattern, union, where
+from finality.features.causes.table import LABEL, NO_TIME, Miss, Observation, RunTable, message_pattern, union, where
 from finality.features.causes.timing import THRESHOLD
 from finality.features.causes.write_errors import WriteErrors
-from finality.index.said import Said
+from finality.index.runs import Run
 
-__all__ = ["MOST_RUNS", "report_of", "report_of_table"]
+__all__ = ["MOST_RUNS", "counted_runs", "report_of", "report_of_table"]
 
 MOST_RUNS = 1_000_000
+_PROGRESS_RUNS = 5_000  # The progress is shown after every so many runs.
 _EXAMPLES = _GROUPS = 5
 _FOR_ONSET = 50_000  # runs of a cause
 
 
+def counted_runs(runs: Iterable[Run], show: Callable[[int, str], None]) -> Iterator[Run]:
+    """Pass the runs on, and show how many there have been."""
+    for number, run in enumerate(runs):
+        if number % _PROGRESS_RUNS == 0:
+            show(number, f"{number:,} jobs")
+        yield run
+
+
 def report_of(
-    jobs: Iterable[Said], most: int = MOST_RUNS, threshold: int = THRESHOLD, by: str | None = None
+    jobs: Iterable[Run], most: int = MOST_RUNS, threshold: int = THRESHOLD, by: str | None = None
 ) -> CauseReport:
     """The report on the latest entries of some jobs. It compares the root misses with the SATISFIED runs.
 
@@ -53,23 +62,25 @@ def report_of(
     return report
 
 
-def _runs(jobs: Iterable[Said], patterns: Patterns, write_errors: WriteErrors, left_out: Counter[str]) -> Iterator[Run]:
-    for said in jobs:
-        if (said.outcome != "SATISFIED" and not said.miss) or said.is_rerun:
+def _runs(
+    jobs: Iterable[Run], patterns: Patterns, write_errors: WriteErrors, left_out: Counter[str]
+) -> Iterator[Observation]:
+    for run in jobs:
+        if (run.outcome != "SATISFIED" and not run.miss) or run.is_rerun:
             continue
-        is_miss = said.outcome != "SATISFIED"
-        if is_miss and is_dependant(said):
+        is_miss = run.outcome != "SATISFIED"
+        if is_miss and is_dependant(run):
             left_out["dependants"] += 1
             continue
-        series = f"{said.group or 'contract ' + said.contract[0]} ({said.job.partition('/')[0]})"
-        miss = Miss(said.job, said.reason, message_pattern(said.message), not said.outcome) if is_miss else None
-        patterns.add(said, series, is_miss)
-        if said.metrics:
-            write_errors.add(said, series)
-        labels, ended = said.all_labels, said.late_since or said.ended
+        series = f"{run.group or 'contract ' + run.contract[0]} ({run.job.partition('/')[0]})"
+        miss = Miss(run.job, run.reason, message_pattern(run.message), not run.outcome) if is_miss else None
+        patterns.add(run, series, is_miss)
+        if run.metrics:
+            write_errors.add(run, series)
+        labels, ended = run.all_labels, run.late_since or run.ended
         if DELAYED in labels or ORDER_LABEL in labels:  # Finality's own labels follow from what happened to a run.
             labels = {name: value for name, value in labels.items() if name not in (DELAYED, ORDER_LABEL)}
-        yield Run(NO_TIME if ended is None else ended, series, labels, miss)
+        yield Observation(NO_TIME if ended is None else ended, series, labels, miss)
 
 
 def report_of_table(table: RunTable) -> CauseReport:

@@ -10,7 +10,7 @@ from finality.features.causes.life import Moment, stretch_name
 from finality.features.causes.timing import times_of, verdict_on
 from finality.index.job_query import OPEN, Cursor, JobQuery
 from finality.index.read_index import IndexReader
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["gaps_of"]
 
@@ -22,7 +22,7 @@ _NO_CREATION = "the source reports no creation time before the start"
 
 def gaps_of(
     jobs: IndexReader,
-    said: Said,
+    run: Run,
     life: Sequence[Moment],
     moves: Sequence[tuple[int, str]],
     upstream: Sequence[int],
@@ -49,7 +49,7 @@ def gaps_of(
             verdict=verdict_on(since, after.time, threshold, before.kind == "scheduled" and since == before.time),
         )
         if gap.verdict == "drift":
-            gap.kind, gap.evidence = _classified(jobs, said, since, after.time, moves)
+            gap.kind, gap.evidence = _classified(jobs, run, since, after.time, moves)
         elif before.kind == "created" and before.time == after.time:
             gap.verdict, gap.evidence = "unknown", _NO_CREATION
         elif gap.verdict == "unknown":
@@ -65,38 +65,38 @@ def _unknown(text: str, evidence: str) -> SchedulingGap:
 
 
 def _classified(
-    jobs: IndexReader, said: Said, since: int, until: int, moves: Sequence[tuple[int, str]]
+    jobs: IndexReader, run: Run, since: int, until: int, moves: Sequence[tuple[int, str]]
 ) -> tuple[DriftClass, str]:
     if earlier := [text for time, text in moves if time <= until]:
         return "rebalancing", "; ".join(earlier[-2:])
-    name = next((name for name in _QUEUES if name in said.labels), "")
+    name = next((name for name in _QUEUES if name in run.labels), "")
     if not name:
         return "unclassified", "no eviction or node change came first, and the run has no queue label"
-    queue = f"{name}={said.labels[name]}"
-    waiting = _waiting(jobs, said, queue, since, until)
+    queue = f"{name}={run.labels[name]}"
+    waiting = _waiting(jobs, run, queue, since, until)
     if waiting >= _MANY:
         return "queue blocking", f"at least {waiting:,} other runs were waiting in {queue} at the same time"
     return "unclassified", f"no eviction or node change came first, and few other runs were waiting in {queue}"
 
 
-def _waiting(jobs: IndexReader, said: Said, queue: str, since: int, until: int) -> int:
+def _waiting(jobs: IndexReader, run: Run, queue: str, since: int, until: int) -> int:
     """The other runs of the tenant that were waiting in the middle of a gap.
 
     The index orders runs by their start, so this looks at those that started soon after, and at the open ones.
     """
     middle = (since + until) // 2
-    query = JobQuery(tenant=said.job.partition("/")[0], labels=(queue,), order="time")
+    query = JobQuery(tenant=run.job.partition("/")[0], labels=(queue,), order="time")
     pages = [
         *(jobs.page(query, _LOOKED_AT, Cursor(min(end, 2**63 - 1), 0)) for end in (until + 1, 2 * until - since)),
         jobs.page(query._replace(outcome=OPEN), _LOOKED_AT),
     ]
-    others = {row.id: row.said for rows, _ in pages for row in rows}
-    return sum(one.job != said.job and _is_waiting(one, middle) for one in others.values())
+    others = {row.id: row.run for rows, _ in pages for row in rows}
+    return sum(one.job != run.job and _is_waiting(one, middle) for one in others.values())
 
 
-def _is_waiting(said: Said, moment: int) -> bool:
-    times = times_of(said)
+def _is_waiting(run: Run, moment: int) -> bool:
+    times = times_of(run)
     left = times.get("started", times.get("ended"))
-    if (said.attempts or 0) > 1 or (left is None and (said.outcome or said.phase != "PENDING")):
+    if (run.attempts or 0) > 1 or (left is None and (run.outcome or run.phase != "PENDING")):
         return False
     return times.get("eligible", times.get("created", moment + 1)) <= moment and (left is None or left > moment)

@@ -17,7 +17,7 @@ import msgspec
 
 from finality.features.causes.host_lists import is_host_label, members_of
 
-__all__ = ["LABEL", "NO_TIME", "Miss", "Run", "RunTable", "When", "message_pattern", "union", "where"]
+__all__ = ["LABEL", "NO_TIME", "Miss", "Observation", "RunTable", "When", "message_pattern", "union", "where"]
 
 LABEL = "labels."
 NO_TIME = -(2**63)
@@ -40,7 +40,7 @@ class Miss(msgspec.Struct, gc=False):
     is_open: bool = False
 
 
-class Run(msgspec.Struct, gc=False):
+class Observation(msgspec.Struct, gc=False):
     """A finished run. ended: ns, or `NO_TIME`. series: with its tenant. miss: None if it met its contract."""
 
     ended: int
@@ -69,7 +69,7 @@ class _Numbers(dict[str, int]):
 class RunTable:
     """Runs by row number. A *mask* has one byte for each row, which is 1 or 0. `missed` is the mask of the misses."""
 
-    def __init__(self, runs: Iterable[Run], most: int) -> None:
+    def __init__(self, runs: Iterable[Observation], most: int) -> None:
         self.ended = array("q")
         self.series = array("I")
         self.misses: dict[int, Miss] = {}

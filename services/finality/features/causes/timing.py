@@ -9,7 +9,7 @@ from decimal import Decimal
 from typing import Literal
 
 from finality.core.contracts.quantity import format_duration
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["MOST_THRESHOLD_MS", "MOVED", "THRESHOLD", "ns_of", "span_text", "times_of", "verdict_on"]
 
@@ -24,21 +24,21 @@ def ns_of(text: str | None) -> int | None:
     return int(text) if text and abs(int(text)) < 2**63 else None
 
 
-def times_of(said: Said) -> dict[str, int]:
+def times_of(run: Run) -> dict[str, int]:
     """The known times of a run by the kind of graph node, in the order of a run's life."""
     found = {
-        "scheduled": ns_of(said.slot),
-        "created": None if said.reason == "NEVER_BEGAN" else ns_of(said.created),
-        "eligible": _metric_time(said, "eligible_at"),
-        "bound": _metric_time(said, "bound_at"),
-        "started": ns_of(said.start),
-        "ended": ns_of(said.end),
+        "scheduled": ns_of(run.slot),
+        "created": None if run.reason == "NEVER_BEGAN" else ns_of(run.created),
+        "eligible": _metric_time(run, "eligible_at"),
+        "bound": _metric_time(run, "bound_at"),
+        "started": ns_of(run.start),
+        "ended": ns_of(run.end),
     }
     return {kind: time for kind, time in found.items() if time is not None}
 
 
-def _metric_time(said: Said, name: str) -> int | None:
-    return ns_of(str(int(Decimal(said.metrics[name]) * _SECOND))) if name in said.metrics else None
+def _metric_time(run: Run, name: str) -> int | None:
+    return ns_of(str(int(Decimal(run.metrics[name]) * _SECOND))) if name in run.metrics else None
 
 
 def verdict_on(

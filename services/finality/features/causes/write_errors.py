@@ -6,7 +6,7 @@ from collections import Counter
 from heapq import nsmallest
 
 from finality.features.causes.documents import WriteErrorCell, WriteErrorMap
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.index.usage_labels import amount
 
 __all__ = ["WriteErrors"]
@@ -22,18 +22,18 @@ class WriteErrors:
     def __init__(self) -> None:
         self._cells: dict[tuple[str, str], WriteErrorCell] = {}
 
-    def add(self, said: Said, series: str) -> None:
+    def add(self, run: Run, series: str) -> None:
         """Count one run."""
-        if not (errors := int(amount(said.metrics, "usage_write_errors"))):
+        if not (errors := int(amount(run.metrics, "usage_write_errors"))):
             return
-        place = (said.labels.get("node") or said.labels.get("host", ""), series)
+        place = (run.labels.get("node") or run.labels.get("host", ""), series)
         if place not in self._cells and len(self._cells) < _MOST_CELLS:
-            self._cells[place] = WriteErrorCell(node=place[0], series=series, example=said.job, codes={})
+            self._cells[place] = WriteErrorCell(node=place[0], series=series, example=run.job, codes={})
         if (cell := self._cells.get(place)) is not None:
             cell.errors, cell.jobs = cell.errors + errors, cell.jobs + 1
-            for name in said.metrics:
+            for name in run.metrics:
                 if name.startswith(_BY_CODE) and (code := name.removeprefix(_BY_CODE)) != "EPIPE":
-                    cell.codes[code] = cell.codes.get(code, 0) + int(amount(said.metrics, name))
+                    cell.codes[code] = cell.codes.get(code, 0) + int(amount(run.metrics, name))
 
     def map(self) -> WriteErrorMap | None:
         """The nodes and series with the most errors, or None if there were no errors."""

@@ -8,8 +8,10 @@ Each fault is a `Fault` with a path; a warning refuses nothing.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Mapping
 from functools import cached_property
+from typing import TYPE_CHECKING
 
 from msgspec import structs
 
@@ -18,14 +20,16 @@ from finality.core.contracts.contract_set import Place
 from finality.core.contracts.cost import MAX_TENANT_SIZE, PatternCost, tenant_size
 from finality.core.contracts.quantity import format_duration, parse_duration
 from finality.core.errors import UsageError
+from finality.core.notes import Notes
 from finality.features.across_runs.admission import term_faults_alone
-from finality.features.actions.known_actions import KnownActions, action_faults, actions_at
+from finality.features.actions.known_actions import KnownActions, action_faults, actions_at, actions_in
 from finality.features.contracts.known_names import name_warnings
 from finality.features.contracts.neighbours import Neighbours
 from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.schedule import fault_of, schedule_warnings
-from finality.kafka.send_command import read_control
-from finality.site.open_site import OpenSite
+
+if TYPE_CHECKING:
+    from finality.site.open_site import OpenSite
 
 __all__ = ["MOST", "Admission", "admit", "faults_alone", "faults_beside"]
 
@@ -121,9 +125,13 @@ class Admission:
     """Checks contracts one after the other, each beside the `applied` documents and those that it has admitted.
 
     It asks the site once for all of them. `batch` has contracts whose series may be named without a warning.
+    Without `notes`, it reads them from the site if a contract needs them.
     """
 
-    def __init__(self, site: OpenSite, applied: Mapping[Place, bytes], batch: Iterable[Contract] = ()) -> None:
+    def __init__(
+        self, site: OpenSite, applied: Mapping[Place, bytes], batch: Iterable[Contract] = (), notes: Notes | None = None
+    ) -> None:
+        self._notes = notes
         self._site, self._applied, self._batch = site, applied, list(batch)
         self._tenants: dict[str, Neighbours] = {}
 
@@ -143,7 +151,7 @@ class Admission:
             raise UsageError(f"{contract.name}: {refusing[0].render()}")
         if contract.compensations:
             faults += action_faults(contract, self._actions)
-        faults += name_warnings(self._site, contract, others + self._batch if contract.terms else ())
+        faults += name_warnings(self._site, contract, others + self._batch if contract.terms else (), self._notes)
         neighbours.put(contract.name, contract.document)
         return [structs.replace(fault, where=contract.name) for fault in faults]
 
@@ -156,11 +164,13 @@ class Admission:
     @cached_property
     def _fold_version(self) -> int:
         """The one that rules when the next command is folded."""
+        from finality.kafka.send_command import read_control
+
         return max(self._site.genesis.fold_version, read_control(self._site.kafka, self._site.names).fold)
 
     @cached_property
     def _actions(self) -> KnownActions | None:
-        return actions_at(self._site)
+        return actions_at(self._site) if self._notes is None else actions_in(self._notes, time.time_ns())
 
 
 def admit(

@@ -1,10 +1,8 @@
-"""Contracts: from files and folders, and as a site knows them."""
+"""Applies and removes the contracts of a site, and reads those that are applied."""
 
 from __future__ import annotations
 
-import codecs
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from difflib import get_close_matches
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
@@ -14,17 +12,14 @@ from msgspec.structs import replace
 
 from finality.core.contracts.contract import Contract, Fault, compile_contract
 from finality.core.contracts.contract_set import ContractSet, Place
-from finality.core.contracts.read_yaml import MAX_FILE, load_contract, load_contracts
-from finality.core.contracts.resource_form import TenantOf
-from finality.core.errors import DependencyError, UsageError
+from finality.core.errors import UsageError
 from finality.core.log.commands import CommandRecord
-from finality.features.contracts.admission import Admission, admit, faults_alone
-from finality.formats.document_files import DocumentFile, Readable, content_of, read_files
+from finality.features.contracts.admission import Admission, admit
+from finality.features.contracts.files import FileContract, contract_files, load, load_all, read_all
 from finality.site.audit.changes import tree_differences
 from finality.site.contract_commands import last_commands
 from finality.site.leading import give_commands
 from finality.site.open_site import OpenSite
-from finality.sources.registry import SOURCES
 
 __all__ = [
     "Applied",
@@ -47,16 +42,7 @@ __all__ = [
     "tree_differences",
 ]
 
-_ENDINGS = (".yaml", ".yml", ".json")
 _OnStored = Callable[[int, tuple[int, int]], None]  # gets the index and the place of each confirmed command
-
-
-class FileContract(NamedTuple):
-    """One document of a file. contract: None where a fault refuses it."""
-
-    path: Readable
-    contract: Contract | None
-    faults: list[Fault]
 
 
 class Applied(NamedTuple):
@@ -95,114 +81,6 @@ class _Compiled:
 
 
 _COMPILED = _Compiled()
-
-
-def load(path: Readable, tenant_of: TenantOf = str) -> Contract:
-    """A contract file. Raises `UsageError` with the first fault, `DependencyError` when it cannot be read."""
-    text = _text_of(path)
-    if isinstance(text, Fault):
-        raise UsageError(text.render())
-    contract, faults = load_contract(text, str(path), tenant_of=tenant_of)
-    return _sound(FileContract(path, contract, faults))
-
-
-def load_all(paths: Sequence[Readable], tenant_of: TenantOf = str) -> list[Contract]:
-    """All contracts of files and folders. Raises as `load`."""
-    return [_sound(found) for found in read_all(paths, tenant_of)]
-
-
-def read_all(paths: Sequence[Readable], tenant_of: TenantOf = str, may_be_empty: bool = False) -> list[FileContract]:
-    """Every document of files, and of the YAML and JSON files in folders, in order. Raises `UsageError` for a folder
-    without any, `DependencyError` for what cannot be read. tenant_of: gives the tenant of `metadata.namespace`."""
-    found: list[FileContract] = []
-    first: dict[tuple[str, str], str] = {}
-    for path in _files_of(paths):
-        text = _text_of(path)
-        if isinstance(text, Fault):
-            found.append(FileContract(path, None, [text]))
-            continue
-        for contract, faults in load_contracts(text, str(path), skip_kind="Source Policy", tenant_of=tenant_of):
-            if contract is not None:
-                faults = [*faults, *_misspelt(contract, text, path), *_placed(faults_alone(contract), text, path)]
-                name = (contract.tenant, contract.name)
-                if name in first:
-                    reason = f"is also the name of a contract in {first[name]}"
-                    line = _line_with(text, "name:", contract.name)
-                    faults.append(
-                        Fault(("metadata", "name"), reason, "give each contract a unique name", line, str(path))
-                    )
-                    contract = None
-                first.setdefault(name, str(path))
-            is_sound = all(fault.warning for fault in faults)
-            found.append(FileContract(path, contract if is_sound else None, faults))
-    if paths and not found and not may_be_empty:
-        raise UsageError(
-            f"{paths[0]} has only Source documents or policies; use it with --mapping, 'finality sources apply' or "
-            "'finality apply'"
-        )
-    return found
-
-
-def contract_files(paths: Sequence[Path]) -> list[DocumentFile]:
-    """The content of the files that `read_all` would read."""
-    return read_files((Path(str(file)) for file in _files_of(paths)), "a contract file")
-
-
-def _sound(found: FileContract) -> Contract:
-    if found.contract is not None:
-        return found.contract
-    faults = [fault for fault in found.faults if not fault.warning]
-    more = f" (and {len(faults) - 1} more: finality contracts check {found.path})" if len(faults) > 1 else ""
-    raise UsageError(faults[0].render()[: 300 - len(more)] + more)
-
-
-def _files_of(paths: Sequence[Readable]) -> Iterator[Readable]:
-    for path in paths:
-        if isinstance(path, DocumentFile) or not path.is_dir():
-            yield path
-            continue
-        inside = sorted(file for file in path.rglob("*") if file.suffix in _ENDINGS and file.is_file())
-        if not inside:
-            raise UsageError(f"{path}: no contracts in this folder; contract files must end in {', '.join(_ENDINGS)}")
-        yield from inside
-
-
-def _text_of(path: Readable) -> str | Fault:
-    """The text of a file, or why it is none."""
-    try:
-        content = content_of(path, MAX_FILE + 1)
-    except OSError as error:
-        raise DependencyError(f"{path} cannot be read: {error.strerror}; specify a contract file") from None
-    if len(content) > MAX_FILE:
-        return Fault((), f"is longer than {MAX_FILE} bytes", "split it into several files", 1, str(path))
-    try:
-        is_wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-        return content.decode("utf-16" if is_wide else "utf-8")
-    except UnicodeDecodeError as error:
-        line = content.count(b"\n", 0, error.start) + 1
-        return Fault((), "is not UTF-8", "save the file as UTF-8", line, str(path))
-
-
-def _misspelt(contract: Contract, text: str, path: Readable) -> list[Fault]:
-    """A warning where the selector names a source that nobody has, and one that is spelt nearly so exists."""
-    names = [kind.name for kind in SOURCES]
-    source = contract.source or ""
-    near = get_close_matches(source.lower(), names, 1, 0.75) if source and source not in names else []
-    if not near or any(char in source for char in "*?["):
-        return []
-    reason = f"is {source!r}, which is not a built-in source; only your own events can have it"
-    fault = Fault(("spec", "selector", "source"), reason, f"did you mean {near[0]!r}?", warning=True)
-    return [replace(fault, line=_line_with(text, "source:", source), where=str(path))]
-
-
-def _placed(faults: Iterable[Fault], text: str, path: Readable) -> list[Fault]:
-    """Where in the file they are: the line of the innermost field, in the first contract that has it."""
-    return [replace(fault, line=_line_with(text, f"{fault.place[-1]}:", ""), where=str(path)) for fault in faults]
-
-
-def _line_with(text: str, key: str, value: str) -> int:
-    """The first line that holds both, else 1."""
-    return next((number for number, line in enumerate(text.splitlines(), 1) if key in line and value in line), 1)
 
 
 def apply_contract(

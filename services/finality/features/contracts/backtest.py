@@ -17,7 +17,7 @@ from finality.core.contracts.quantity import parse_duration
 from finality.features.contracts.draft import Draft
 from finality.features.contracts.limits import duration_text, quantile, round_up
 from finality.features.contracts.stored_runs import is_placeholder
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["Backtest"]
 
@@ -37,13 +37,13 @@ _PATTERNS: tuple[tuple[Callable[[datetime], object], int], ...] = (
 class Backtest:
     """One draft with the results of its dry run. zone: that of the calendar, if the draft has no schedule."""
 
-    def __init__(self, draft: Draft, results: Sequence[Said], zone: str) -> None:
+    def __init__(self, draft: Draft, results: Sequence[Run], zone: str) -> None:
         self._draft, self._spec = draft, draft.spec
         self._zone = ZoneInfo(draft.spec.get("expect", {}).get("zone", zone))
         self._empty = sorted(int(run.slot or run.began) / 1e9 for run in results if is_placeholder(run))
         self._good = [run for run in results if run.phase in ("SUCCEEDED", "SKIPPED") and run.outcome]
 
-    def revise(self, by_series: Mapping[tuple[str, str], Sequence[Said]], may_widen: bool) -> bool:
+    def revise(self, by_series: Mapping[tuple[str, str], Sequence[Run]], may_widen: bool) -> bool:
         """Correct the draft, and return whether it changed. Without `may_widen`, faulty terms are removed.
 
         by_series: the results of all series by tenant and name, in the order of their starts.
@@ -56,10 +56,10 @@ class Backtest:
         self._upstream(by_series)
         return self._draft.text() != before
 
-    def _flagged(self, item: str) -> list[Said]:
+    def _flagged(self, item: str) -> list[Run]:
         return [run for run in self._good if item in run.delta]
 
-    def _is_usual(self, flagged: Sequence[Said]) -> bool:
+    def _is_usual(self, flagged: Sequence[Run]) -> bool:
         times = [run.began / 1e9 for run in self._good]
         return self._is_pattern([run.began / 1e9 for run in flagged], times, _RARE)
 
@@ -126,7 +126,7 @@ class Backtest:
             if "deadline" in self._spec:
                 self._extend_deadline(wider - grace)
 
-    def _upstream(self, by_series: Mapping[tuple[str, str], Sequence[Said]]) -> None:
+    def _upstream(self, by_series: Mapping[tuple[str, str], Sequence[Run]]) -> None:
         """A term may flag a healthy run only if something was wrong with the upstream run before it."""
         for term in list(self._spec.get("after", ())):
             others = by_series.get((self._draft.tenant, term["series"]), ())
@@ -143,7 +143,7 @@ def _seconds(duration: str) -> float:
     return parse_duration(duration) / 1e9
 
 
-def _taken(run: Said, item: str) -> float | None:
+def _taken(run: Run, item: str) -> float | None:
     """The duration that a time limit was compared with, or None if the run does not report it."""
     try:
         return _seconds(run.actual.get(item, ""))

@@ -12,7 +12,7 @@ from contextlib import suppress
 from difflib import get_close_matches
 from heapq import nlargest
 from itertools import pairwise
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -26,9 +26,10 @@ from finality.features.series.records import SHARES
 from finality.features.series.registry import Registry
 from finality.index.read_index import IndexReader
 from finality.index.series_facts import series_names
-from finality.kafka.notes_topic import read_notes
 from finality.options import ReceiverOptions
-from finality.site.open_site import OpenSite
+
+if TYPE_CHECKING:
+    from finality.site.open_site import OpenSite
 
 __all__ = ["RECEIVER_NAMES", "SERIES_NAMES", "name_warnings", "publish_names", "unknown_names"]
 
@@ -67,12 +68,14 @@ def publish_names(jobs: IndexReader, receivers: Mapping[str, ReceiverOptions], n
             SERIES_NAMES.put(notes, tenant, _Series(names, now // 10**9 + size // _BYTES_PER_S), now)
 
 
-def name_warnings(site: OpenSite, contract: Contract, others: Sequence[Contract]) -> list[Fault]:
-    """Like `unknown_names`, with the site's notes and configuration."""
+def name_warnings(
+    site: OpenSite, contract: Contract, others: Sequence[Contract], notes: Notes | None = None
+) -> list[Fault]:
+    """Like `unknown_names`, with the site's configuration, and with its notes unless they are given."""
     terms = contract.terms
     if not (contract.alerts and contract.alerts.routes) and not (terms and (terms.upstream or terms.followed_by)):
         return []
-    return unknown_names(contract, others, site.context.alerts.receivers, _RECENT.read(site), time.time_ns())
+    return unknown_names(contract, others, site.context.alerts.receivers, notes or _RECENT.read(site), time.time_ns())
 
 
 def unknown_names(
@@ -139,6 +142,8 @@ class _RecentNotes:
     _last: tuple[OpenSite | None, float, Notes | None] = (None, 0, None)
 
     def read(self, site: OpenSite) -> Notes | None:
+        from finality.kafka.notes_topic import read_notes
+
         known, until, notes = self._last
         if known is not site or time.monotonic() >= until:
             notes = None

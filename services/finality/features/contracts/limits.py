@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from decimal import ROUND_CEILING, ROUND_FLOOR, Context
 
 from finality.core.contracts.quantity import format_duration
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["duration_limit", "duration_text", "metric_bounds", "quantile", "round_up"]
 
@@ -57,7 +57,7 @@ def _upper(ordered: Sequence[float]) -> float:
     return max(1.5 * quantile(ordered, 0.9), min(quantile(ordered, 0.5) * _factor(ordered), 3 * ordered[-1]))
 
 
-def metric_bounds(runs: Sequence[Said]) -> dict[str, str]:
+def metric_bounds(runs: Sequence[Run]) -> dict[str, str]:
     """A bound for each metric that nearly all of these runs report.
 
     A metric can have only one bound. It is an upper one if the name suggests that less is better.

@@ -11,7 +11,7 @@ from finality.core.errors import Rejected, UsageError
 from finality.core.event import Event
 from finality.features.contracts.draft import Draft
 from finality.features.contracts.limits import duration_text, quantile, round_up
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.sources.reading.payload import json_value
 
 __all__ = ["Lineage"]
@@ -53,7 +53,7 @@ class Lineage:
         if self.links > MOST_LINKS:
             raise UsageError(f"the events link jobs to more than {MOST_LINKS:,} datasets; use a shorter recording")
 
-    def propose(self, drafts: Sequence[Draft], runs: Mapping[_Series, Sequence[Said]]) -> None:
+    def propose(self, drafts: Sequence[Draft], runs: Mapping[_Series, Sequence[Run]]) -> None:
         """Add the terms to the drafts, the shortest waits first and without a cycle. runs: ordered by their start."""
         found = []
         for draft in drafts:
@@ -84,7 +84,7 @@ def _datasets(listed: Any) -> set[tuple[str, str]]:
     return {(space, name) for space, name in pairs if isinstance(space, str) and isinstance(name, str) and name}
 
 
-def _wait(runs: Sequence[Said], upstream: Sequence[Said]) -> float | None:
+def _wait(runs: Sequence[Run], upstream: Sequence[Run]) -> float | None:
     """The usual longest time in seconds from an upstream run's end to a run's start, or None if runs do not wait."""
     began = [run.began for run in upstream]
     starts = [int(run.start or run.began) for run in runs if run.phase == "SUCCEEDED"]

@@ -18,7 +18,7 @@ from finality.features.objectives.compliance import iso
 from finality.features.schedules.recorded_schedules import MOST_MISSED
 from finality.index.misses import miss_of_result
 from finality.index.read_index import IndexReader
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["NONE", "Preview", "preview"]
 
@@ -42,7 +42,7 @@ class _Pair(NamedTuple):
     """One run before and after. A missed run may exist on one side only."""
 
     began: int
-    stored: Said | None
+    stored: Run | None
     result: Result | None
 
     @property
@@ -75,7 +75,7 @@ def preview(
     own = {(one.tenant, one.name): one for one in given}
     stored = StoredRuns(jobs, list((before | own).values()), period, effort)
 
-    def is_affected(run: Said) -> bool:
+    def is_affected(run: Run) -> bool:
         chosen = stored.contract_of(run)
         return (tenant_of(run), run.contract[0]) in own or (chosen is not None and (chosen.tenant, chosen.name) in own)
 
@@ -148,7 +148,7 @@ class _Matcher:
                 yield pair
         self.kept = +self.kept
 
-    def _why_kept(self, run: Said, result: Result | None) -> str:
+    def _why_kept(self, run: Run, result: Result | None) -> str:
         if is_placeholder(run):
             return self._why_miss_is_kept(run, result)
         if result is None or is_misdated(run, self._stored.period):
@@ -169,7 +169,7 @@ class _Matcher:
                 return "that missed a requirement which cannot be evaluated again"
         return ""
 
-    def _why_miss_is_kept(self, run: Said, result: Result | None) -> str:
+    def _why_miss_is_kept(self, run: Run, result: Result | None) -> str:
         if result is not None:
             return "that a rerun made up for" if run.reruns or run.reason != "NEVER_BEGAN" else ""
         place = (tenant_of(run), run.contract[0])
@@ -179,7 +179,7 @@ class _Matcher:
         return "" if is_checked else "that had been missed outside the checked part of the schedule"
 
 
-def _result_of(run: Said) -> Result:
+def _result_of(run: Run) -> Result:
     fields = ("job", "phase", "reason", "expected", "actual", "delta", "name", "series", "message", "url", "marks")
     result = {field: getattr(run, field) for field in fields}
     return result | {"contract": run.contract[0], "tenant": tenant_of(run), "outcome": run.outcome or OPEN}

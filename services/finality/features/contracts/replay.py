@@ -14,7 +14,7 @@ from finality.core.event import ENDED, TRIGGER, Event
 from finality.features.contracts.coverage import replayable
 from finality.features.contracts.rehearsal import Rehearsal
 from finality.features.contracts.stored_runs import Effort, Period, is_placeholder, tenant_of
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["events_of", "first_start", "is_misdated", "own_slot", "replay"]
 
@@ -24,15 +24,15 @@ _CLOCK = "finality.clock/canonical/clock/run/"
 Applied = Mapping[tuple[str, str], Contract]  # by tenant and name
 
 
-def first_start(run: Said) -> int | None:
+def first_start(run: Run) -> int | None:
     """When a run first started. Only its last attempt is stored, so the creation stands in for an earlier one."""
     if run.start and not ((run.attempts or 0) > 1 and run.created):
-        return int(run.start)
+        return run.start_ns
     known = run.created if run.start or run.phase not in ("", "PENDING", "UNKNOWN") else ""
     return min(int(known), int(run.start or known)) if known else None
 
 
-def own_slot(run: Said, applied: Applied) -> str:
+def own_slot(run: Run, applied: Applied) -> str:
     """The slot that the run's source reported. One that the validator derived belongs to the old schedule."""
     start = first_start(run)
     if not run.slot or TRIGGER in run.labels or not run.contract[1]:
@@ -44,15 +44,15 @@ def own_slot(run: Said, applied: Applied) -> str:
         if contract.expect.reports == "end" and not run.start:
             return ""
         grace = parse_duration(contract.expect.grace)
-    return "" if start is not None and abs(start - int(run.slot)) <= grace else run.slot
+    return "" if start is not None and abs(start - run.slot_ns) <= grace else run.slot
 
 
-def is_misdated(run: Said, period: Period) -> bool:
+def is_misdated(run: Run, period: Period) -> bool:
     """Whether a time is so far in the future that it would move the clock of a replay."""
     return any(int(text) > period.until + 24 * _HOUR for text in (run.created, run.start, run.end) if text)
 
 
-def events_of(run: Said, slot: str) -> Iterator[Event]:
+def events_of(run: Run, slot: str) -> Iterator[Event]:
     """The creation, the start and the end of a run, as far as they are known."""
     created, start, attempts = run.created or "", run.start or "", run.attempts or 0
     common = Event(job=run.job, name=run.name, series=run.series, labels=run.labels, slot=slot, created=created)
@@ -68,7 +68,7 @@ def events_of(run: Said, slot: str) -> Iterator[Event]:
     yield replace(common, at=at, phase=phase, start=start, attempt=attempts, metrics=_metrics(run), **texts)
 
 
-def _metrics(run: Said) -> dict[str, str]:
+def _metrics(run: Run) -> dict[str, str]:
     """Entries from before fold version 3 hold only the metrics that their contract had bounds for."""
     judged = {item[8:]: text for item, text in run.actual.items() if item.startswith("metrics.")}
     metrics = {name: text for name, text in judged.items() if _DECIMAL.fullmatch(text)} | run.metrics
@@ -77,7 +77,7 @@ def _metrics(run: Said) -> dict[str, str]:
 
 
 def replay(
-    contracts: Sequence[Contract], runs: Iterable[Said], applied: Applied, period: Period, effort: Effort
+    contracts: Sequence[Contract], runs: Iterable[Run], applied: Applied, period: Period, effort: Effort
 ) -> Rehearsal:
     """Fold the runs in the order of their times. Placeholders of missed runs and reruns are not runs of their own."""
     timed: list[tuple[int, Event]] = []

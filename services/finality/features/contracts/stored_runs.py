@@ -17,7 +17,7 @@ from finality.index.find_runs import RunQuery
 from finality.index.job_query import JobQuery
 from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.index.tables import changed_ms
 
 __all__ = ["Effort", "Period", "StoredRuns", "is_placeholder", "period_of", "tenant_of"]
@@ -61,12 +61,12 @@ class Effort:
         self._shown(done, text)
 
 
-def tenant_of(run: Said) -> str:
+def tenant_of(run: Run) -> str:
     """The tenant, as job keys spell it."""
     return run.job.partition("/")[0]
 
 
-def is_placeholder(run: Said) -> bool:
+def is_placeholder(run: Run) -> bool:
     """Whether the validator created this job for a run that never started."""
     return is_placeholder_key(run.job)
 
@@ -80,23 +80,23 @@ class StoredRuns:
         self._partly_read: set[_Series] = set()
         self._read_whole: set[_Series] | None = None  # If it is set, all other series count as partly read.
         self.period = period
-        self.runs: dict[str, Said] = {}
+        self.runs: dict[str, Run] = {}
         self.seen = self.unnamed = 0
         self.notes: list[str] = []
 
-    def contract_of(self, run: Said) -> Contract | None:
+    def contract_of(self, run: Run) -> Contract | None:
         """The contract that would select a run."""
         key = parse_job_key(run.job)
         index = self._selectors.get(key.tenant)
         return index.select(key.source, key.kind, run.name, run.labels, run.series, key.instance) if index else None
 
-    def read(self, tenants: frozenset[str] | None, wanted: Callable[[Said], bool]) -> None:
+    def read(self, tenants: frozenset[str] | None, wanted: Callable[[Run], bool]) -> None:
         """Read the wanted runs that began in the period, newest first."""
         if self._jobs.catching_up:
             self.notes.append("the job index is still being built, so runs may be missing")
         for part in self._jobs.every(JobQuery(tenants=tenants, order="time"), self._effort.seconds + 1):
             for row in part:
-                run = row.said
+                run = row.run
                 if run.began < self.period.since:
                     return
                 if len(self.runs) == self._effort.runs:
@@ -112,7 +112,7 @@ class StoredRuns:
                     self._partly_read.add((tenant_of(run), run.group))
             self._effort.report(self.seen, f"{self.seen:,} runs read")
 
-    def read_changed(self, query: JobQuery, wanted: Callable[[Said], bool]) -> None:
+    def read_changed(self, query: JobQuery, wanted: Callable[[Run], bool]) -> None:
         """Read the wanted runs of a query that have changed in the period, whenever they began, newest first."""
         self._read_whole = set()
         for row in chain.from_iterable(self._jobs.every(query, self._effort.seconds)):
@@ -123,9 +123,9 @@ class StoredRuns:
                 self.period = self.period._replace(since=min(changed + 10**6, self.period.until))
                 self.notes.append(f"only the newest {len(self.runs):,} runs are included")
                 return
-            if wanted(row.said):
-                self.runs[row.said.job] = row.said
-                self._read_whole.add((tenant_of(row.said), row.said.group))
+            if wanted(row.run):
+                self.runs[row.run.job] = row.run
+                self._read_whole.add((tenant_of(row.run), row.run.group))
 
     def add_downstream(self) -> None:
         """Add the runs of the contracts that require one of the read series, directly or through others."""
@@ -160,7 +160,7 @@ class StoredRuns:
             for other, count in self._needs(runs).items():
                 needed[other] = max(count, needed.get(other, 0))
 
-    def _needs(self, runs: Iterable[Said]) -> dict[_Series, int]:
+    def _needs(self, runs: Iterable[Run]) -> dict[_Series, int]:
         """How many earlier runs of which series these runs are judged by."""
         needed: dict[_Series, int] = {}
         for contract, group in {(self.contract_of(run), run.group) for run in runs}:
@@ -179,8 +179,8 @@ class StoredRuns:
     def _room(self) -> int:
         return 2 * self._effort.runs + 1
 
-    def _add(self, query: RunQuery) -> list[Said]:
-        runs = [row.said for row in self._jobs.runs(query)]
+    def _add(self, query: RunQuery) -> list[Run]:
+        runs = [row.run for row in self._jobs.runs(query)]
         self.runs.update((run.job, run) for run in runs)
         if len(self.runs) >= self._room():
             raise UsageError(

@@ -28,7 +28,7 @@ from finality.features.contracts.replay import Applied, first_start, is_misdated
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder, tenant_of
 from finality.index.misses import miss_of_entry
 from finality.index.read_index import IndexReader
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["LEAST_RUNS", "suggest_from_events", "suggest_from_index", "zone_of"]
 
@@ -70,7 +70,7 @@ def suggest_from_events(
             rehearsal.finish()
             return rehearsal
 
-        runs = [msgspec.convert(entry, Said) for entry in dry_run([]).said.values()]
+        runs = [msgspec.convert(entry, Run) for entry in dry_run([]).said.values()]
         return _suggest(runs, {}, zone, dry_run, effort, lineage)
 
 
@@ -92,10 +92,10 @@ def suggest_from_index(
 
 
 def _suggest(
-    runs: Iterable[Said], applied: Applied, zone: str, dry_run: _DryRun, effort: Effort, lineage: Lineage | None = None
+    runs: Iterable[Run], applied: Applied, zone: str, dry_run: _DryRun, effort: Effort, lineage: Lineage | None = None
 ) -> Suggestions:
     runs = list(runs)
-    groups: defaultdict[tuple[str, str, str], list[Said]] = defaultdict(list)
+    groups: defaultdict[tuple[str, str, str], list[Run]] = defaultdict(list)
     unnamed, began = 0, []
     for run in runs:
         if run.group and not is_placeholder(run):
@@ -129,7 +129,7 @@ def _suggest(
     )
 
 
-def _by_series(runs: Iterable[Said]) -> dict[tuple[str, str], list[Said]]:
+def _by_series(runs: Iterable[Run]) -> dict[tuple[str, str], list[Run]]:
     found = defaultdict(list)
     for run in sorted(runs, key=lambda run: run.began):
         found[tenant_of(run), run.group].append(run)
@@ -149,7 +149,7 @@ def _backtested(drafts: list[Draft], skipped: list[SkippedSeries], dry_run: _Dry
             else:
                 contracts.append(loaded)
         rehearsal = dry_run(contracts) if contracts else Rehearsal([])
-        results = [msgspec.convert(entry, Said) for entry in rehearsal.said.values()]
+        results = [msgspec.convert(entry, Run) for entry in rehearsal.said.values()]
         by_series, own = _by_series(results), defaultdict(list)
         for run in results:
             own[tenant_of(run), run.contract[0]].append(run)
@@ -160,7 +160,7 @@ def _backtested(drafts: list[Draft], skipped: list[SkippedSeries], dry_run: _Dry
 
 
 def _draft(
-    tenant: str, name: str, field: str, runs: Sequence[Said], applied: Applied, zone: str, end: float
+    tenant: str, name: str, field: str, runs: Sequence[Run], applied: Applied, zone: str, end: float
 ) -> Draft | str:
     """The contract for one series, or why there is none. end: until when other series ran, in seconds."""
     good = [run for run in runs if run.phase == "SUCCEEDED" and run.outcome]
@@ -192,7 +192,7 @@ def _draft(
     return Draft(tenant, name, series, spec, remarks, starts)
 
 
-def _is_ending(run: Said) -> bool:
+def _is_ending(run: Run) -> bool:
     """Before fold version 4, a run's only event also gave its creation time."""
     return bool(run.end) and not run.start and run.created in (None, "", run.end)
 
@@ -207,7 +207,7 @@ def _for_endings(cadence: Cadence, ends: Sequence[tuple[float, float]], has_slot
     return {"expect": expect | {"grace": "1m", "reports": "end"}, "deadline": duration_text(deadline)}
 
 
-def _starts(runs: Iterable[Said], applied: Applied) -> Iterator[tuple[float, float]]:
+def _starts(runs: Iterable[Run], applied: Applied) -> Iterator[tuple[float, float]]:
     for run in runs:
         if (start := int(run.end) if _is_ending(run) else first_start(run)) and run.labels.get(
             TRIGGER
@@ -217,10 +217,10 @@ def _starts(runs: Iterable[Said], applied: Applied) -> Iterator[tuple[float, flo
                 yield due / 1e9, start / 1e9
 
 
-def _limits(good: Sequence[Said], grace: int) -> dict[str, Any]:
+def _limits(good: Sequence[Run], grace: int) -> dict[str, Any]:
     """A limit that flags a slow run when it ends, and a wider deadline for a run that never ends."""
     took = [run.took / 1e9 for run in good if run.took is not None]
-    spans = [(int(run.end) - min(int(run.created), run.began)) / 1e9 for run in good if run.end and run.created]
+    spans = [(int(run.end) - min(run.created_ns, run.began)) / 1e9 for run in good if run.end and run.created]
     found: dict[str, Any] = {}
     limit = 0
     if len(took) >= 0.98 * len(good):

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.resource_form import TenantOf
-from finality.features.contracts.apply import _text_of, read_all
+from finality.features.contracts.files import _text_of, read_all
 from finality.features.placement.policy import Policy, load_policies
 from finality.formats.document_files import DocumentFile
 from finality.sources.declared.document import SourceDocument, SourceError, read_source_documents

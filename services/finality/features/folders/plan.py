@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
-from typing import Any, Literal
+from typing import Any
 
 import msgspec
 
@@ -14,41 +14,18 @@ from finality.core.notes import Notes
 from finality.features.contracts.admission import Admission
 from finality.features.contracts.apply import applied_set, remove_contracts, store_contracts, tree_differences
 from finality.features.folders.documents import Documents
+from finality.features.folders.steps import Field, Kind, Step
 from finality.features.placement.admission import admit_policies, capacity_in, has_solver
 from finality.features.placement.policy import POLICIES, policies_in
 from finality.features.topics.apply import Change, apply_changes, read_catalog
+from finality.features.topics.catalog import Catalog
 from finality.kafka.notes_topic import write_notes
 from finality.site.open_site import OpenSite
 from finality.sources.declared.document import encode_document
 
 __all__ = ["Field", "Plan", "Step"]
 
-Kind = Literal["contract", "source", "policy"]
-_SIGNS = {"new": "+", "changed": "~", "removed": "-"}
 _Trees = Mapping[tuple[str, str], Any]
-
-
-class Field(msgspec.Struct):
-    """A field that differs. A value is "" where the field is absent."""
-
-    path: str
-    old: str
-    new: str
-
-
-class Step(msgspec.Struct):
-    """What happens to one document."""
-
-    kind: Kind
-    tenant: str
-    name: str
-    state: Literal["new", "changed", "same", "removed"]
-    fields: list[Field]
-
-    @property
-    def title(self) -> str:
-        """The line that announces a change."""
-        return f"{_SIGNS[self.state]} {self.kind} {self.tenant}/{self.name}"
 
 
 class Plan:
@@ -56,16 +33,23 @@ class Plan:
 
     prune: also remove the other documents of the tenants that appear. managed: `KIND/TENANT/NAME` of everything that
     the Kubernetes controller has applied, which is never removed or changed. notes: the site's.
+    catalog: the applied Sources, if the caller already has them.
     """
 
     def __init__(
-        self, site: OpenSite, documents: Documents, prune: bool, managed: Collection[str], notes: Notes
+        self,
+        site: OpenSite,
+        documents: Documents,
+        prune: bool,
+        managed: Collection[str],
+        notes: Notes,
+        catalog: Catalog | None = None,
     ) -> None:
         self._notes, self._policies = notes, policies_in(notes, time.time_ns())
         self._site, self._documents, self._known = site, documents, applied_set(site).documents
         named = (*documents.contracts, *documents.sources, *documents.policies)
         tenants = {tenant for tenant, _ in named} if prune else set()
-        versions = [row.version for row in read_catalog(site.context).current()]
+        versions = [row.version for row in (catalog or read_catalog(site.context)).current()]
         sources = _steps(
             "source",
             {(row.tenant, row.name): row.document for row in versions},
@@ -136,7 +120,7 @@ class Plan:
         steps = {(step.tenant, step.name): step for step in self._changes("contract")}
         final = {key: document for key, document in self._known.items() if key not in steps}
         final |= {key: contract.document for key, contract in self._documents.contracts.items()}
-        admission = Admission(self._site, final)
+        admission = Admission(self._site, final, notes=self._notes)
         for key in sorted(steps.keys() & final.keys()):
             try:
                 self.warnings += [fault.render() for fault in admission.admit(self._documents.contracts[key])]

@@ -20,7 +20,7 @@ from finality.features.forecast.durations import HISTORY, LEAST, Durations
 from finality.features.schedules.calendar.compiled import schedule_of
 from finality.features.schedules.schedule import next_slots
 from finality.index.find_runs import RunQuery
-from finality.index.indexed_runs import IndexedRuns, run_of
+from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import LATEST, Run
 
@@ -62,8 +62,8 @@ class Forecast:
 
     def _risks(self, contract: Contract, limit: int) -> Iterator[tuple[Row, AtRisk]]:
         for row in self._jobs.runs(RunQuery(contract.tenant, limit, contract=contract.name, outcomes=("",))):
-            said = row.said
-            if not said.due and IMPORTED not in said.marks and (risk := self._risk(run_of(said), contract)):
+            run = row.run
+            if not run.due and IMPORTED not in run.marks and (risk := self._risk(run, contract)):
                 yield row, risk
 
     def _risk(self, run: Run, contract: Contract) -> AtRisk | None:
@@ -74,7 +74,7 @@ class Forecast:
         start = max(self._now, upstream.ready or 0) if is_waiting else run.began
         elapsed = max(0, self._now - start)
         due, item = min(_due_times(run, contract, start), default=(None, ""))
-        if due is not None and max(due, self._now - _ENDING_WAIT) < int(run.time or 0):
+        if due is not None and max(due, self._now - _ENDING_WAIT) < run.time_ns:
             return None
         expected = durations.expected(elapsed)
         finish = None if expected is None or (is_waiting and upstream.ready is None) else start + int(expected)
@@ -114,7 +114,7 @@ class Forecast:
             if isinstance(finding, int) or finding.verdict != "UNMET":
                 continue
             row = self._jobs.job(finding.job) if finding.job else None
-            other = run_of(row.said) if row is not None else None
+            other = row.run if row is not None else None
             if other is not None and (other.outcome not in ("", "SATISFIED") or other.phase == "FAILED"):
                 return _Upstream(item, finding.job, None, True)
             if not is_waiting:
@@ -143,9 +143,9 @@ def _due_times(run: Run, contract: Contract, start: int) -> Iterator[tuple[int, 
     if expect is not None and run.labels.get(TRIGGER) not in UNSCHEDULED:
         grace = parse_duration(expect.grace)
         near = [time for time in next_slots(expect, run.appeared - grace - 1, 1) if time <= run.appeared + grace]
-        slot = int(run.slot) if run.slot else min(near, default=0)
+        slot = run.slot_ns if run.slot else min(near, default=0)
         with suppress(KeyError, ValueError):  # This machine may lack the time zone or the holidays.
-            if finish := schedule_of(expect).finish_time(run.appeared, int(run.slot or 0)):
+            if finish := schedule_of(expect).finish_time(run.appeared, run.slot_ns):
                 yield finish, "finishBy"
     begins = {"deadline": slot or run.appeared, "latency": run.appeared, "runTime": start}
     for (item, begin), limit in zip(

@@ -18,7 +18,7 @@ from finality.index.job_index import Subscriber
 from finality.index.job_query import JobQuery
 from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.index.write_index import Change
 from finality.options import KubernetesOptions
 
@@ -36,14 +36,14 @@ class Statuses(Subscriber):
     def __init__(self, client: Client, options: KubernetesOptions, instance: str, jobs: IndexReader) -> None:
         self.writes = 0
         self._client, self._options, self._instance, self._jobs = client, options, instance, jobs
-        self._misses: deque[Said] = deque(maxlen=_WAITING)
+        self._misses: deque[Run] = deque(maxlen=_WAITING)
         self._told: dict[str, str] = {}  # the problem of each CronJob, by uid
 
     def written(self, changes: Sequence[Change], numbers: Mapping[int, int], epoch: int) -> None:
         """See `Subscriber`."""
         since = time.time_ns() // 10**6 - _RECENT_MS
         self._misses.extend(
-            row.said for row in changes if row.changed > since and row.said.miss and "/kubernetes/" in row.said.job
+            row.run for row in changes if row.changed > since and row.run.miss and "/kubernetes/" in row.run.job
         )
 
     def publish(self, results: Sequence[Result]) -> None:
@@ -64,19 +64,17 @@ class Statuses(Subscriber):
             return
         owners = {(row.contract.tenant, row.contract.name): row.resource for row in results if row.contract}
         for _ in range(min(len(self._misses), 50)):
-            said = self._misses[0]
-            key, namespace = parse_job_key(said.job), said.labels.get("namespace", "")
-            unmet = "; ".join(
-                f"{name} {said.expected.get(name, '')}, got {said.actual.get(name)}" for name in said.delta
-            )
-            text = f"Contract {said.contract[0]} is {said.outcome or 'overdue'}: {unmet}. {said.message}".rstrip()
-            is_slot = is_placeholder_key(said.job)
-            if not is_slot and key.kind == "job" and key.instance == self._instance and namespace and said.name:
+            run = self._misses[0]
+            key, namespace = parse_job_key(run.job), run.labels.get("namespace", "")
+            unmet = "; ".join(f"{name} {run.expected.get(name, '')}, got {run.actual.get(name)}" for name in run.delta)
+            text = f"Contract {run.contract[0]} is {run.outcome or 'overdue'}: {unmet}. {run.message}".rstrip()
+            is_slot = is_placeholder_key(run.job)
+            if not is_slot and key.kind == "job" and key.instance == self._instance and namespace and run.name:
                 if self._options.tenant_of(namespace) == key.tenant:  # A producer can put any namespace into a label.
-                    job = {"apiVersion": "batch/v1", "kind": "Job", "namespace": namespace, "name": said.name}
+                    job = {"apiVersion": "batch/v1", "kind": "Job", "namespace": namespace, "name": run.name}
                     self._record(job | {"uid": key.id}, "ContractMissed", text)
-            elif is_slot and said.slot and (owner := owners.get((key.tenant, said.contract[0]))):
-                self._record(_reference(owner), "RunMissed", f"No run started for {rfc3339(int(said.slot))}. {text}")
+            elif is_slot and run.slot and (owner := owners.get((key.tenant, run.contract[0]))):
+                self._record(_reference(owner), "RunMissed", f"No run started for {rfc3339(int(run.slot))}. {text}")
             self._misses.popleft()
 
     def _write(self, result: Result, copies: list[str]) -> None:
@@ -112,9 +110,9 @@ class Statuses(Subscriber):
         for name in (contract.name, *copies):
             query = JobQuery(tenant=contract.tenant, contract=name, since=now - _WINDOW_NS)
             counts += self._jobs.outcomes_since((contract.tenant, name), [now - _WINDOW_NS], now + _WINDOW_NS)[0]
-            latest += [row.said for row in self._jobs.page(query._replace(order="time"), 1)[0]]
+            latest += [row.run for row in self._jobs.page(query._replace(order="time"), 1)[0]]
         tally = Tally.of(counts)
-        last = max(latest, key=lambda said: said.ended or 0, default=None)
+        last = max(latest, key=lambda run: run.ended or 0, default=None)
         upcoming = next(iter(next_slots(contract.expect, now, 1)), None) if contract.expect else None
         return {
             "lastOutcome": last and last.outcome,

@@ -160,20 +160,20 @@ def _objective_period(part: Term, found: Counter[str]) -> ObjectivePeriod:
 def amendments_of(run: CountedRun) -> Iterator[AmendedRun]:
     """The amendments of a run and of its late report."""
     before = ""
-    for row, said in run.entries:
-        if said.kind == "amendment":
+    for row, entry in run.entries:
+        if entry.kind == "amendment":
             yield AmendedRun(
-                job=said.job,
+                job=entry.job,
                 partition=row.partition,
                 index=row.number,
                 before=before or "UNKNOWN",
-                after=said.outcome,
-                attempts=said.attempts or 0,
+                after=entry.outcome,
+                attempts=entry.attempts or 0,
                 certified=rfc3339(changed_ms(row.place) * 10**6),
-                sender=said.sender,
-                arrived=rfc3339(int(said.arrived)) if said.arrived else "",
+                sender=entry.sender,
+                arrived=rfc3339(int(entry.arrived)) if entry.arrived else "",
             )
-        before = said.outcome
+        before = entry.outcome
     if run.late is not None:
         yield from amendments_of(run.late)
 
@@ -182,7 +182,7 @@ def notice_of(run: CountedRun, facts: NotedFacts) -> Notice | None:
     """What became of a run's miss, or None if it has never been one."""
     if not run.was_miss:
         return None
-    return facts.notices.get(run.said.job) or Notice("history" if HISTORY in run.said.marks else "unknown")
+    return facts.notices.get(run.run.job) or Notice("history" if HISTORY in run.run.marks else "unknown")
 
 
 def _notified(notices: list[Notice]) -> NotifiedMisses:

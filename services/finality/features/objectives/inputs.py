@@ -17,8 +17,8 @@ from finality.features.schedules.timetable import Timetable
 from finality.features.schedules.unjudged_slots import unjudged_slots
 from finality.features.series.registry import Registry
 from finality.index.period_jobs import PeriodJobs, Place, Span
-from finality.index.said import Said
-from finality.site.contract_commands import ContractHistory
+from finality.index.runs import Run
+from finality.site.contract_changes import ContractHistory
 
 __all__ = ["NotedFacts", "Notice", "ReportInputs"]
 
@@ -39,11 +39,11 @@ class NotedFacts:
         self.notices, self._notes, self._now = notices, notes, now
         self._registry, self._unjudged = Registry(notes, lambda: now), unjudged_slots(notes, now)
 
-    def excuse(self, said: Said) -> ExcusedRun | None:
+    def excuse(self, run: Run) -> ExcusedRun | None:
         """The excuse that covers a run's latest attempt."""
-        if (found := self._registry.excuse(said.job, said.attempts)) is None:
+        if (found := self._registry.excuse(run.job, run.attempts)) is None:
             return None
-        return ExcusedRun(job=said.job, by=found.by, at=rfc3339(found.at * 10**6), reason=found.reason)
+        return ExcusedRun(job=run.job, by=found.by, at=rfc3339(found.at * 10**6), reason=found.reason)
 
     def pauses(self, tenant: str, series: Sequence[str], span: Span) -> list[ReportedPause]:
         """The pauses and retirements of some series that overlap a period."""

@@ -164,8 +164,8 @@ def _run_table(rows: list[list[Part]], count: int) -> Element:
 
 
 def _run(run: CountedRun, link: str) -> list[Part]:
-    row, said = run.entries[-1]
-    key = element("code", said.job)
+    row, entry = run.entries[-1]
+    key = element("code", entry.job)
     proof: Part = "None. The job index no longer has it."
     if row.chain is not None:
         proof = element(
@@ -173,12 +173,12 @@ def _run(run: CountedRun, link: str) -> list[Part]:
         )
     name = element(
         "span",
-        users(said.display_name),
+        users(entry.display_name),
         element("br"),
-        element("a", key, href=run_url(link, said.job)) if link else key,
+        element("a", key, href=run_url(link, entry.job)) if link else key,
     )
     if run.late is not None:
-        name.append(element("div", "Reported late as ", element("code", run.late.said.job)))
+        name.append(element("div", "Reported late as ", element("code", run.late.run.job)))
     outcome = run.outcome + (f", at first {run.first_outcome}" if run.first_outcome != run.outcome else "")
     return [name, _time(iso(run.time)), outcome, users(unmet_text(row)), proof]
 

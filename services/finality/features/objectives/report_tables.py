@@ -95,21 +95,21 @@ def run_url(link: str, job: str) -> str:
 
 def unmet_text(row: Row) -> str:
     """The requirements that a run did not meet."""
-    said = row.said
-    return "; ".join(f"{item} {said.expected.get(item, '')}, got {said.actual.get(item, '?')}" for item in said.delta)
+    run = row.run
+    return "; ".join(f"{item} {run.expected.get(item, '')}, got {run.actual.get(item, '?')}" for item in run.delta)
 
 
 def _run(run: CountedRun, link: str) -> tuple[object, ...]:
-    (row, said), counts_as = run.entries[-1], COUNTS_AS.get(run.category, "neither")
-    about = (said.job, said.display_name, iso(said.ended), said.outcome or OPEN, counts_as, said.contract[1])
-    return (*about, unmet_text(row), run_url(link, said.job), *_proof(row))
+    (row, entry), counts_as = run.entries[-1], COUNTS_AS.get(run.category, "neither")
+    about = (entry.job, entry.display_name, iso(entry.ended), entry.outcome or OPEN, counts_as, entry.contract[1])
+    return (*about, unmet_text(row), run_url(link, entry.job), *_proof(row))
 
 
 def _account(run: CountedRun, inputs: ReportInputs) -> tuple[object, ...]:
     amendments = list(amendments_of(run))
     senders = "; ".join(dict.fromkeys(one.sender for one in amendments if one.sender))
     return (
-        *(run.category, iso(run.time), run.first_outcome, len(amendments), senders, run.late and run.late.said.job),
+        *(run.category, iso(run.time), run.first_outcome, len(amendments), senders, run.late and run.late.run.job),
         *((run.excuse.by, run.excuse.reason) if run.excuse else (None, None)),
         *(notice_of(run, inputs.facts) or (None, None)),
     )

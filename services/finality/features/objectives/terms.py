@@ -12,7 +12,7 @@ from finality.core.contracts.contract import Contract, ContractError, compile_co
 from finality.features.objectives.budget import target_of
 from finality.features.schedules.slot_counts import count_slots
 from finality.index.period_jobs import Span
-from finality.site.contract_commands import ContractChange
+from finality.site.contract_changes import ContractChange
 
 __all__ = ["Term", "Terms"]
 

@@ -19,7 +19,7 @@ from finality.features.objectives.recompute import RESTORE_ADVICE, index_up_to
 from finality.features.objectives.terms import Terms
 from finality.features.series.records import EXCUSES
 from finality.index.period_jobs import PeriodJobs, Place
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.site.contract_commands import contract_history
 from finality.site.open_site import OpenSite
 
@@ -62,9 +62,9 @@ class _StatedFacts(NotedFacts):
         self._excuses = {one.job: one for row in report.contracts for one in row.excuses}
         self._slots = {(row.tenant, row.contract): row.unjudged_slots for row in report.contracts}
 
-    def excuse(self, said: Said) -> ExcusedRun | None:
+    def excuse(self, run: Run) -> ExcusedRun | None:
         """See `NotedFacts`."""
-        return self._excuses.get(said.job)
+        return self._excuses.get(run.job)
 
     def unjudged(self, place: Place, terms: Terms, jobs: PeriodJobs) -> dict[int, int]:
         """See `NotedFacts`."""

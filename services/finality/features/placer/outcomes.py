@@ -14,12 +14,13 @@ from finality.core.errors import FinalityError
 from finality.core.event import ENDED
 from finality.core.job_key import parse_job_key
 from finality.core.results.achievement import Achieved
-from finality.features.placement.evidence import WINDOW_S, Run
+from finality.features.placement.evidence import WINDOW_S
+from finality.features.placement.evidence import Run as NodeRun
 from finality.features.placer.desk import Desk
 from finality.index.job_index import Subscriber
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.index.write_index import Change
 from finality.site.open_site import OpenSite
 
@@ -28,7 +29,7 @@ __all__ = ["Outcomes"]
 _LOADED = 50_000  # jobs, at the start
 _METRICS = 16  # of one run
 _MET_S = 300  # the window of a tenant's share of met contracts
-_Counted = tuple[str, str, str, Run]
+_Counted = tuple[str, str, str, NodeRun]
 
 
 class Outcomes(Subscriber):
@@ -43,7 +44,7 @@ class Outcomes(Subscriber):
         pages: Any = self._jobs.every(JobQuery(since=time.time_ns() - WINDOW_S * 10**9), 60.0)
         with suppress(FinalityError), closing(pages):  # Older evidence is not worth delaying the index for.
             for row in islice((row for page in pages for row in page), _LOADED):
-                found += _counted(row.said, "")
+                found += _counted(row.run, "")
         with self._desk.lock:
             for counted in reversed(found):
                 self._desk.engine.evidence.add(*counted)
@@ -52,17 +53,17 @@ class Outcomes(Subscriber):
         """See `Subscriber`."""
         desk = self._desk
         with desk.lock:
-            for said in (change.said for change in changes if change.said.outcome):
-                keys = sorted(desk.jobs.get(said.job, ()))
-                for counted in _counted(said, desk.engine.book.claims[keys[0]].node if len(keys) == 1 else ""):
+            for run in (change.run for change in changes if change.run.outcome):
+                keys = sorted(desk.jobs.get(run.job, ()))
+                for counted in _counted(run, desk.engine.book.claims[keys[0]].node if len(keys) == 1 else ""):
                     desk.engine.evidence.add(*counted)
-                if _has_ended(said):
-                    self._release(said.job)
+                if _has_ended(run):
+                    self._release(run.job)
 
     def has_ended(self, job: str) -> bool:
         """Whether the index knows that a job has ended."""
         with suppress(FinalityError):
-            return (row := self._jobs.job(job)) is not None and _has_ended(row.said)
+            return (row := self._jobs.job(job)) is not None and _has_ended(row.run)
         return False
 
     def release_ended(self) -> None:
@@ -87,21 +88,21 @@ class Outcomes(Subscriber):
             self._desk.release(key, "ended")
 
 
-def _has_ended(said: Said) -> bool:
+def _has_ended(run: Run) -> bool:
     """An expired job has an outcome, but may still be running."""
-    return bool(said.outcome) and said.phase in ENDED
+    return bool(run.outcome) and run.phase in ENDED
 
 
-def _counted(said: Said, claimed: str) -> list[_Counted]:
-    node, ended = said.labels.get("node") or claimed, said.ended
-    if not node or ended is None or not (said.miss or said.outcome == "SATISFIED"):
+def _counted(run: Run, claimed: str) -> list[_Counted]:
+    node, ended = run.labels.get("node") or claimed, run.ended
+    if not node or ended is None or not (run.miss or run.outcome == "SATISFIED"):
         return []
-    began = said.created or said.start
-    is_timed = began and said.end and said.phase == "SUCCEEDED"  # A quick failure says nothing about the delay.
+    began = run.created or run.start
+    is_timed = began and run.end and run.phase == "SUCCEEDED"  # A quick failure says nothing about the delay.
     latency_ms = max(0, ended - int(began or 0)) / 1e6 if is_timed else None
     metrics: dict[str, float] = {}
-    for name, text in islice(said.metrics.items(), _METRICS):
+    for name, text in islice(run.metrics.items(), _METRICS):
         with suppress(ValueError):
             metrics |= {name: float(text)} if isfinite(float(text)) else {}
-    run = Run(said.job, node, min(ended / 1e9, time.time()), bool(said.miss), latency_ms, metrics)
-    return [(parse_job_key(said.job).tenant, said.series or said.name, said.contract[0], run)]
+    placed = NodeRun(run.job, node, min(ended / 1e9, time.time()), bool(run.miss), latency_ms, metrics)
+    return [(parse_job_key(run.job).tenant, run.series or run.name, run.contract[0], placed)]

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import time
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from finality.core.errors import UsageError
 from finality.core.note_collections import Collection, Derived, Limit
 from finality.core.notes import Notes
-from finality.kafka.notes_topic import read_notes
 from finality.site.audit.notes import audited_as
-from finality.site.open_site import OpenSite
+
+if TYPE_CHECKING:
+    from finality.site.open_site import OpenSite
 
 __all__ = ["REDACTIONS", "Redaction", "redacted_at", "redacted_in"]
 
@@ -41,6 +43,8 @@ def redacted_in(notes: Notes) -> frozenset[str]:
 
 def redacted_at(site: OpenSite) -> frozenset[str]:
     """The same for a command that reads the log itself. It also works for a user who may not read the notes."""
+    from finality.kafka.notes_topic import read_notes
+
     try:
         return redacted_in(read_notes({site.name: site.kafka}, site.names)[0])
     except UsageError:

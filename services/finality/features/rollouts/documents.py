@@ -6,8 +6,18 @@ from typing import Literal
 
 import msgspec
 
-__all__ = ["BundleConsumer", "Measurement", "NewMiss", "Rollout", "RolloutPlan", "RolloutState", "RolloutStatus"]
+__all__ = [
+    "MOST_RUNS",
+    "BundleConsumer",
+    "Measurement",
+    "NewMiss",
+    "Rollout",
+    "RolloutPlan",
+    "RolloutState",
+    "RolloutStatus",
+]
 
+MOST_RUNS = 5_000  # A measurement uses at most this many runs, the newest ones.
 RolloutState = Literal["running", "promoted", "rolled-back", "aborted", "superseded"]
 
 

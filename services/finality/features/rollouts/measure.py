@@ -15,16 +15,15 @@ from finality.features.contracts.coverage import left_out_of_history
 from finality.features.contracts.rehearsal import OPEN, Rehearsal
 from finality.features.contracts.replay import replay
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder
-from finality.features.rollouts.documents import Measurement, NewMiss
+from finality.features.rollouts.documents import MOST_RUNS, Measurement, NewMiss
 from finality.features.rollouts.ledger import Place, Running
 from finality.index.job_query import JobQuery
 from finality.index.misses import miss_of_entry
 from finality.index.read_index import IndexReader
-from finality.index.said import Said
+from finality.index.runs import Run
 
 __all__ = ["MOST_RUNS", "measure"]
 
-MOST_RUNS = 5_000  # the newest
 _MOST_S = 120.0
 _EXAMPLES = 5
 _MISS = "miss"
@@ -45,7 +44,7 @@ def measure(jobs: IndexReader, applied: Mapping[Place, Contract], running: Runni
     names |= {one.name for run in stored.runs.values() if (one := stored.contract_of(run)) is not None}
     others = [one for key, one in before.items() if key != place and one.name in names]
     old, tried = (replay([*others, one], stored.runs.values(), before, stored.period, effort) for one in (stable, new))
-    times = {run.job: max(run.ended or 0, int(run.time or 0)) for run in runs}
+    times = {run.job: max(run.ended or 0, run.time_ns) for run in runs}
     for rehearsal in (old, tried):
         times |= _missed_slots(rehearsal, new.name, stored.runs, stored.period)
     pairs = {job: (_result(old, job), _result(tried, job)) for job in sorted(times, key=times.__getitem__)}
@@ -75,13 +74,13 @@ def _selector(contract: Contract) -> tuple[object, ...]:
     return contract.source, contract.instance, contract.kind, contract.labels, patterns
 
 
-def _missed_slots(rehearsal: Rehearsal, name: str, runs: Mapping[str, Said], period: Period) -> dict[str, int]:
+def _missed_slots(rehearsal: Rehearsal, name: str, runs: Mapping[str, Run], period: Period) -> dict[str, int]:
     """The placeholders that the replay created for the slots of the period, each with its time."""
     return {
-        job: int(said.get("end") or said["created"])
-        for job, said in rehearsal.said.items()
-        if said["contract"][0] == name and (job not in runs or is_placeholder(runs[job]))
-        if period.since <= int(said.get("created") or 0) and int(said.get("end") or 0) <= period.until
+        job: int(run.get("end") or run["created"])
+        for job, run in rehearsal.said.items()
+        if run["contract"][0] == name and (job not in runs or is_placeholder(runs[job]))
+        if period.since <= int(run.get("created") or 0) and int(run.get("end") or 0) <= period.until
     }
 
 
@@ -113,6 +112,6 @@ def _new_miss(result: Mapping[str, Any]) -> NewMiss:
     return NewMiss(result["job"], result["outcome"], reason[:300])
 
 
-def _p95(runs: Iterable[Said]) -> float | None:
+def _p95(runs: Iterable[Run]) -> float | None:
     durations: Sequence[int] = sorted(run.took for run in runs if run.took is not None)
     return round(durations[ceil(0.95 * len(durations)) - 1] / 1e9, 3) if durations else None

@@ -8,13 +8,11 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from finality.core.note_collections import Collection, Expiry, Limit, after_days
-from finality.core.notes import Notes
-from finality.features.placement.policy import policy_trees
 from finality.features.rollouts.bundles import bundle_data, revision_of
 from finality.features.rollouts.documents import BundleConsumer, Measurement, RolloutStatus
 from finality.features.rollouts.ledger import Standing
 
-__all__ = ["CONSUMERS", "MEASUREMENTS", "RolloutNotes", "rollout_notes", "status_of"]
+__all__ = ["CONSUMERS", "MEASUREMENTS", "RolloutNotes", "status_of"]
 
 _ENDED = 20
 
@@ -38,11 +36,6 @@ CONSUMERS = Collection(
     expiry=Expiry("15 minutes after the last stored report", lambda consumer, _: (consumer.seen_ms + 900_000) * 10**6),
     limit=Limit(1_000, "consumers of its bundle", "stop those that are not needed", per_tenant=True),
 )
-
-
-def rollout_notes(notes: Notes, now: int) -> RolloutNotes:
-    """now: ns UTC."""
-    return RolloutNotes(MEASUREMENTS.all(notes, now), CONSUMERS.all(notes, now), policy_trees(notes, now))
 
 
 def status_of(standing: Standing, noted: RolloutNotes, sees: Callable[[str], bool]) -> RolloutStatus:

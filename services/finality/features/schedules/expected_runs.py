@@ -25,8 +25,6 @@ from finality.features.schedules.per_series import OwnerNote
 from finality.features.schedules.schedule import fault_of, next_slots
 from finality.features.series.overview import named_series
 from finality.features.series.registry import Registry
-from finality.kafka.client.connection import KafkaSettings
-from finality.kafka.notes_topic import read_notes
 from finality.settings import Context
 
 __all__ = [
@@ -137,6 +135,9 @@ def decided_in(notes: Notes, now: int) -> dict[str, Decided]:
 
 def missed_runs(context: Context) -> dict[str, Decided]:
     """The same of all sites. Raises `DependencyError` where none can be read."""
+    from finality.kafka.client.connection import KafkaSettings
+    from finality.kafka.notes_topic import read_notes
+
     clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
     return decided_in(read_notes(clusters, Names.of(context.namespace))[0], time.time_ns())
 

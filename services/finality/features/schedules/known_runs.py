@@ -26,9 +26,9 @@ def known_runs(jobs: IndexReader, contract: Contract, others: SelectorIndex) -> 
     limit = max(1, min(2 * MOST_OWNERS if contract.split_by else 20, _MOST_RUNS // max(1, len(names))))
     for name in names[:_MOST_RUNS]:
         for row in jobs.runs(RunQuery(contract.tenant, limit, name, newest_first=True)):
-            said = row.said
-            key = parse_job_key(said.job)
-            chosen = others.select(key.source, key.kind, said.name, said.labels, said.series, key.instance)
-            if chosen is contract and not is_placeholder_key(said.job) and said.labels.get(TRIGGER) not in UNSCHEDULED:
-                labels = member_of(said.job, said.labels, contract.split_by).labels
-                yield Run(said.job, said.began, series=said.series, name=said.name, labels=labels)
+            run = row.run
+            key = parse_job_key(run.job)
+            chosen = others.select(key.source, key.kind, run.name, run.labels, run.series, key.instance)
+            if chosen is contract and not is_placeholder_key(run.job) and run.labels.get(TRIGGER) not in UNSCHEDULED:
+                labels = member_of(run.job, run.labels, contract.split_by).labels
+                yield Run(run.job, run.began, series=run.series, name=run.name, labels=labels)

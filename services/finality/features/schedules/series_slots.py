@@ -75,7 +75,7 @@ class SeriesSlots:
         if contract.series is None or not contract.series.exact:
             with suppress(Retry):
                 row = self._jobs.job(self._jobs.ask(latest_real_run_of_contract, contract.tenant, contract.name, until))
-                timetable.series = row.said.series if row else ""
+                timetable.series = row.run.series if row else ""
 
     def _owes(self, timetable: Timetable, slot: int, owner: Owner) -> bool:
         period = self._break_over(timetable, slot, owner.key[0])

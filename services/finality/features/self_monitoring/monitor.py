@@ -22,6 +22,8 @@ from finality.core.figures import Figure
 from finality.core.interfaces import Clock
 from finality.features.alerts.line import ReceiverHealth
 from finality.features.alerts.news import moment
+from finality.features.alerts.progress import UNWANTED
+from finality.features.alerts.sender import Senders
 from finality.features.alerts.service import Alerting
 from finality.features.self_monitoring.checks import check_collectors, check_log_time, check_processes, failure_findings
 from finality.features.self_monitoring.findings import Finding, group_findings
@@ -71,7 +73,7 @@ class Monitor:
     def __init__(self, shared: Shared, component: str, clock: Clock) -> None:
         self._shared, self._clock, self._ident = shared, clock, token_hex(6)
         self._active, self._index = shared.active_site(), shared.index()
-        self._notes = shared.notes((PRESENCES, SYSTEM_ALERTS, POSITIONS))
+        self._notes = shared.notes((PRESENCES, SYSTEM_ALERTS, POSITIONS, UNWANTED))
         self._presence = Presence(
             shared.site, component, self._now(), 0, has_receivers=bool(shared.context.alerts.receivers)
         )
@@ -187,7 +189,9 @@ class Monitor:
             ]
             if context.alerts.receivers:
                 found += missing_parts(presences.values(), site, self._active.name(), context.sites, now)
-        self._notifier = self._notifier or Notifier(site, context.alerts, self._notes.notes, self._clock)
+        if self._notifier is None:
+            senders = self._shared.singleton(Senders)
+            self._notifier = Notifier(site, context.alerts, self._notes.notes, self._clock, senders)
         self._notifier.update(group_findings(found), has_kafka)
         self._publish(list(self._notifier.current.values()))
 

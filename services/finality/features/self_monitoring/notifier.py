@@ -18,6 +18,7 @@ from finality.features.alerts.http_post import receiver_route
 from finality.features.alerts.line import GIVEN_UP_MS, Line, ReceiverHealth
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.receivers.chosen import kind_of
+from finality.features.alerts.sender import Senders
 from finality.features.alerts.standing import Standing
 from finality.features.self_monitoring.findings import Finding
 from finality.options import AlertOptions
@@ -43,10 +44,13 @@ SYSTEM_ALERTS = Collection(
 class Notifier:
     """It exists while its monitor is the site's sender. `current` has the findings of the open alerts, by group."""
 
-    def __init__(self, site: str, options: AlertOptions, notes: Notes, clock: Clock) -> None:
+    def __init__(self, site: str, options: AlertOptions, notes: Notes, clock: Clock, senders: Senders) -> None:
+        self._senders = senders
         self.options = options
         self.current: dict[str, Finding] = {}
-        self._site, self._notes, self._clock = site, notes, clock
+        self._site = site
+        self._notes = notes
+        self._clock = clock
         self._alerts: dict[str, Standing] = {}
         self._first_seen: dict[str, int] = {}
         self._last_seen: dict[str, int] = {}
@@ -56,7 +60,8 @@ class Notifier:
 
     def update(self, findings: Mapping[str, Finding], is_complete: bool) -> None:
         """Open and end alerts. If some checks could not run, the absence of a finding ends nothing."""
-        now, elapsed = self._clock.wall_ns() // 10**6, self._clock.monotonic_ns() // 10**6
+        now = self._clock.wall_ns() // 10**6
+        elapsed = self._clock.monotonic_ns() // 10**6
         self._first_seen = {group: self._first_seen.get(group, elapsed) for group in findings}
         self.current = {}
         self._load()
@@ -64,8 +69,10 @@ class Notifier:
             alert = self._alerts.get(group) or Standing(SYSTEM_TENANT, f"{self._site}/{group}", _CAUSE)
             lasted = elapsed - self._first_seen[group]
             if alert.is_open or lasted >= finding.wait_s * 1_000:
-                self._alerts[group], self.current[group] = alert, finding
-                text, since = f"Finality at {self._site}: {finding.text}", (now - lasted) * 10**6
+                self._alerts[group] = alert
+                self.current[group] = finding
+                text = f"Finality at {self._site}: {finding.text}"
+                since = (now - lasted) * 10**6
                 problem = Problem(_CAUSE, alert.tenant, alert.contract, finding.name, {}, {}, since, text=text)
                 if not alert.count and alert.add(problem, now, _FLAPPING_MS):
                     self._save(group)
@@ -82,6 +89,7 @@ class Notifier:
         if self._lines is None and self._alerts:
             self._lines = self._connect()
         for line in self._lines or ():
+            line.channel.share_disabled_state(self._notes, self._clock.wall_ns())
             for group in line.step(self._alerts_for(line), self._clock.wall_ns() // 10**6, ()):
                 self._save(group)
 
@@ -109,13 +117,15 @@ class Notifier:
         return {group: row for group, row in self._alerts.items() if group != f"receiver/{line.name}"}
 
     def _connect(self) -> list[Line]:
-        lines, options = [], self.options
+        lines = []
+        options = self.options
         for name, row in options.receivers.items():
             if mismatch(name, row, SYSTEM_TENANT, "", _CAUSE, ()):
                 continue
             try:
-                kind, route = kind_of(name, row), receiver_route(options)
-                lines.append(Line(name, row, kind, options.link, self._log, self._clock, route))
+                kind = kind_of(name, row)
+                route = receiver_route(options)
+                lines.append(Line(name, row, kind, options.link, self._log, self._clock, route, senders=self._senders))
             except UsageError as error:  # An API of its own may lack the validator's key files.
                 SERVICE_LOG.event("monitor_failing", f"this process cannot send system alerts: {error}", "error")
         return lines

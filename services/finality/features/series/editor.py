@@ -31,7 +31,7 @@ from finality.features.series.records import (
 )
 from finality.features.series.registry import Registry
 from finality.index.read_index import IndexReader
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.index.series_facts import first_runs_after
 from finality.site.audit.actor import actor
 from finality.site.audit.changes import Change, change_of
@@ -102,18 +102,16 @@ class Editor:
             shown = [{f"shared_with.{other}": True for other in tenants} for tenants in (old, new)]
             self._store_series(SHARES, tenant, name, Share(tenant, name, new) if new else None, *shown)
 
-    def excuse(self, said: Said) -> Excuse:
+    def excuse(self, run: Run) -> Excuse:
         """Excuse a run that has missed its contract, or that has failed and waits for an action."""
         self._require_reason()
-        if said.is_rerun:
+        if run.is_rerun:
             raise UsageError("this run is an attempt of another job; excuse the original job instead")
-        if not said.miss and said.state not in ("failed", "overdue"):
+        if not run.miss and run.state not in ("failed", "overdue"):
             raise UsageError("this run has not missed its contract, so there is nothing to excuse")
-        tenant, began = parse_job_key(said.job).tenant, min(said.began // 10**6, self._now)
-        excuse = Excuse(
-            tenant, said.group, said.member.key, began, said.attempts or 1, actor(), self._reason, self._now
-        )
-        self._store_excuse(said.job, excuse)
+        tenant, began = parse_job_key(run.job).tenant, min(run.began // 10**6, self._now)
+        excuse = Excuse(tenant, run.group, run.member.key, began, run.attempts or 1, actor(), self._reason, self._now)
+        self._store_excuse(run.job, excuse)
         return excuse
 
     def withdraw_excuse(self, job: str) -> None:

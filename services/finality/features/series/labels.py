@@ -8,7 +8,7 @@ from finality.core.event import DELAYED, ORDER_LABEL, TRIGGER
 from finality.core.job_key import parse_job_key
 from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.index.series_facts import latest_real_run_of_contract, latest_real_runs
 
 __all__ = ["labels_of_run", "recent_labels"]
@@ -34,14 +34,14 @@ def recent_labels(
         keys = [jobs.ask(latest_real_run_of_contract, tenant, contract, until)]
     rows = filter(None, map(jobs.job, keys))
     omitted = {DELAYED, ORDER_LABEL, TRIGGER, *split_by}
-    return [{name: value for name, value in row.said.labels.items() if name not in omitted} for row in rows]
+    return [{name: value for name, value in row.run.labels.items() if name not in omitted} for row in rows]
 
 
-def labels_of_run(jobs: IndexReader, said: Said) -> dict[str, str]:
+def labels_of_run(jobs: IndexReader, run: Run) -> dict[str, str]:
     """The labels by which a run is routed. A missed run also has those of the last run before it."""
-    if not is_placeholder_key(said.job):
-        return said.labels
+    if not is_placeholder_key(run.job):
+        return run.labels
     recent = recent_labels(
-        jobs, parse_job_key(said.job).tenant, said.contract[0], said.group, said.began, said.split, said.labels
+        jobs, parse_job_key(run.job).tenant, run.contract[0], run.group, run.began, run.split, run.labels
     )
-    return (recent[0] if recent else {}) | said.labels
+    return (recent[0] if recent else {}) | run.labels

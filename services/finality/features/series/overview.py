@@ -16,8 +16,8 @@ from finality.index.find_series import SeriesQuery
 from finality.index.member_table import MOST_MEMBERS
 from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader, Row, SeriesRuns
-from finality.index.runs import LATEST
-from finality.index.said import RunState, Said, tag_of
+from finality.index.runs import LATEST, Run, RunState
+from finality.index.search_text import tag_of
 from finality.index.series_facts import SeriesHead, first_runs_after, latest_real_runs, series_heads
 from finality.index.series_table import STATUS_OF, rank_of_state
 
@@ -59,17 +59,17 @@ class Overview:
     def find(self, tenant: str, name: str) -> SeriesRuns | None:
         """One series, which may be retired."""
         rows, _ = self.jobs.series(SeriesQuery(None, tenant, name), 1)
-        if rows and rows[0].members > 1 and self.dismissal(rows[0].worst.said):
+        if rows and rows[0].members > 1 and self.dismissal(rows[0].worst.run):
             return rows[0]._replace(worst=self._worst(tenant, name) or rows[0].worst)
         return rows[0] if rows else None
 
-    def dismissal(self, said: Said) -> str:
+    def dismissal(self, run: Run) -> str:
         """Why a run does not make its series failing or late although it otherwise would, or ""."""
-        return self.registry.dismissal(said) if said.state in _TROUBLED else ""
+        return self.registry.dismissal(run) if run.state in _TROUBLED else ""
 
-    def state_of(self, said: Said) -> RunState:
+    def state_of(self, run: Run) -> RunState:
         """The state with which a run counts towards the status of its series."""
-        return "cancelled" if self.dismissal(said) else said.state
+        return "cancelled" if self.dismissal(run) else run.state
 
     def contract_of(self, tenant: str, name: str, judged_by: str = "") -> Contract | None:
         """The contract that judged a series, or else one that names it exactly and has not seen a run yet."""
@@ -80,7 +80,7 @@ class Overview:
 
     def managed_fields(self, tenant: str, name: str, row: SeriesRuns | None) -> dict[str, Any]:
         """The fields that `Series` and `SeriesSettings` have in common."""
-        contract = self.contract_of(tenant, name, row.worst.said.contract[0] if row else "")
+        contract = self.contract_of(tenant, name, row.worst.run.contract[0] if row else "")
         profile, labels = self.registry.describe(tenant, name, contract, self._labels(row) if row else {})
         settings, period = self.registry.settings(tenant, name), self.registry.current_break(tenant, name, self.jobs)
         return {
@@ -143,9 +143,9 @@ class Overview:
 
     def _labels(self, row: SeriesRuns) -> dict[str, str]:
         if not is_placeholder_key(row.runs[0].key):
-            return row.latest.said.labels
+            return row.latest.run.labels
         keys = self.jobs.ask(latest_real_runs, row.tenant, row.name, LATEST, {}, 1)
-        return next(filter(None, map(self.jobs.job, keys)), row.latest).said.labels
+        return next(filter(None, map(self.jobs.job, keys)), row.latest).run.labels
 
     def _is_selected(self, head: SeriesHead, selection: Selection) -> bool:
         if not (selection.owner or selection.labels):
@@ -158,13 +158,13 @@ class Overview:
 
     def _judged(self, head: SeriesHead) -> SeriesHead:
         if head.state in _TROUBLED and head[:2] in self._with_dismissals and (worst := self._worst(*head[:2])):
-            state = self.state_of(worst.said)
+            state = self.state_of(worst.run)
             return head._replace(state=state, rank=rank_of_state(state))
         return head
 
     def _worst(self, tenant: str, name: str) -> Row | None:
         members = self.jobs.members(tenant, name, 2 * MOST_MEMBERS)
-        return min(members, key=lambda row: rank_of_state(self.state_of(row.said)), default=None)
+        return min(members, key=lambda row: rank_of_state(self.state_of(row.run)), default=None)
 
 
 def named_series(contract: Contract) -> str:

@@ -9,7 +9,7 @@ import msgspec
 
 from finality.core.contracts.profile_fields import PROFILE_FIELDS
 from finality.core.errors import UsageError
-from finality.index.said import tag_of
+from finality.index.search_text import tag_of
 
 __all__ = ["MAX_LABELS", "NO_PROFILE", "SEVERITIES", "Profile", "check_labels", "combined", "parse_labels", "tags_of"]
 

@@ -11,7 +11,7 @@ from finality.features.series.profile import NO_PROFILE, Profile, tags_of
 from finality.features.series.records import BREAKS, EXCUSES, SETTINGS, SHARES, Break, Excuse, Settings, series_id
 from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.index.series_facts import first_runs_after
 
 __all__ = ["Registry"]
@@ -72,12 +72,12 @@ class Registry:
         found = EXCUSES.get(self.notes, job, self.now())
         return found if found is not None and (attempts or 1) <= found.attempts else None
 
-    def dismissal(self, said: Said) -> str:
+    def dismissal(self, run: Run) -> str:
         """Why a run's problems need no attention, or ""."""
         if not self.dismissals:
             return ""
-        missed = said.ended or said.late_since or self.now()
-        return self.dismissal_of(said.job, said.group, said.attempts, said.began // 10**6, missed // 10**6)
+        missed = run.ended or run.late_since or self.now()
+        return self.dismissal_of(run.job, run.group, run.attempts, run.began // 10**6, missed // 10**6)
 
     def dismissal_of(self, job: str, series: str, attempts: int | None, began: int, missed: int) -> str:
         """Every break covers the slots that were missed before its end. A retirement also covers earlier runs."""

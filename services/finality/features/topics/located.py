@@ -12,7 +12,6 @@ from finality.core.event import encode_event
 from finality.core.interfaces import SourcePartition
 from finality.core.records import Record
 from finality.core.results.dead_letter import Letter, SourceOffset
-from finality.features.topics.apply import read_catalog
 from finality.features.topics.catalog import Catalog
 from finality.features.topics.clusters import clusters_of
 from finality.features.topics.mapper import Mapper
@@ -42,9 +41,9 @@ class _Topic(NamedTuple):
 class ExistingTopics:
     """The topics that any version of a Source names, on the clusters that respond. names: by topic id."""
 
-    def __init__(self, site: OpenSite) -> None:
+    def __init__(self, site: OpenSite, catalog: Catalog) -> None:
         self._site = site
-        self._catalog = read_catalog(site.context) if site.context.topics.allow else Catalog((), ())
+        self._catalog = catalog
         self._topics: dict[str, _Topic] = {}
         versions = [row for rows in self._catalog.sources.values() for row in rows]
         for cluster, settings in clusters_of(site.context).items():

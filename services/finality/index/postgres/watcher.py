@@ -70,9 +70,9 @@ class _Written:
             time.sleep(_PAUSE_S)
             raise NotYet
         self._advanced, self.rows = time.monotonic(), self.rows + len(changes)
-        rows = rows_by_key(self._base, [change.said.job for change in changes])
+        rows = rows_by_key(self._base, [change.run.job for change in changes])
         changes[:] = [
-            change._replace(said=row.said)
+            change._replace(said=row.run)
             for change, row in zip(changes, rows, strict=True)
             if row is not None and row.number == change.number
         ]

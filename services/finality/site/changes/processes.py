@@ -10,7 +10,6 @@ import msgspec
 
 from finality.core.alerts import Alert, Failure
 from finality.core.errors import FinalityError
-from finality.core.plurals import counted
 from finality.kafka.client.read_to_end import last_records
 from finality.site.open_site import OpenSite
 
@@ -21,7 +20,6 @@ __all__ = [
     "failure_alerts",
     "missing_components",
     "processes_of",
-    "restart_line",
     "settings_status",
 ]
 
@@ -112,11 +110,3 @@ def missing_components(reports: Sequence[ProcessReport]) -> list[str]:
     used = {section for report in reports for section in report.sections}
     sections = {"validator": "alerts", "executor": "actions"}
     return [name for name, section in sections.items() if reports and section not in used]
-
-
-def restart_line(process: dict[str, Any]) -> str:
-    """What a restart of this process would apply, or ""."""
-    names = process["restart_needed"]
-    return f"{process['process']} needs a restart for {counted(len(names), 'setting')}: {', '.join(names)}" * bool(
-        names
-    )

@@ -27,8 +27,8 @@ class OneRun:
     [("", MAY_BE_LOST), (str(GAP[1]), MAY_BE_LOST), (str(GAP[1] + SECOND), "had not ended when this run started")],
 )
 def test_a_start_that_arrived_after_the_gap_shows_that_the_sender_retries(stored, actual):
-    upstream = Run("t/s/i/run/up", outcome="EXPIRED", phase="RUNNING", start=str(1_020 * SECOND), stored=stored)
-    run = Run("t/s/i/run/down", phase="SUCCEEDED", start=str(1_090 * SECOND))
+    upstream = Run(job="t/s/i/run/up", outcome="EXPIRED", phase="RUNNING", start=str(1_020 * SECOND), stored=stored)
+    run = Run(job="t/s/i/run/down", phase="SUCCEEDED", start=str(1_090 * SECOND))
 
     def has_gap(since, until):
         return GAP[0] <= until and since <= GAP[1]

@@ -12,8 +12,10 @@ import msgspec
 import pytest
 from typer.testing import CliRunner
 
+from finality.api.backend.backend import Backend
+from finality.api.backend.notes import NoteStore
 from finality.api.operations.actions import decide_action_request
-from finality.api.operations.scope import NotesScope
+from finality.api.operations.caller import Caller
 from finality.api.visitor import Visitor
 from finality.cli import actions as commands
 from finality.core.errors import DependencyError, Forbidden, UsageError
@@ -91,9 +93,9 @@ def test_an_approval_that_comes_too_late_runs_nothing(desk: Desk) -> None:
 
 
 def test_the_command_line_lists_and_approves(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
-    shared = SimpleNamespace(notes=desk.case.notes.notes, write=lambda: None)
-    monkeypatch.setattr("finality.cli.direct_scope.DirectScope._shared", shared)
-    for module in ("cli.direct_scope", "api.operations.actions"):
+    shared = SimpleNamespace(notes=desk.case.notes.notes, write=lambda: None, away={})
+    monkeypatch.setattr("finality.api.backend.notes.DirectNoteStore._shared", shared)
+    for module in ("api.backend.notes", "api.backend.backend"):
         monkeypatch.setattr(f"finality.{module}.time", SimpleNamespace(time_ns=desk.case.wall_ns))
 
     def ask(*words: str) -> Any:
@@ -161,13 +163,13 @@ def test_a_second_person_must_approve_and_is_audited(is_older_api, monkeypatch):
         monkeypatch.setattr("time.time_ns", lambda: case.now)
 
         def approve(name, owner="", is_remote=True):
-            scope = NotesScope(
-                Visitor(name, "operator", None),
-                notes,
-                lambda kind, ident, fields, ends: notes.say(note_key(kind, ident), fields, case.now, ends),
+            backend = Backend(dict)
+            backend.notes = NoteStore(
+                lambda kind, ident, fields, ends: notes.say(note_key(kind, ident), fields, case.now, ends)
             )
-            scope.is_remote = is_remote
-            decide_action_request(scope, desk.ident, True, owner=owner)
+            backend.notes.take(notes, case.now)
+            caller = Caller(Visitor(name, "operator", None), is_remote=is_remote)
+            decide_action_request(caller, backend, desk.ident, True, owner=owner)
 
         for caller in (("bob",), ("bob", "ann"), ("ci", "Bob"), ("ann", "", False)):
             with pytest.raises(Forbidden, match="second person"):

@@ -7,8 +7,8 @@ from contextlib import closing
 
 import pytest
 
+from finality.api.backend.served import ServedBackend
 from finality.api.http.serve import Server
-from finality.api.routes import causes as routes
 from finality.api.visitor import Visitor
 from finality.core.errors import DependencyError
 from finality.core.event import encode_event
@@ -72,7 +72,7 @@ def test_the_parameters_select_the_runs_the_label_and_the_threshold(case):
 
 
 def test_a_request_reads_a_limited_number_of_runs_and_returns_its_connection(case, monkeypatch):
-    monkeypatch.setattr(routes, "CAUSES_RUNS", 50)
+    monkeypatch.setattr(ServedBackend, "analysis_limits", ServedBackend.analysis_limits._replace(causes_runs=50))
     for _ in range(9):  # more than the index has connections
         report = get(case, "/causes").json()
         assert (report["jobs"], report["truncated"]) == (50, True)

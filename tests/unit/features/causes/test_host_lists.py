@@ -8,7 +8,7 @@ from finality.features.causes.heat_map import heat_map
 from finality.features.causes.host_lists import members_of
 from finality.features.causes.sample import Sample
 from finality.features.causes.search import search
-from finality.features.causes.table import Miss, Run, RunTable
+from finality.features.causes.table import Miss, Observation, RunTable
 
 
 @pytest.mark.parametrize(
@@ -29,7 +29,7 @@ def table_of(seed, bad):
     for number in range(200):
         nodes = sorted(dice.sample(range(1, 17), 3))
         miss = Miss(str(number)) if bad in nodes or dice.random() < 0.06 else None
-        runs.append(Run(number * 10**11, "t/s", {"node": f"gpu[{','.join(f'{n:02}' for n in nodes)}]"}, miss))
+        runs.append(Observation(number * 10**11, "t/s", {"node": f"gpu[{','.join(f'{n:02}' for n in nodes)}]"}, miss))
     return RunTable(runs, 1_000), sum(f"{bad:02}" in run.labels["node"] for run in runs)
 
 

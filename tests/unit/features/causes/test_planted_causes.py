@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from finality.features.causes import sample, table
 from finality.features.causes.report import report_of
 from finality.features.causes.significance import Cell, strength, surprise
-from finality.features.causes.table import Run, RunTable, message_pattern
+from finality.features.causes.table import Observation, RunTable, message_pattern
 from support.histories.planted_causes import PLANTED, SECOND, START, planted_runs
 
 SEEDS = range(100)
@@ -156,7 +156,7 @@ def test_both_limits_are_reported(monkeypatch):
 
 def test_a_label_is_not_confused_with_text_that_looks_like_it():
     labels = [{"node": "n3"}, {"node": "n33"}, {'x"node': "n3"}, {"a": ',"node":"n3"\n{'}, {}, {"a": "", "node": "n3"}]
-    runs = RunTable((Run(SECOND, "s", one) for one in labels), 10)
+    runs = RunTable((Observation(SECOND, "s", one) for one in labels), 10)
     assert list(runs.with_label("node", "n3")) == [1, 0, 0, 0, 0, 1]
     assert list(runs.labels_of(range(6))) == list(enumerate(labels))
 

@@ -20,7 +20,7 @@ from finality.features.contracts.rehearsal import Rehearsal
 from finality.features.contracts.stored_runs import Effort
 from finality.features.contracts.suggest import suggest_from_events
 from finality.features.schedules.schedule import slots
-from finality.index.said import Said
+from finality.index.runs import Run
 from support.across_runs.planted_series import BEGIN, DAY, Planted, planted
 from support.command import faults_of
 
@@ -99,7 +99,7 @@ def test_a_bound_follows_the_direction_of_its_metric_and_settings_get_none():
         {"rows": 990 + n, "errors": 0, "val_loss": 0.2 + n / 1000, "cpus": n + 9, "k": 4, "a b": n + 1}
         for n in range(20)
     ]
-    runs = [Said("outcome", metrics={name: str(value) for name, value in row.items()}) for row in rows]
+    runs = [Run("outcome", metrics={name: str(value) for name, value in row.items()}) for row in rows]
     assert metric_bounds(runs) == {"errors": "<= 0", "rows": ">= 890", "val_loss": "<= 0.33"}
 
 

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 from typer.testing import CliRunner
 
-from finality.api.noted import Noted
+from finality.api.backend.notes import NoteStore
 from finality.api.visitor import Visitor
 from finality.cli import decisions
 from finality.cli.main import command_line
@@ -91,7 +91,7 @@ def test_decisions_show_prints_scaling_decisions(tmp_path, monkeypatch):
 
 @pytest.fixture
 def api(tmp_path):
-    notes, noted = Notes(), Noted()
+    notes, noted = Notes(), NoteStore()
 
     def say(kind, ident, says, ends):
         notes.say(note_key(kind, ident), says, time.time_ns(), ends)

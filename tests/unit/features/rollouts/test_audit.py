@@ -12,6 +12,7 @@ from finality.core.log.commands import CommandRecord
 from finality.core.notes import Notes
 from finality.features.alerts.changes import ChangeSender, news_of_change
 from finality.features.alerts.receivers.chosen import kind_of
+from finality.features.alerts.sender import Senders
 from finality.features.topics.catalog import VERSIONS, Version
 from finality.settings import AlertOptions, ReceiverOptions
 from finality.site.audit.actor import acting_as, actor
@@ -34,6 +35,9 @@ class FastClock:
     """Each reading is a second later, so that pauses between retries take no time."""
 
     now = time.time_ns() - 10**9
+
+    def monotonic_ns(self):
+        return self.now
 
     def wall_ns(self):
         self.now += 10**9
@@ -96,7 +100,7 @@ def test_each_change_arrives_once_through_errors_and_a_restart():
         for name, count in (("two", 2), ("from-a-slow-clock", 3)):
             trail.append(change(name, now + 20_000 - count * 1_000))
             kept = kept.read_again(clock.now)
-            with closing(ChangeSender(options, kept.notes, clock, lambda: trail)) as sender:
+            with closing(ChangeSender(options, kept.notes, clock, lambda: trail, Senders())) as sender:
                 until(lambda: len(hook.told) == count and not sender.figures()[0].value, "the changes", sender.step)  # noqa: B023
         assert hook.told == ["change-one-1", "change-two-1", "change-from-a-slow-clock-1"]
         assert (hook.bodies[0]["type"], hook.bodies[0]["data"]["by"]) == ("finality.change", "ops")

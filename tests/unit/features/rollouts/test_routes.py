@@ -14,9 +14,9 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from litestar.testing import TestClient
 
+from finality.api.backend.notes import NoteStore
 from finality.api.http.app import build_app
 from finality.api.http.live import Changes
-from finality.api.noted import Noted
 from finality.api.rollouts.signed_bundles import SignedBundles
 from finality.api.visitor import Visitor
 from finality.core.errors import UsageError
@@ -50,7 +50,7 @@ def write_key(file):
 
 @pytest.fixture(scope="module")
 def api(tmp_path_factory):
-    ledger, noted, notes, key_file = Ledger(), Noted(), Notes(), tmp_path_factory.mktemp("key") / "key.pem"
+    ledger, noted, notes, key_file = Ledger(), NoteStore(), Notes(), tmp_path_factory.mktemp("key") / "key.pem"
 
     def give(build):
         ledger.take(GivenCommand(build(ledger.standing()), 1, actor()))

@@ -6,7 +6,7 @@ import pytest
 
 from finality.core.results.achievement import verdict_of
 from finality.index.changes import ended_of
-from finality.index.said import decode_said
+from finality.index.runs import decode_run
 
 
 @pytest.mark.parametrize(
@@ -20,5 +20,5 @@ from finality.index.said import decode_said
 )
 def test_the_index_and_the_released_function_count_a_run_that_was_cut_short(outcome, marks, counted):
     entry = {"kind": "outcome", "job": "t/s/i/run/1", "contract": ["nightly", "1"], "time": "1"}
-    found = ended_of(decode_said(json.dumps(entry | {"outcome": outcome, "marks": marks}).encode()))
+    found = ended_of(decode_run(json.dumps(entry | {"outcome": outcome, "marks": marks}).encode()))
     assert (found and found[1]) == verdict_of(outcome, "nightly", marks) == counted

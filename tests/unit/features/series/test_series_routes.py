@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from finality.api.noted import Noted
+from finality.api.backend.notes import NoteStore
 from finality.api.visitor import Visitor
 from finality.core.event import Event
 from finality.core.notes import note_key
@@ -30,10 +30,10 @@ CHANGES = {
 
 @pytest.fixture
 def api(tmp_path):
-    noted = Noted()
+    noted = NoteStore()
 
     def say(kind, ident, fields, ends):
-        noted.notes.say(note_key(kind, ident), fields, time.time_ns(), ends)
+        noted.records.say(note_key(kind, ident), fields, time.time_ns(), ends)
 
     def ask(who, path, body=None):
         return client.request("POST" if body else "GET", f"/api/v1/{path}", json=body, headers={"x-who": who})
@@ -45,7 +45,7 @@ def api(tmp_path):
     case.visitors |= {name: Visitor(name, "admin", frozenset({name})) for name in ("beta", "gamma")}
     case.read()
     with closing(case), case.client() as client:
-        yield ask, noted.notes
+        yield ask, noted.records
 
 
 def test_each_change_needs_its_role_and_tenant_and_is_audited(api):

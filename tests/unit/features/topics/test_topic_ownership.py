@@ -2,11 +2,15 @@
 
 from collections import Counter
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
 
+from finality.api.backend.freshness import Freshness
+from finality.api.backend.status import DeadLetterTopics
 from finality.api.operations import dead_letters
+from finality.api.operations.caller import Caller
 from finality.api.visitor import Visitor
 from finality.core.errors import UsageError
 from finality.core.interfaces import LineLog
@@ -49,11 +53,13 @@ def test_the_reader_checks_each_record_whatever_the_catalog_says():
     assert (tenants_read(topic, topic), topic.position) == (["acme"], 1)
 
 
-def test_dead_letters_of_a_topic_without_an_owner_are_not_public(monkeypatch):
-    monkeypatch.setattr(dead_letters, "letters_of", lambda *_: [SimpleNamespace(origin=PLACE, job="")])
-    scope = SimpleNamespace(site=None, caller=Visitor("r", "operator", frozenset({"red"})), sees_job=bool)
-    existing = SimpleNamespace(names=[PLACE.topic_id], tenants_of=lambda _: set())
-    assert list(dead_letters._visible(scope, existing)) == []
+def test_dead_letters_of_a_topic_without_an_owner_are_not_public():
+    letter = SimpleNamespace(origin=PLACE, job="")
+    caller = Caller(Visitor("r", "operator", frozenset({"red"})))
+    for owners, visible in ((set(), []), ({"red", "blue"}, []), ({"red"}, [letter])):
+        backend = Mock()
+        backend.status.dead_letters.return_value = ([letter], DeadLetterTopics(owners={PLACE.topic_id: owners}))
+        assert list(dead_letters.visible_dead_letters(caller, backend, Freshness.CURRENT)[0]) == visible
 
 
 def test_only_a_permitted_pattern_blocks_another_source(monkeypatch):

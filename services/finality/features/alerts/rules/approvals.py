@@ -52,7 +52,7 @@ class Approvals:
             request = requests[ident]
             if job not in self._reported and request.approval and (row := self._jobs.job(job)):
                 text = (
-                    f"{request.action} for {row.said.display_name[:80]} needs approval by "
+                    f"{request.action} for {row.run.display_name[:80]} needs approval by "
                     f"{moment(request.approval.expires)}; run: finality actions approve {ident}"
                 )
                 self._alerting.broken(
@@ -64,4 +64,4 @@ class Approvals:
         """The executor would withdraw such a request even if somebody approved it."""
         registry = self._alerting.registry
         row = self._jobs.job(request.job) if registry.dismissals and not request.requested_by else None
-        return row is not None and bool(registry.dismissal(row.said))
+        return row is not None and bool(registry.dismissal(row.run))

@@ -16,7 +16,7 @@ from finality.features.alerts.service import Alerting
 from finality.features.objectives.budget import status_of
 from finality.features.objectives.documents import ObjectiveStatus
 from finality.index.read_index import IndexReader, Row
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.set_aside import SetAside
 
@@ -42,7 +42,7 @@ class Budgets:
         clock: Clock,
         problem: Callable[[str, Row, str], Problem],
         now: Callable[[], int],
-        is_history: Callable[[Said], bool] = lambda said: False,
+        is_history: Callable[[Run], bool] = lambda run: False,
     ) -> None:
         self._is_history = is_history
         self._jobs, self._alerting, self._clock, self._problem, self._now = jobs, alerting, clock, problem, now
@@ -99,15 +99,15 @@ class Budgets:
 
     def _is_dismissed(self, job: str) -> bool:
         registry = self._alerting.registry
-        return bool(job and registry.dismissals and (row := self._jobs.job(job)) and registry.dismissal(row.said))
+        return bool(job and registry.dismissals and (row := self._jobs.job(job)) and registry.dismissal(row.run))
 
     def _raise(self, contract: Contract, now: int, window: int) -> None:
         place, imported = (contract.tenant, contract.name), []
         latest: Row | None = None
         with self._jobs.ended((now - window, now + 1), _QUERY_S) as runs:
             for row in chain.from_iterable(runs.rows(place, "missed", _MOST_MISSES)):
-                if self._is_history(said := row.said) or self._alerting.registry.dismissal(said):
-                    imported.append(said.ended or said.late_since or 0)
+                if self._is_history(run := row.run) or self._alerting.registry.dismissal(run):
+                    imported.append(run.ended or run.late_since or 0)
                 else:
                     latest = latest or row
         status = status_of(self._jobs, contract, now, imported) if imported and latest else self._statuses[place]
@@ -117,4 +117,4 @@ class Budgets:
         left = max(0.0, status.remaining or 0.0)
         text = f"{burn.missed:,} of {burn.met + burn.missed:,} missed in {burn.window}; {left:.0%} of the budget left"
         self._alerting.broken(self._problem("BUDGET", latest, text))
-        self._burning[place] = latest.said.job
+        self._burning[place] = latest.run.job

@@ -17,7 +17,7 @@ from finality.features.alerts.service import Alerting
 from finality.features.forecast.at_risk import Forecast
 from finality.index.job_query import OPEN, JobQuery
 from finality.index.read_index import IndexReader, Row
-from finality.index.said import Said
+from finality.index.runs import Run
 from finality.runtime.set_aside import SetAside
 
 __all__ = ["OpenJobAlerts"]
@@ -46,15 +46,15 @@ class OpenJobAlerts:
         self._failing_probes: dict[tuple[str, str], str] = {}
         self._at_risk = 0
 
-    def check_drift(self, drift: Drift, is_held: Callable[[Said], bool] = lambda said: False) -> None:
+    def check_drift(self, drift: Drift, is_held: Callable[[Run], bool] = lambda run: False) -> None:
         """Alert on the jobs whose requirements have been overdue in several checks. A miss has its own alert.
 
         A job that `is_held` waits for Finality itself, so it does not begin to drift.
         """
         pages = self._jobs.every(JobQuery(owing=True), _QUERY_S)
-        rows = ((row.said, row) for row in islice(chain.from_iterable(pages), _MAX_OVERDUE))
-        overdue = {said.job: row for said, row in rows if not said.miss and self._is_watched(said)}
-        counted = [job for job, row in overdue.items() if job in self._drifting or not is_held(row.said)]
+        rows = ((row.run, row) for row in islice(chain.from_iterable(pages), _MAX_OVERDUE))
+        overdue = {run.job: row for run, row in rows if not run.miss and self._is_watched(run)}
+        counted = [job for job, row in overdue.items() if job in self._drifting or not is_held(row.run)]
         drifting = drift.look(counted, self._clock.wall_ns())
         for job in drifting:
             if job not in self._drifting or job in self._failed_jobs:
@@ -96,17 +96,17 @@ class OpenJobAlerts:
         affected: set[str] = set()
         for (tenant, contract), error in self._failing_probes.items():
             for row in self._open_jobs(tenant, contract, _SHOWN):
-                affected.add(row.said.job)
+                affected.add(row.run.job)
                 self._raise("PROBE", row, f"its probe says: {error}")
         self._alerting.only("PROBE", affected)
 
-    def _is_watched(self, said: Said) -> bool:
-        return HISTORY not in said.marks and not self._alerting.registry.dismissal(said)
+    def _is_watched(self, run: Run) -> bool:
+        return HISTORY not in run.marks and not self._alerting.registry.dismissal(run)
 
     def _raise(self, cause: str, row: Row, text: str) -> None:
-        with self._failed_jobs.guard(row.said.job):
+        with self._failed_jobs.guard(row.run.job):
             self._alerting.broken(self._problem(cause, row, text))
 
     def _open_jobs(self, tenant: str, contract: str, limit: int) -> list[Row]:
         rows = self._jobs.page(JobQuery(tenant=tenant, contract=contract, outcome=OPEN), limit + _MAX_IMPORTED)[0]
-        return list(islice((row for row in rows if self._is_watched(row.said)), limit))
+        return list(islice((row for row in rows if self._is_watched(row.run)), limit))

@@ -30,7 +30,7 @@ from finality.index.advice import what_to_send
 from finality.index.job_query import JobQuery
 from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader, Row
-from finality.index.write_index import Said
+from finality.index.runs import Run
 from finality.runtime.set_aside import SetAside
 
 __all__ = ["Problems", "problem_of", "said_of"]
@@ -41,36 +41,36 @@ _COUNTING_NS = 5 * 10**9  # Another partition has this long to count a failed re
 ContractOf = Callable[[str, str, str], Contract | None]  # by tenant, name and version
 
 
-def said_of(row: Row) -> Said:
+def said_of(row: Row) -> Run:
     """The latest word on a job."""
-    return row.said
+    return row.run
 
 
 def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = None) -> Problem:
     """What is wrong with a job, by its latest entry. rules: those of its contract."""
-    said, rules = said_of(row), rules or AlertRules()
+    run, rules = said_of(row), rules or AlertRules()
     chain = f", chain {row.chain.hex()[:16]}…" if row.chain is not None else ""
     return Problem(
         cause=cause,
-        tenant=parse_job_key(said.job).tenant,
-        contract=said.contract[0],
-        job=said.job,
-        owed={name: said.expected.get(name, "") for name in said.delta},
-        got={name: said.actual.get(name, "unknown") for name in said.delta},
-        since=said.ended or said.late_since or int(said.time or 0),
-        attempts=said.attempts,
+        tenant=parse_job_key(run.job).tenant,
+        contract=run.contract[0],
+        job=run.job,
+        owed={name: run.expected.get(name, "") for name in run.delta},
+        got={name: run.actual.get(name, "unknown") for name in run.delta},
+        since=run.ended or run.late_since or run.time_ns,
+        attempts=run.attempts,
         proof=f"partition {row.partition}, entry {row.number}{chain}",
         text=text,
-        name=said.name,
-        series=said.group,
-        message=said.message,
-        url=said.url,
-        by_series=rules.group_by == "series" and bool(said.group) and cause not in ("PROBE", "AT_RISK", "BUDGET"),
-        receivers=rules.receivers_for(said.labels) or (),
+        name=run.name,
+        series=run.group,
+        message=run.message,
+        url=run.url,
+        by_series=rules.group_by == "series" and bool(run.group) and cause not in ("PROBE", "AT_RISK", "BUDGET"),
+        receivers=rules.receivers_for(run.labels) or (),
         remind_ms=rules.remind_every // 10**6,
-        is_repeat=cause in ENDINGS and _is_repeat(said),
-        member=said.member.key if said.group and cause in ENDINGS else "",
-        what=what_happened(said) if cause in ENDINGS else "",
+        is_repeat=cause in ENDINGS and _is_repeat(run),
+        member=run.member.key if run.group and cause in ENDINGS else "",
+        what=what_happened(run) if cause in ENDINGS else "",
     )
 
 
@@ -108,9 +108,9 @@ class Problems:
         for ident in outbox.unadopted():
             alert = outbox.alerts[ident]
             query = JobQuery(tenant=alert.tenant, contract=alert.contract, series=alert.series, unmet=True)
-            rows = [row for row in self._jobs.page(query, _MAX_ADOPTED)[0] if short_name(row.said.job) in alert.jobs]
+            rows = [row for row in self._jobs.page(query, _MAX_ADOPTED)[0] if short_name(row.run.job) in alert.jobs]
             with SetAside("the alert", self._clock).guard(alert.title):
-                outbox.adopt(ident, [self._miss(row) for row in rows if row.said.miss], self._alerting.now())
+                outbox.adopt(ident, [self._miss(row) for row in rows if row.run.miss], self._alerting.now())
 
     def step(self) -> int:
         """Pass on the new entries, and return their number."""
@@ -118,11 +118,11 @@ class Problems:
         self._facts = SeriesFacts(self._jobs)
         again = {job: self._jobs.job(job) for job in retries if not self._failed.is_waiting(job)}
         for row in filter(None, (*again.values(), *filter(self._cursor.is_new, rows))):
-            said = row.said
-            with self._failed.guard(said.job):
-                self._take(row, said)
-            if said.job in self._failed:
-                retries[said.job] = row.partition
+            run = row.run
+            with self._failed.guard(run.job):
+                self._take(row, run)
+            if run.job in self._failed:
+                retries[run.job] = row.partition
         for job in [job for job, row in again.items() if row is None or job not in self._failed]:
             del retries[job]
         self._cursor.passed(rows)
@@ -132,124 +132,124 @@ class Problems:
     def _ready(self, rows: list[Row]) -> list[Row]:
         """The rows before the first failed rerun that may still turn out to be an attempt of another job."""
         now = self._clock.monotonic_ns()
-        marked = {at: row.said for at, row in enumerate(rows) if b'"RERUN"' in row.entry}
-        failed = {at: said.job for at, said in marked.items() if said.uncounted and said.miss}
+        marked = {at: row.run for at, row in enumerate(rows) if b'"RERUN"' in row.entry}
+        failed = {at: run.job for at, run in marked.items() if run.uncounted and run.miss}
         self._uncounted = {job: self._uncounted.get(job, now + _COUNTING_NS) for job in failed.values()}
         return rows[: min((at for at, job in failed.items() if now < self._uncounted[job]), default=len(rows))]
 
-    def _take(self, row: Row, said: Said) -> None:
-        if said.is_rerun:
+    def _take(self, row: Row, run: Run) -> None:
+        if run.is_rerun:
             return
         outbox, now = self._alerting.outbox, self._alerting.now()
-        if said.miss and self._registry.dismissal(said):
+        if run.miss and self._registry.dismissal(run):
             self._managed.review_soon()
-        elif said.miss and not self.is_history(said):
-            chain = upstream_of(said, self._jobs, self._contract)
+        elif run.miss and not self.is_history(run):
+            chain = upstream_of(run, self._jobs, self._contract)
             for at, (_, other) in enumerate(chain):  # A root in another partition may not have been read yet.
-                if other and other.said.miss and self._cursor.is_new(other) and not self._is_quiet(other.said):
-                    outbox.add(self._miss(other, chain[:at]), now, _is_repeat(other.said))
-            outbox.add(self._miss(row, chain), now, _is_repeat(said))
-        elif said.outcome and not said.miss:
-            outbox.repaired(said.job, position_of(row.epoch or 0, row.number), now, said.attempts)
-        elif not said.miss:
-            outbox.settling(said.job, position_of(row.epoch or 0, row.number))
-        if not said.miss:
-            self._link_to_slot(said, outbox)
-        for job in said.reruns if said.outcome else ():  # The original job alerts for its chain.
+                if other and other.run.miss and self._cursor.is_new(other) and not self._is_quiet(other.run):
+                    outbox.add(self._miss(other, chain[:at]), now, _is_repeat(other.run))
+            outbox.add(self._miss(row, chain), now, _is_repeat(run))
+        elif run.outcome and not run.miss:
+            outbox.repaired(run.job, position_of(row.epoch or 0, row.number), now, run.attempts)
+        elif not run.miss:
+            outbox.settling(run.job, position_of(row.epoch or 0, row.number))
+        if not run.miss:
+            self._link_to_slot(run, outbox)
+        for job in run.reruns if run.outcome else ():  # The original job alerts for its chain.
             outbox.repaired(job, 0, now)
-        if said.outcome == "SATISFIED":
-            self._succeeded(row, said, outbox, now)
+        if run.outcome == "SATISFIED":
+            self._succeeded(row, run, outbox, now)
 
-    def _link_to_slot(self, said: Said, outbox: Outbox) -> None:
+    def _link_to_slot(self, run: Run, outbox: Outbox) -> None:
         """Link a late run to its missed slot, for its dependants and before a rerun hides when it first started."""
-        tenant = parse_job_key(said.job).tenant
-        failing = outbox.misses.latest("failing", (tenant, said.group, ""))
-        if failing and is_placeholder_key(failing.run.job) and (slot := self._facts.missed_slot(tenant, said)):
-            outbox.link(slot, said.job)
+        tenant = parse_job_key(run.job).tenant
+        failing = outbox.misses.latest("failing", (tenant, run.group, ""))
+        if failing and is_placeholder_key(failing.run.job) and (slot := self._facts.missed_slot(tenant, run)):
+            outbox.link(slot, run.job)
 
-    def _succeeded(self, row: Row, said: Said, outbox: Outbox, now: int) -> None:
-        tenant = parse_job_key(said.job).tenant
-        outbox.succeeded((tenant, "", said.contract[0]), "", arrival_bound(row, said, said.ended or 0) - 1, now)
-        if outbox.misses.find("failing", scope := (tenant, said.group, "")):
-            started = arrival_bound(row, said, recovery_time(said))
-            outbox.succeeded(scope, said.member.key, started, now, lambda miss: can_recover(said, miss.slot))
+    def _succeeded(self, row: Row, run: Run, outbox: Outbox, now: int) -> None:
+        tenant = parse_job_key(run.job).tenant
+        outbox.succeeded((tenant, "", run.contract[0]), "", arrival_bound(row, run, run.ended or 0) - 1, now)
+        if outbox.misses.find("failing", scope := (tenant, run.group, "")):
+            started = arrival_bound(row, run, recovery_time(run))
+            outbox.succeeded(scope, run.member.key, started, now, lambda miss: can_recover(run, miss.slot))
         if failing := outbox.misses.find("failing", scope):
-            aged = self._jobs.health(tenant, said.group).aged
+            aged = self._jobs.health(tenant, run.group).aged
             outbox.end([miss for miss in failing if miss.member in aged], "aged", now)
 
     def problem(self, cause: str, row: Row, text: str = "") -> Problem:
         """As `problem_of`, with the rules of the job's contract and the profile and labels of its series."""
-        said = row.said
-        problem = problem_of(cause, row, text, rules := self._rules(said))
-        own = labels_of_run(self._jobs, said)
-        profile, labels = self._registry.describe(problem.tenant, said.group, self._contract(said), own)
+        run = row.run
+        problem = problem_of(cause, row, text, rules := self._rules(run))
+        own = labels_of_run(self._jobs, run)
+        profile, labels = self._registry.describe(problem.tenant, run.group, self._contract(run), own)
         return problem._replace(profile=profile, receivers=rules.receivers_for(labels) or ())
 
-    def _is_quiet(self, said: Said) -> bool:
+    def _is_quiet(self, run: Run) -> bool:
         """Whether a run notifies nobody, because it was imported or excused, or its series was switched off."""
-        return bool(self._registry.dismissal(said)) or self.is_history(said)
+        return bool(self._registry.dismissal(run)) or self.is_history(run)
 
-    def _contract(self, said: Said) -> Contract | None:
-        return self._contract_of(parse_job_key(said.job).tenant, *said.contract) if said.contract[1] else None
+    def _contract(self, run: Run) -> Contract | None:
+        return self._contract_of(parse_job_key(run.job).tenant, *run.contract) if run.contract[1] else None
 
-    def _rules(self, said: Said) -> AlertRules:
+    def _rules(self, run: Run) -> AlertRules:
         """Jobs without a contract are grouped by series. The built-in contract has no version."""
-        contract = self._contract(said)
-        return (contract.alerts if contract else None) or AlertRules("contract" if said.contract[1] else "series")
+        contract = self._contract(run)
+        return (contract.alerts if contract else None) or AlertRules("contract" if run.contract[1] else "series")
 
-    def is_history(self, said: Said) -> bool:
+    def is_history(self, run: Run) -> bool:
         """Whether a run was imported, so that it notifies nobody."""
-        if HISTORY in said.marks:
+        if HISTORY in run.marks:
             return True
-        if not said.stored:
-            return self._is_old(said)
-        if not is_history(said.stored, said.end, said.reason, said.labels, said.marks, 0):
+        if not run.stored:
+            return self._is_old(run)
+        if not is_history(run.stored, run.end, run.reason, run.labels, run.marks, 0):
             return False
-        return self._is_history(self._delayed_until(said.job, int(said.end) // 10**6), int(said.stored) // 10**6)
+        return self._is_history(self._delayed_until(run.job, int(run.end) // 10**6), int(run.stored) // 10**6)
 
-    def _is_old(self, said: Said) -> bool:
+    def _is_old(self, run: Run) -> bool:
         """Before fold version 4, the arrival is estimated from the outcome's time and the contract's waiting times."""
-        if not said.end or not said.time or said.reason == "NEVER_BEGAN" or DELAYED in said.labels:
+        if not run.end or not run.time or run.reason == "NEVER_BEGAN" or DELAYED in run.labels:
             return False
-        contract = self._contract(said)
+        contract = self._contract(run)
         waited = 0 if contract is None else (contract.settle or 0) + sum(map(_longest_wait, contract.compensations))
         waited += contract.terms.wait if contract is not None and contract.terms is not None else 0
-        ended = self._delayed_until(said.job, int(said.end) // 10**6)
-        return self._is_history(ended, (int(said.time) - waited) // 10**6)
+        ended = self._delayed_until(run.job, int(run.end) // 10**6)
+        return self._is_history(ended, (run.time_ns - waited) // 10**6)
 
     def _miss(self, row: Row, chain: Sequence[Upstream] = ()) -> Miss:
-        said = row.said
+        run = row.run
         tenant, contract, needed = (
-            parse_job_key(said.job).tenant,
-            self._contract(said),
-            self._rules(said).failure_threshold,
+            parse_job_key(run.job).tenant,
+            self._contract(run),
+            self._rules(run).failure_threshold,
         )
-        streak = self._facts.streak(tenant, said, needed) if needed > 1 else 1
-        text = _remarks(said, streak, downstream := self._downstream(tenant, said.group))
-        miss = miss_of(self._alerting.routed(self.problem(said.miss, row, text)))
-        slot = int(said.slot) if said.slot and said.reason == "NEVER_BEGAN" else 0
-        miss.missed = arrival_bound(row, said, slot or miss.missed * 10**6)
-        miss.slot = int(said.slot or 0) // 10**6
-        miss.started = min(said.began // 10**6, miss.missed) if said.group else 0
+        streak = self._facts.streak(tenant, run, needed) if needed > 1 else 1
+        text = _remarks(run, streak, downstream := self._downstream(tenant, run.group))
+        miss = miss_of(self._alerting.routed(self.problem(run.miss, row, text)))
+        slot = run.slot_ns if run.slot and run.reason == "NEVER_BEGAN" else 0
+        miss.missed = arrival_bound(row, run, slot or miss.missed * 10**6)
+        miss.slot = run.slot_ns // 10**6
+        miss.started = min(run.began // 10**6, miss.missed) if run.group else 0
         miss.entry, miss.below = position_of(row.epoch or 0, row.number), needed if streak < needed else 0
-        miss.why = "recovered" if self._facts.has_recovered(tenant, said, miss.missed) else ""
-        is_scheduled = said.slot or (contract is not None and contract.expect is not None)
-        miss.is_recurring = bool(said.group) and (bool(is_scheduled) or self._facts.is_recurring(tenant, said.group))
-        miss.parent, miss.rerun = said.parent, said.reruns[-1] if said.reruns else ""
-        miss.is_skipped = said.phase in ("SKIPPED", "CANCELLED") or said.reason == "UPSTREAM_FAILED"
-        original = self._job_of_request(said.labels.get(ORDER_LABEL, "")) if said.uncounted else ""
-        own_slot = self._facts.missed_slot(tenant, said) or self._facts.late_run(tenant, said)
-        linked = self._alerting.outbox.misses.find("link", (tenant, said.job))
+        miss.why = "recovered" if self._facts.has_recovered(tenant, run, miss.missed) else ""
+        is_scheduled = run.slot or (contract is not None and contract.expect is not None)
+        miss.is_recurring = bool(run.group) and (bool(is_scheduled) or self._facts.is_recurring(tenant, run.group))
+        miss.parent, miss.rerun = run.parent, run.reruns[-1] if run.reruns else ""
+        miss.is_skipped = run.phase in ("SKIPPED", "CANCELLED") or run.reason == "UPSTREAM_FAILED"
+        original = self._job_of_request(run.labels.get(ORDER_LABEL, "")) if run.uncounted else ""
+        own_slot = self._facts.missed_slot(tenant, run) or self._facts.late_run(tenant, run)
+        linked = self._alerting.outbox.misses.find("link", (tenant, run.job))
         own_slot = own_slot or next((one.run.job for one in linked if _is_slot_of(one, miss)), "")
-        own_slot = own_slot or self._lost_slot(tenant, said, contract)
-        miss.is_attempt = bool(own_slot or (original and GAP_IN_REPORTS in said.marks))
-        miss.is_explained = any(one.row and (one.row.said.miss or not one.row.said.outcome) for one in chain[:1])
-        upstream = [one.row.said.job if one.row else absent_link(one.series) for one in chain]
-        upstream[1:1] = [absent_link(one.series) for one in chain[:1] if one.row and not one.row.said.outcome]
+        own_slot = own_slot or self._lost_slot(tenant, run, contract)
+        miss.is_attempt = bool(own_slot or (original and GAP_IN_REPORTS in run.marks))
+        miss.is_explained = any(one.row and (one.row.run.miss or not one.row.run.outcome) for one in chain[:1])
+        upstream = [one.row.run.job if one.row else absent_link(one.series) for one in chain]
+        upstream[1:1] = [absent_link(one.series) for one in chain[:1] if one.row and not one.row.run.outcome]
         miss.links = tuple(
             filter(
                 None,
-                (*upstream[:_LINKS], said.parent, original, own_slot, miss.rerun),
+                (*upstream[:_LINKS], run.parent, original, own_slot, miss.rerun),
             )
         )
         miss.has_dependants = bool(downstream)
@@ -262,11 +262,11 @@ class Problems:
             miss.upstream = replace(miss.upstream, what=f"is {period.kind} and had not run")
         return miss
 
-    def _lost_slot(self, tenant: str, said: Said, contract: Contract | None) -> str:
+    def _lost_slot(self, tenant: str, run: Run, contract: Contract | None) -> str:
         """The job of a run's missed slot, if a failover has lost it but the alert for its rerun still names it."""
-        if not said.slot or contract is None or contract.expect is None or is_placeholder_key(said.job):
+        if not run.slot or contract is None or contract.expect is None or is_placeholder_key(run.job):
             return ""
-        job: str = missed_job(contract, int(said.slot), int(said.slot))["job"]
+        job: str = missed_job(contract, run.slot_ns, run.slot_ns)["job"]
         return job if self._alerting.outbox.misses.find("link", (tenant, job)) else ""
 
 
@@ -274,29 +274,29 @@ def _is_slot_of(other: Miss, miss: Miss) -> bool:
     return other.series == miss.series and other.run.job != miss.run.job and is_placeholder_key(other.run.job)
 
 
-def _is_repeat(said: Said) -> bool:
-    return (said.kind, said.class_) == ("amendment", "evidence") or not said.outcome
+def _is_repeat(run: Run) -> bool:
+    return (run.kind, run.class_) == ("amendment", "evidence") or not run.outcome
 
 
 def _described(upstream: Upstream, since: int) -> BrokenJob:
     if upstream.row is None:
         return BrokenJob("", {}, {}, since, 0, series=upstream.series, what="had not run")
-    said = upstream.row.said
-    what = what_happened(said) if said.miss or said.phase in ("FAILED", "SKIPPED", "CANCELLED") else UNFINISHED
-    return BrokenJob(said.job, {}, {}, since, 0, series=upstream.series, message=last_line(said.message), what=what)
+    run = upstream.row.run
+    what = what_happened(run) if run.miss or run.phase in ("FAILED", "SKIPPED", "CANCELLED") else UNFINISHED
+    return BrokenJob(run.job, {}, {}, since, 0, series=upstream.series, message=last_line(run.message), what=what)
 
 
-def _remarks(said: Said, streak: int, downstream: list[str]) -> str:
+def _remarks(run: Run, streak: int, downstream: list[str]) -> str:
     """What a notification adds to the run's state."""
     more = f" and {len(downstream) - 3} more" if len(downstream) > 3 else ""
-    lost = "a report" if said.outcome == "UNPROVEN" else "its ending"
+    lost = "a report" if run.outcome == "UNPROVEN" else "its ending"
     remarks = (
-        "" if said.outcome else "still open beyond its time limit",
-        f"{lost} may have been lost while Finality could not receive reports" * (GAP_IN_REPORTS in said.marks),
-        said.member.title if said.split else "",
+        "" if run.outcome else "still open beyond its time limit",
+        f"{lost} may have been lost while Finality could not receive reports" * (GAP_IN_REPORTS in run.marks),
+        run.member.title if run.split else "",
         f"at least {streak} runs in a row missed the contract" if streak > 1 else "",
-        what_to_send(said.miss, said.delta, said.actual),
-        said.message.partition(". ")[2] if said.reason == "NEVER_BEGAN" else "",
+        what_to_send(run.miss, run.delta, run.actual),
+        run.message.partition(". ")[2] if run.reason == "NEVER_BEGAN" else "",
         f"affects downstream: {', '.join(downstream[:3])}{more}" if downstream else "",
     )
     return "; ".join(filter(None, remarks))

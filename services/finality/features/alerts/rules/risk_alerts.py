@@ -28,7 +28,7 @@ def warn_of_risks(
     for contract, risks in forecast.by_contract(one for one in contracts if one.alerts and one.alerts.at_risk):
         with failed.guard(key := f"{contract.tenant}/{contract.name}"):
             for row, risk in risks:
-                if alerting.registry.dismissal(row.said):
+                if alerting.registry.dismissal(row.run):
                     continue
                 alerting.broken(_with_forecast(problem("AT_RISK", row, _reason(risk)), risk))
                 found.add(risk.key)

@@ -8,8 +8,7 @@ from finality.core.event import TRIGGER
 from finality.index.find_runs import RunQuery
 from finality.index.members import Activity, is_placeholder_key
 from finality.index.read_index import IndexReader, Row
-from finality.index.runs import LATEST
-from finality.index.said import Said
+from finality.index.runs import LATEST, Run
 from finality.index.tables import changed_ms
 
 __all__ = ["SeriesFacts", "arrival_bound", "can_recover", "recovery_time"]
@@ -18,21 +17,21 @@ _MORE_RUNS = 100  # A lookup passes over this many runs that decide nothing.
 _SKEW_MS = 5_000
 
 
-def arrival_bound(row: Row, said: Said, time_ns: int) -> int:
+def arrival_bound(row: Row, run: Run, time_ns: int) -> int:
     """An event time in ms. A time in the future counts as the arrival."""
-    arrived = max(changed_ms(row.place), int(said.time or 0) // 10**6)
+    arrived = max(changed_ms(row.place), run.time_ns // 10**6)
     is_future = 0 < arrived < time_ns // 10**6 - _SKEW_MS
-    return (int(said.stored or 0) // 10**6 or arrived) if is_future else time_ns // 10**6
+    return (int(run.stored or 0) // 10**6 or arrived) if is_future else time_ns // 10**6
 
 
-def recovery_time(said: Said) -> int:
+def recovery_time(run: Run) -> int:
     """A success recovers the misses before this time, in ns. A rerun for an old slot says nothing about later ones."""
-    return int((said.reruns and said.slot) or said.start or said.ended or 0)
+    return int((run.reruns and run.slot) or run.start or run.ended or 0)
 
 
-def can_recover(said: Said, slot: int) -> bool:
+def can_recover(run: Run, slot: int) -> bool:
     """A backfill for an earlier period says nothing about the miss of this slot, which is in ms or 0."""
-    return said.labels.get(TRIGGER) != "backfill" or not said.slot or int(said.slot) // 10**6 >= slot
+    return run.labels.get(TRIGGER) != "backfill" or not run.slot or run.slot_ns // 10**6 >= slot
 
 
 class SeriesFacts:
@@ -40,31 +39,35 @@ class SeriesFacts:
 
     def __init__(self, jobs: IndexReader) -> None:
         self._jobs = jobs
-        self._answers: dict[RunQuery, list[tuple[Row, Said]]] = {}
+        self._answers: dict[RunQuery, list[tuple[Row, Run]]] = {}
 
-    def has_recovered(self, tenant: str, said: Said, missed: int) -> bool:
+    def has_recovered(self, tenant: str, subject: Run, missed: int) -> bool:
         """Whether a run has succeeded that started after this time, in ms."""
-        good = [(row, run) for row, run in self._runs(_peers(tenant, said, _MORE_RUNS)) if run.outcome == "SATISFIED"]
-        good = [(row, run) for row, run in good if can_recover(run, int(said.slot or 0) // 10**6)]
+        good = [
+            (row, run) for row, run in self._runs(_peers(tenant, subject, _MORE_RUNS)) if run.outcome == "SATISFIED"
+        ]
+        good = [(row, run) for row, run in good if can_recover(run, subject.slot_ns // 10**6)]
         return any(
-            run.job == said.job
-            or arrival_bound(row, run, recovery_time(run) if said.group else run.ended or 0) > missed
+            run.job == subject.job
+            or arrival_bound(row, run, recovery_time(run) if subject.group else run.ended or 0) > missed
             for row, run in good
         )
 
-    def missed_slot(self, tenant: str, said: Said) -> str:
+    def missed_slot(self, tenant: str, subject: Run) -> str:
         """The job that stands for this run's slot, if the run was reported only after that slot had been missed."""
-        for _, run in self._runs(_peers(tenant, said, _MORE_RUNS)) if said.group else ():
-            if run.reason == "NEVER_BEGAN" and run.job != said.job and run.slot:
-                is_within = int(run.slot) <= said.began <= (run.ended or 0)
-                if run.slot == said.slot or (is_within and not said.slot):
+        for _, run in self._runs(_peers(tenant, subject, _MORE_RUNS)) if subject.group else ():
+            if run.reason == "NEVER_BEGAN" and run.job != subject.job and run.slot:
+                is_within = run.slot_ns <= subject.began <= (run.ended or 0)
+                if run.slot == subject.slot or (is_within and not subject.slot):
                     return run.job
         return ""
 
-    def late_run(self, tenant: str, said: Said) -> str:
+    def late_run(self, tenant: str, subject: Run) -> str:
         """The run that came too late for this missed slot. It can be judged first while the schedule has to wait."""
-        runs = self._runs(_peers(tenant, said, _MORE_RUNS)) if said.group and said.reason == "NEVER_BEGAN" else ()
-        return next((run.job for _, run in runs if run.slot == said.slot and not is_placeholder_key(run.job)), "")
+        runs = (
+            self._runs(_peers(tenant, subject, _MORE_RUNS)) if subject.group and subject.reason == "NEVER_BEGAN" else ()
+        )
+        return next((run.job for _, run in runs if run.slot == subject.slot and not is_placeholder_key(run.job)), "")
 
     def is_recurring(self, tenant: str, series: str) -> bool:
         """Whether a series has run on three different days."""
@@ -75,25 +78,25 @@ class SeriesFacts:
 
         return bool(series) and Activity.of(latest_start, LATEST).third_day > 0
 
-    def streak(self, tenant: str, said: Said, needed: int) -> int:
+    def streak(self, tenant: str, subject: Run, needed: int) -> int:
         """How many runs in a row have missed the contract, with this one among them."""
-        query = _peers(tenant, said, needed + _MORE_RUNS)
-        for one in (query, query._replace(until=said.began)):
-            runs = [run for _, run in self._runs(one) if run.contract[0] == said.contract[0]]
+        query = _peers(tenant, subject, needed + _MORE_RUNS)
+        for one in (query, query._replace(until=subject.began)):
+            runs = [run for _, run in self._runs(one) if run.contract[0] == subject.contract[0]]
             judged = [run for run in runs if run.miss or run.outcome == "SATISFIED"]
             for at, run in enumerate(judged):
-                if run.job == said.job:
+                if run.job == subject.job:
                     sides = judged[at + 1 :], judged[:at][::-1]
                     return 1 + sum(len(list(takewhile(lambda run: run.miss, side))) for side in sides)
         return needed  # The index cannot tell, and a notification is better than silence.
 
-    def _runs(self, query: RunQuery) -> list[tuple[Row, Said]]:
+    def _runs(self, query: RunQuery) -> list[tuple[Row, Run]]:
         if query not in self._answers:
-            self._answers[query] = [(row, row.said) for row in self._jobs.runs(query)]
+            self._answers[query] = [(row, row.run) for row in self._jobs.runs(query)]
         return self._answers[query]
 
 
-def _peers(tenant: str, said: Said, limit: int) -> RunQuery:
-    if said.group:
-        return RunQuery(tenant, limit, said.group, newest_first=True, member=said.member, tie="place")
-    return RunQuery(tenant, limit, contract=said.contract[0], newest_first=True)
+def _peers(tenant: str, run: Run, limit: int) -> RunQuery:
+    if run.group:
+        return RunQuery(tenant, limit, run.group, newest_first=True, member=run.member, tie="place")
+    return RunQuery(tenant, limit, contract=run.contract[0], newest_first=True)

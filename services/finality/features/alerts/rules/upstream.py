@@ -12,10 +12,9 @@ from finality.core.contracts.document import After
 from finality.core.contracts.quantity import parse_duration
 from finality.features.across_runs.neighbours import after_finding
 from finality.index.find_runs import RunQuery
-from finality.index.indexed_runs import IndexedRuns, run_of
+from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import LATEST, Run
-from finality.index.said import Said
 
 __all__ = ["Upstream", "upstream_of"]
 
@@ -29,9 +28,9 @@ class Upstream(NamedTuple):
     row: Row | None
 
 
-def upstream_of(said: Said, jobs: IndexReader, contract_of: Callable[[Said], Contract | None]) -> list[Upstream]:
+def upstream_of(subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Contract | None]) -> list[Upstream]:
     """The chain that leads to this run, farthest first. Of several, it takes the one with the earliest miss."""
-    history, visited = IndexedRuns(jobs), {said.group}
+    history, visited = IndexedRuns(jobs), {subject.group}
 
     def chain(run: Run, contract: Contract | None) -> list[Upstream]:
         if contract is None or contract.terms is None:
@@ -54,7 +53,7 @@ def upstream_of(said: Said, jobs: IndexReader, contract_of: Callable[[Said], Con
     def behind_absent(run: Run, term: After) -> list[Upstream]:
         """The chain of an upstream run that does not exist. It could have started at any time within the term."""
         last, before = latest(run, term.series), set(visited)
-        contract = contract_of(last.said) if last else None
+        contract = contract_of(last.run) if last else None
         found = chain(run, contract)
         if found and found[0].row is None and term.within:
             visited.intersection_update(before)
@@ -67,17 +66,17 @@ def upstream_of(said: Said, jobs: IndexReader, contract_of: Callable[[Said], Con
         return next(iter(jobs.runs(RunQuery(run.tenant, 1, series, until=run.began, newest_first=True))), None)
 
     def through(row: Row | None, series: str, is_unmet: bool = False) -> list[Upstream]:
-        if row is None or ((other := row.said).outcome == "SATISFIED" and not is_unmet):
+        if row is None or ((other := row.run).outcome == "SATISFIED" and not is_unmet):
             return []
-        before = chain(run_of(other), contract_of(other))
+        before = chain(other, contract_of(other))
         is_suspect = is_unmet or other.miss or other.due or other.phase != "SUCCEEDED"
-        is_suspect = is_suspect or bool(jobs.health(run_of(other).tenant, series).failing)
+        is_suspect = is_suspect or bool(jobs.health(other.tenant, series).failing)
         return [*before, Upstream(series, row)] if before or is_suspect else []
 
-    own = contract_of(said)
-    return chain(run_of(said), own) if own is not None and own.terms is not None else []
+    own = contract_of(subject)
+    return chain(subject, own) if own is not None and own.terms is not None else []
 
 
 def _earliest_miss(chain: list[Upstream]) -> tuple[bool, int]:
-    said = chain[0].row.said if chain[0].row else None
-    return (True, LATEST) if said is None else (not said.miss, said.ended or said.began)
+    run = chain[0].row.run if chain[0].row else None
+    return (True, LATEST) if run is None else (not run.miss, run.ended or run.began)

@@ -1,6 +1,7 @@
 // Asks the HTTP API, as any other program would.
 
 import { prefixed, unprefixed } from './prefix.js'
+import { showAge } from './stale.js'
 
 const PATIENCE = 30_000 // milliseconds for an answer that should take a few
 
@@ -33,6 +34,7 @@ export async function ask(path, { method = 'GET', body, patience = PATIENCE } = 
     if (answer.ok) throw new Refused(answer.status, 'The response is not valid', 'A proxy between your browser and the API may have changed it.')
   }
   if (!answer.ok) throw new Refused(answer.status, said?.title ?? `The server responded with status ${answer.status}`, said?.detail ?? '')
+  showAge(answer)
   return said
 }
 

@@ -6,8 +6,6 @@ import inspect
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from functools import partial
-from importlib import import_module
 from typing import Annotated, Any
 
 import msgspec
@@ -17,65 +15,48 @@ from litestar.exceptions import TooManyRequestsException
 from litestar.handlers import HTTPRouteHandler
 from litestar.params import Body, QueryParameter
 
-from finality.api.http.given import Given
+from finality.api.analysis.guarded import run_guarded
+from finality.api.backend.served import ServedBackend
+from finality.api.declarations.operation import Operation, all_operations
 from finality.api.http.limits import HEAVY_OPERATIONS, OPERATION_BODY, OPERATIONS, OPERATIONS_OF_CALLER
 from finality.api.http.problems import may_answer, operation_problem
-from finality.api.http.visitors import visitor_of
-from finality.api.operations.definition import Operation
-from finality.api.operations.guarded import run_guarded
-from finality.api.operations.server_scope import ServerScope
+from finality.api.http.visitors import caller_of
+from finality.api.operations.caller import Caller
 from finality.core.errors import FinalityError
 from finality.core.fair_share import has_room
 
-__all__ = ["all_operations", "operation_routes"]
+__all__ = ["operation_routes"]
 
-# The modules of this package that declare operations.
-_MODULES: tuple[str, ...] = (
-    "actions",
-    "alerts",
-    "contracts",
-    "dead_letters",
-    "folders",
-    "jobs",
-    "open_jobs",
-    "redactions",
-    "rollouts",
-    "site",
-    "sources",
-    "series",
-)
 _Site = Annotated[str, QueryParameter(max_length=100, description="Site to use. Default: the active site.")]
 _Running = Counter[tuple[str, str | None]]  # by kind of operation and tenant; None counts all
 _MESSAGES = 1_000  # that accompany an error
 
 
-def all_operations() -> list[Operation[..., Any]]:
-    """Every declared operation, in the order of their paths."""
-    values = [value for name in _MODULES for value in vars(import_module(f"{__package__}.{name}")).values()]
-    return sorted({value for value in values if isinstance(value, Operation)}, key=lambda row: row.path)
-
-
-def operation_routes(given: Given) -> Sequence[HTTPRouteHandler]:
-    """One POST route for each operation."""
+def operation_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
+    """Return one POST route for each declared operation."""
     running: _Running = Counter()
-    return [_route(given, operation, running) for operation in all_operations()]
+    return [_route(backend, operation, running) for operation in all_operations()]
 
 
-def _route(given: Given, operation: Operation[..., Any], running: _Running) -> HTTPRouteHandler:
+def _run(
+    home: ServedBackend, site: str, operation: Operation[..., Any], caller: Caller, arguments: dict[str, Any]
+) -> Any:
+    backend = home.at(site, may_be_stale=operation.may_be_stale)
+    return run_guarded(home.checks, operation, caller, backend, arguments)
+
+
+def _route(backend: ServedBackend, operation: Operation[..., Any], running: _Running) -> HTTPRouteHandler:
     async def handle(request: Request[Any, Any, Any], data: Any, site: str = "") -> Any:
-        scope = ServerScope(given, visitor_of(request), site)
-        with _admitted(running, scope.caller.tenants, operation.is_heavy):
+        caller = caller_of(request)
+        with _admitted(running, caller.tenants, operation.is_heavy):
             try:
-                return await sync_to_thread(partial(run_guarded, given, operation, scope, msgspec.structs.asdict(data)))
+                return await sync_to_thread(_run, backend, site, operation, caller, msgspec.structs.asdict(data))
             except FinalityError as error:
-                for line in scope.messages[-_MESSAGES:]:
+                for line in caller.messages[-_MESSAGES:]:
                     error.add_note(line)
                 raise
-            finally:
-                if operation.role != "reader" and scope.caller.may(operation.role):
-                    given.invalidate()
 
-    handle.__name__ = operation.function.__name__
+    handle.__name__ = operation.name
     handle.__annotations__ |= {
         "data": Annotated[operation.request_type, Body()],
         "site": _Site,
@@ -85,7 +66,7 @@ def _route(given: Given, operation: Operation[..., Any], running: _Running) -> H
         operation.path,
         operation_id=operation.path.strip("/").replace("/", "_").replace("-", "_"),
         summary=handle.__name__.replace("_", " ").capitalize(),
-        description=f"{inspect.getdoc(operation.function)} Requires the {operation.role} role.",
+        description=f"{inspect.getdoc(operation.declaration)} Requires the {operation.role} role.",
         status_code=200,
         responses=may_answer(403, 404, 409, 413),
         request_max_body_size=OPERATION_BODY,

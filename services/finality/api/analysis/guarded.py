@@ -1,0 +1,48 @@
+"""Runs an operation so that the files of its request cannot use up the API's own process."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from pkgutil import resolve_name
+from typing import Any
+
+from finality.api.analysis.documents import run_comparison, try_parsing
+from finality.api.analysis.pool import InProcess
+from finality.api.backend.backend import Backend
+from finality.api.backend.freshness import Freshness
+from finality.api.declarations.folders import compare_folder
+from finality.api.declarations.operation import Operation
+from finality.api.operations.caller import Caller
+from finality.core.errors import FinalityError
+
+__all__ = ["run_guarded"]
+
+_SMALL_BYTES = 2_000  # Starting a worker costs about as much as the worst documents of this size.
+
+
+def run_guarded(
+    workers: InProcess, operation: Operation[..., Any], caller: Caller, backend: Backend, arguments: Mapping[str, Any]
+) -> Any:
+    """A comparison runs in a worker. A change must not be killed halfway, so a worker only parses its files first."""
+    files = [arguments["file"]] if "file" in arguments else arguments.get("files", [])
+    if files and workers.is_isolated:
+        caller.require_role(operation.role)
+        if operation.role == "reader":
+            return _compare_in_worker(workers, operation, caller, backend, arguments)
+        if sum(len(file.content) for file in files) > _SMALL_BYTES:
+            workers.run(caller.tenants, partial(try_parsing, files, backend.settings.kubernetes.tenant_of))
+    return resolve_name(operation.implementation)(caller, backend, **arguments)
+
+
+def _compare_in_worker(
+    workers: InProcess, operation: Operation[..., Any], caller: Caller, backend: Backend, arguments: Mapping[str, Any]
+) -> Any:
+    backend.require_contact()
+    notes = backend.notes.read(Freshness.CURRENT).values() if operation is compare_folder else {}
+    site = backend.opened().name
+    call = partial(run_comparison, operation.implementation, caller, backend.settings, site, notes, arguments)
+    result, caller.messages = workers.run(caller.tenants, call)
+    if isinstance(result, FinalityError):
+        raise result
+    return result

@@ -1,0 +1,46 @@
+"""How current an answer must be, and how a store reports that it could only give an old one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass
+from enum import Enum, auto
+
+__all__ = ["Freshness", "Staleness", "report_stale", "track_staleness"]
+
+
+class Freshness(Enum):
+    """What a caller requires of a store. With direct access to Kafka, every answer is current."""
+
+    RECENT = auto()  # The answer may be a few seconds old, so that a page can ask often.
+    LATEST = auto()  # It includes every earlier change. During an outage, it is the last answer.
+    CURRENT = auto()  # It includes every earlier change, or the store raises. A write must ask for this.
+
+
+@dataclass
+class Staleness:
+    """The age of the oldest stale data that one request has used, or None if it has used none."""
+
+    age_s: float | None = None
+
+
+_tracked: ContextVar[Staleness | None] = ContextVar("staleness", default=None)
+
+
+@contextmanager
+def track_staleness() -> Iterator[Staleness]:
+    """Collect what the stores report in this block, including on the threads that inherit its context."""
+    staleness = Staleness()
+    token = _tracked.set(staleness)
+    try:
+        yield staleness
+    finally:
+        _tracked.reset(token)
+
+
+def report_stale(age_s: float) -> None:
+    """Record that the current request uses data that could not be refreshed for this long."""
+    if (staleness := _tracked.get()) is not None:
+        staleness.age_s = max(age_s, staleness.age_s or 0.0)

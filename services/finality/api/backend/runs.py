@@ -1,0 +1,221 @@
+"""The store of runs. It chooses between the job index, the job table and the certified log."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import NamedTuple
+
+import msgspec
+
+from finality.api.backend.contact import KafkaContact
+from finality.api.backend.freshness import Freshness
+from finality.api.backend.notes import NoteStore
+from finality.api.visitor import Visitor
+from finality.clock import NS_PER_S
+from finality.core.errors import DependencyError, Retry
+from finality.core.job_key import partition_of
+from finality.core.log.accept_blocks import LogTip
+from finality.core.log.read_entries import CertifiedEntry
+from finality.core.results.job_filter import FoundJob, JobFilter, find_jobs
+from finality.index.jobs_by_key import count_by_origin, first_jobs, newest_first
+from finality.index.read_index import IndexReader
+from finality.index.redaction import hide_fields, hide_history
+from finality.index.rows import Row
+from finality.index.running_index import await_index, indexed_tips
+from finality.index.runs import RUN_ENTRY_KINDS, Run, merge_entries
+from finality.site.jobs import Coverage, history_of, latest_entries, saved_job
+from finality.site.open_site import OpenSite
+
+__all__ = ["FollowedRunStore", "FoundRun", "JobHistory", "RunListing", "RunQuery", "RunStore"]
+
+_INDEX_WAIT_S = 1.0  # If an index needs longer to reach the end of the log, the job table is used.
+_LISTING_S = 300.0
+
+
+class JobHistory(NamedTuple):
+    """The certified entries that name a job, oldest first."""
+
+    partition: int
+    entries: list[CertifiedEntry]
+    trouble: str = ""  # This says why the job table could not be used.
+
+
+class FoundRun(NamedTuple):
+    """A run and where it was found. The free text of a redacted job is hidden."""
+
+    run: Run
+    partition: int
+    latest: CertifiedEntry | None  # This is None if only the saved state still has the job.
+    history: JobHistory | None = None  # A run from the log has this.
+    row: Row | None = None  # A run from the job index has this instead.
+
+
+class RunQuery(NamedTuple):
+    """The jobs that `finality jobs list` asks for."""
+
+    wanted: JobFilter
+    limit: int  # A limit of 0 lists all.
+    ended_only: bool
+    is_newest_first: bool  # Otherwise, they are ordered by key.
+
+
+class RunListing(NamedTuple):
+    """The first matching jobs. Nothing is redacted yet."""
+
+    jobs: list[FoundJob]
+    total: int
+    tips: list[LogTip]  # The listing includes each partition up to this entry.
+    coverage: list[Coverage]
+    origins: Counter[str]  # If nothing matches, this counts the caller's jobs by `tenant/source`.
+    trouble: str = ""  # This says why the job table could not be used.
+    notes: tuple[str, ...] = ()
+
+
+class RunStore:
+    """Reads the job table and the log, so that it builds no index unless `index` is used."""
+
+    def __init__(self, open_site: Callable[[], OpenSite], notes: NoteStore) -> None:
+        self._open_site = open_site
+        self._notes = notes
+
+    @property
+    def index(self) -> IndexReader:
+        """The job index, with the text of redacted jobs hidden. It may still be catching up with the log."""
+        raise TypeError("this backend has no job index")
+
+    def complete_index(self) -> IndexReader:
+        """Return the job index. Raises `Retry` while it is catching up."""
+        index = self.index
+        if reason := index.catching_up:
+            raise Retry(f"{reason}; retry in a moment")
+        return index
+
+    def has_ticks(self) -> bool:
+        """Return whether the site's log time advances without events."""
+        return self._open_site().genesis.parameters.log_time != "events"
+
+    def log_time_ns(self, now_ns: int) -> int:
+        """Return `now_ns`, or the time of the latest outcome at a site whose log time follows its events."""
+        return now_ns if self.has_ticks() else self.index.newest_second() * NS_PER_S
+
+    def history(self, key: str, partition: int | None = None) -> JobHistory:
+        """Read a job's entries from the log, starting with the partition that is expected to have them."""
+        history = JobHistory(*history_of(self._open_site(), key, self._search_order(key, partition)))
+        return history._replace(entries=hide_history(history.entries)) if key in self._notes.redacted() else history
+
+    def find(self, key: str, freshness: Freshness) -> FoundRun | None:
+        """Return a run, or None if the site does not know its key."""
+        history = self.history(key)
+        entries = [entry for entry in history.entries if entry.decoded()["kind"] in RUN_ENTRY_KINDS]
+        if (run := merge_entries(entry.entry for entry in entries)) is not None:
+            return FoundRun(run, history.partition, entries[-1], history)
+        saved = saved_job(self._open_site(), key, self._search_order(key))
+        if saved is None:
+            return None
+        saved = hide_fields(saved) if key in self._notes.redacted() else saved
+        return FoundRun(msgspec.convert({**saved, "kind": "remembered"}, Run), history.partition, None, history)
+
+    def select(self, query: RunQuery, visitor: Visitor) -> RunListing:
+        """Return the visitor's matching jobs. Without a current index, the job table costs less than building one."""
+        index = self._current_index(_INDEX_WAIT_S)
+        return self._from_job_table(query, visitor) if index is None else self._from_index(index, query, visitor)
+
+    def _current_index(self, limit_s: float) -> IndexReader | None:
+        """Return an index that a service keeps, if it reaches the end of the site's log within this time."""
+        return None
+
+    def _search_order(self, key: str, likeliest: int | None = None) -> list[int]:
+        """A job is in the partition of its key, unless its source keeps families of jobs together."""
+        partitions = self._open_site().genesis.partitions
+        first = partition_of(key.encode(), partitions) if likeliest is None else likeliest
+        return sorted(range(partitions), key=lambda number: number != first)
+
+    def _from_index(self, index: IndexReader, query: RunQuery, visitor: Visitor) -> RunListing:
+        with index.snapshot(_LISTING_S) as base:
+            found = first_jobs(
+                base, query.wanted, visitor.tenants, query.limit, query.ended_only, query.is_newest_first
+            )
+            origins = Counter() if found.total else count_by_origin(base, visitor.tenants)
+            tips = indexed_tips(self._open_site(), base)
+        coverage = [Coverage(partition, tip.index, tip.index) for partition, tip in enumerate(tips)]
+        return RunListing(found.jobs, found.total, tips, coverage, origins)
+
+    def _from_job_table(self, query: RunQuery, visitor: Visitor) -> RunListing:
+        latest = latest_entries(self._open_site(), visitor.sees_job)
+        latest = latest._replace(trouble=visitor.shown_trouble(latest.trouble))
+        jobs = [job for job in find_jobs(latest.jobs, query.wanted) if job.word.outcome or not query.ended_only]
+        if query.is_newest_first:
+            jobs.sort(key=newest_first)
+        origins = Counter("/".join(key.split("/", 2)[:2]) for key in ([] if jobs else latest.jobs))
+        tips = [start.tip for start in latest.resume.values()]
+        shown = jobs[: query.limit or None]
+        return RunListing(shown, len(jobs), tips, latest.coverage, origins, latest.trouble, tuple(latest.notes))
+
+
+class FollowedRunStore(RunStore):
+    """Has the API's job index, and answers from it alone while Kafka is unreachable.
+
+    `contact` is None for another site than the index's own, whose outage the index cannot bridge.
+    """
+
+    def __init__(
+        self, open_site: Callable[[], OpenSite], notes: NoteStore, index: IndexReader, contact: KafkaContact | None
+    ) -> None:
+        super().__init__(open_site, notes)
+        self._index = index
+        self._contact = contact
+
+    @property
+    def index(self) -> IndexReader:
+        """See `RunStore`."""
+        return self._index
+
+    def history(self, key: str, partition: int | None = None) -> JobHistory:
+        """See `RunStore`."""
+        if self._contact is not None:
+            self._contact.require()
+        return super().history(key, partition)
+
+    def find(self, key: str, freshness: Freshness) -> FoundRun | None:
+        """See `RunStore`. A recent run comes from the index, even while that is catching up."""
+        if freshness is not Freshness.RECENT:
+            with self._unless_unreachable(freshness) as is_reachable:
+                if is_reachable:
+                    return super().find(key, freshness)
+        row = (self._index if freshness is Freshness.RECENT else self.complete_index()).job(key)
+        return None if row is None else FoundRun(row.run, row.partition, _entry_of(row), row=row)
+
+    def select(self, query: RunQuery, visitor: Visitor) -> RunListing:
+        """See `RunStore`."""
+        with self._unless_unreachable(Freshness.LATEST) as is_reachable:
+            if is_reachable:
+                return super().select(query, visitor)
+        return self._from_index(self.complete_index(), query, visitor)
+
+    @contextmanager
+    def _unless_unreachable(self, freshness: Freshness) -> Iterator[bool]:
+        """Yield whether to ask Kafka. If it turns out to be unreachable, the caller continues after the block."""
+        contact = self._contact
+        if contact is None or freshness is Freshness.CURRENT:
+            yield True
+            return
+        try:
+            yield contact.is_reachable()
+        except DependencyError:
+            if contact.is_reachable():
+                raise
+
+    def _current_index(self, limit_s: float) -> IndexReader | None:
+        is_current = not self._index.catching_up and await_index(self._open_site(), self._index, limit_s=limit_s)
+        return self._index if is_current else None
+
+
+def _entry_of(row: Row) -> CertifiedEntry | None:
+    """The index does not keep the offset of an entry's block."""
+    if row.chain is None:
+        return None
+    place = (row.number, row.position or 0, row.ordinal or 0)
+    voters = tuple((row.voters or "").split())
+    return CertifiedEntry(*place, row.entry, row.previous or b"", row.chain, 0, row.term or 0, row.epoch or 0, voters)

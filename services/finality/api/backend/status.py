@@ -1,0 +1,159 @@
+"""The store of Finality's own state: the sites, their failovers and drills, and the dead letters."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from concurrent.futures import Executor
+from contextlib import suppress
+from heapq import nlargest
+from typing import Any, NamedTuple, TypeVar
+
+from finality.api.backend.freshness import Freshness, report_stale
+from finality.api.backend.notes import NoteStore
+from finality.core.errors import FinalityError
+from finality.core.results.dead_letter import Letter
+from finality.features.topics.catalog import Catalog
+from finality.features.topics.located import ExistingTopics
+from finality.kafka.client.connection import KafkaSettings
+from finality.kafka.client.greet import greet
+from finality.kafka.resend import Sent, reoffer, source_topics
+from finality.runtime.kept_answers import PATIENCE_S, KeptAnswer
+from finality.settings import Context
+from finality.site.dead_letters import letters_of
+from finality.site.fork import takeovers_of
+from finality.site.lag import lag_of
+from finality.site.open_site import OpenSite, open_site
+from finality.site.roles import statuses_of
+
+__all__ = ["DeadLetterTopics", "FollowedStatusStore", "StatusStore"]
+
+_T = TypeVar("_T")
+_RECENT_LETTERS = 10_000  # The dashboard keeps this many of all tenants.
+_RECENT_TAKEOVERS = 5
+_SITES_FRESH_S = 5.0
+_LETTERS_FRESH_S = 10.0
+_TAKEOVERS_FRESH_S = 60.0  # Each renewal reads what both sites have behind the fork.
+_BROKERS_S = 2.0  # A request waits this long for the brokers of another site.
+
+
+class DeadLetterTopics(NamedTuple):
+    """The topics from which dead letters can come, each by its ID."""
+
+    names: Mapping[str, str] = {}
+    owners: Mapping[str, set[str]] = {}  # The tenants whose Sources read an existing topic.
+    prefix: str = ""  # The names of Finality's own source topics start with this.
+
+
+class StatusStore:
+    """Asks the servers whenever it is asked."""
+
+    def __init__(self, settings: Callable[[], Context], open_site: Callable[[], OpenSite], notes: NoteStore) -> None:
+        self._settings = settings
+        self._open_site = open_site
+        self._notes = notes
+
+    def sites(
+        self, name: str = "", freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S
+    ) -> list[dict[str, Any]]:
+        """Return the status of one site or of all. The document of a site says which of its servers are unreachable."""
+        settings = self._settings()
+        if name:
+            settings.site(name)
+        return statuses_of(settings, [name] if name else list(settings.sites))
+
+    def unreachable_sites(self) -> list[str]:
+        """Return the sites whose Kafka does not respond."""
+        unreachable = []
+        for name, site in self._settings().sites.items():
+            try:
+                greet(KafkaSettings.of(site.kafka), _BROKERS_S)
+            except FinalityError:
+                unreachable.append(name)
+        return unreachable
+
+    def takeovers(self) -> list[dict[str, Any]]:
+        """Return the latest switchovers and failovers."""
+        return takeovers_of(self._settings(), _RECENT_TAKEOVERS)
+
+    def existing_topics(self) -> ExistingTopics:
+        """Return the topics that Sources read or once read."""
+        settings = self._settings()
+        catalog = self._notes.catalog(settings, Freshness.CURRENT) if settings.topics.allow else Catalog((), ())
+        return ExistingTopics(self._open_site(), catalog)
+
+    def source_topics(self) -> dict[str, str]:
+        """Return the names of Finality's own source topics by ID."""
+        site = self._open_site()
+        return source_topics(site.kafka, site.names.raw(""))
+
+    def dead_letters(
+        self, freshness: Freshness = Freshness.RECENT, partition: int | None = None
+    ) -> tuple[Iterable[Letter], DeadLetterTopics]:
+        """Return the dead letters of one partition or of all, ordered by position, and their topics."""
+        site = self._open_site()
+        existing = self.existing_topics()
+        owners = {topic: existing.tenants_of(topic) for topic in existing.names}
+        topics = DeadLetterTopics(self.source_topics() | existing.names, owners, site.names.raw(""))
+        return letters_of(site, None if partition is None else iter([partition])), topics
+
+    def resend(
+        self, letters: Iterable[Letter], topic: str, again: bool, headers: list[tuple[str, bytes]]
+    ) -> list[Sent]:
+        """Send the records of dead letters to this source topic, or to their own if it is empty."""
+        return reoffer(self._open_site().kafka, letters, self.source_topics(), topic, again, headers)
+
+
+class FollowedStatusStore(StatusStore):
+    """Keeps the answers that the dashboard asks for every few seconds."""
+
+    def __init__(
+        self, settings: Callable[[], Context], open_site: Callable[[], OpenSite], notes: NoteStore, pool: Executor
+    ) -> None:
+        super().__init__(settings, open_site, notes)
+        self._sites = KeptAnswer("sites", self._read_sites, pool, _SITES_FRESH_S)
+        self._takeovers = KeptAnswer("takeovers", super().takeovers, pool, _TAKEOVERS_FRESH_S)
+        self._letters = KeptAnswer("dead letters", self._read_letters, pool, _LETTERS_FRESH_S)
+
+    def sites(
+        self, name: str = "", freshness: Freshness = Freshness.RECENT, patience_s: float = PATIENCE_S
+    ) -> list[dict[str, Any]]:
+        """See `StatusStore`. Recent documents also have `copy_behind`. An old status would mislead, so it expires."""
+        if name or freshness is not Freshness.RECENT:
+            return super().sites(name)
+        return self._sites(patience_s)
+
+    def takeovers(self) -> list[dict[str, Any]]:
+        """See `StatusStore`."""
+        return _last_value(self._takeovers)
+
+    def dead_letters(
+        self, freshness: Freshness = Freshness.RECENT, partition: int | None = None
+    ) -> tuple[Iterable[Letter], DeadLetterTopics]:
+        """See `StatusStore`. The recent ones are the newest 10,000, newest first."""
+        if partition is not None or freshness is not Freshness.RECENT:
+            return super().dead_letters(freshness, partition)
+        return _last_value(self._letters)
+
+    def _read_letters(self) -> tuple[Iterable[Letter], DeadLetterTopics]:
+        letters, topics = super().dead_letters()
+        return nlargest(_RECENT_LETTERS, letters, key=lambda letter: letter.at), topics
+
+    def _read_sites(self) -> list[dict[str, Any]]:
+        statuses = super().sites()
+        active = next((row["site"] for row in statuses if row["role"] == "active"), "")
+        return [{**row, "copy_behind": self._records_to_copy(active, row)} for row in statuses]
+
+    def _records_to_copy(self, active: str, status: dict[str, Any]) -> int | None:
+        if active and status["role"] == "standby":
+            with suppress(FinalityError):
+                sites = [open_site(self._settings(), name, patience_s=_BROKERS_S) for name in (active, status["site"])]
+                missing = [partition["records"] for partition in lag_of(*sites)]
+                return None if None in missing else sum(missing)
+        return None
+
+
+def _last_value(kept: KeptAnswer[_T]) -> _T:
+    answer = kept.read()
+    if answer.is_stale:
+        report_stale(answer.age_s)
+    return answer.value

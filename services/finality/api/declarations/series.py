@@ -1,0 +1,71 @@
+"""The declarations of the operations on series and excuses."""
+
+from finality.api.declarations.operation import operation
+from finality.features.series.documents import Excused, SeriesSettings
+
+__all__ = [
+    "excuse_job",
+    "pause_series",
+    "resume_series",
+    "retire_series",
+    "set_series",
+    "share_series",
+    "show_series",
+    "unshare_series",
+    "withdraw_excuse",
+]
+
+
+@operation("/series/show", "reader")
+def show_series(tenant: str, name: str) -> SeriesSettings:
+    """Returns the settings and the state of a series, even if it has not run yet."""
+
+
+@operation("/series/settings", "operator")
+def set_series(
+    tenant: str,
+    name: str,
+    *,
+    owner: str | None = None,
+    description: str | None = None,
+    runbook: str | None = None,
+    severity: str | None = None,
+    labels: dict[str, str] | None = None,
+    reason: str = "",
+) -> SeriesSettings:
+    """Sets fields and labels of a series. An omitted one stays as it is, and an empty one is cleared."""
+
+
+@operation("/series/pause", "operator")
+def pause_series(tenant: str, name: str, duration: str, reason: str = "") -> SeriesSettings:
+    """Expects no runs of a series for a duration such as 3d, and closes its alerts about missed runs."""
+
+
+@operation("/series/resume", "operator")
+def resume_series(tenant: str, name: str, reason: str = "") -> SeriesSettings:
+    """Ends the pause or the retirement of a series."""
+
+
+@operation("/series/retire", "operator")
+def retire_series(tenant: str, name: str, reason: str) -> SeriesSettings:
+    """Closes the alerts of a series, and removes it from the overview until it runs again."""
+
+
+@operation("/series/share", "admin")
+def share_series(tenant: str, name: str, tenants: list[str], reason: str = "") -> SeriesSettings:
+    """Lets other tenants see the status of a series and require it in `after`."""
+
+
+@operation("/series/unshare", "admin")
+def unshare_series(tenant: str, name: str, tenants: list[str], reason: str = "") -> SeriesSettings:
+    """Stops sharing a series with these tenants."""
+
+
+@operation("/excuses", "operator")
+def excuse_job(job: str, reason: str) -> Excused:
+    """Excuses a run that missed its contract. Its alert closes, and its outcome stays as it is."""
+
+
+@operation("/excuses/withdraw", "operator")
+def withdraw_excuse(job: str, reason: str = "") -> Excused:
+    """Removes the excuse of a run and returns it. An alert that it has closed stays closed."""

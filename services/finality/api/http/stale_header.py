@@ -1,0 +1,36 @@
+"""Tells an authenticated caller when a response rests on data that the API could not refresh."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from math import ceil
+from typing import Any
+
+from finality.api.backend.freshness import track_staleness
+from finality.api.documents import STALE_HEADER
+from finality.api.http.problems import VISITOR
+
+__all__ = ["StaleHeader"]
+
+
+class StaleHeader:
+    """ASGI middleware. During an outage it marks every response, because the index and the notes both stand still."""
+
+    def __init__(self, app: Any, outage_s: Callable[[], float]) -> None:
+        self._app = app
+        self._outage_s = outage_s
+
+    async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
+        """Pass the request on, and add the header to its response if that is needed."""
+
+        async def send_with_age(message: Any) -> None:
+            if message["type"] == "http.response.start" and VISITOR in scope["state"]:
+                outage_s = self._outage_s()
+                if outage_s or staleness.age_s is not None:
+                    age_s = ceil(max(outage_s, staleness.age_s or 0.0))
+                    header = (STALE_HEADER.lower().encode(), str(age_s).encode())
+                    message = {**message, "headers": [*message["headers"], header]}
+            await send(message)
+
+        with track_staleness() as staleness:
+            await self._app(scope, receive, send_with_age)

@@ -1,0 +1,112 @@
+"""Who calls an operation, what they may do, and the decorators that check their role."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import wraps
+from typing import Any, TypeVar, cast
+
+from finality.api.backend.backend import Backend
+from finality.api.declarations.jobs import checked_key
+from finality.api.declarations.operation import Operation
+from finality.api.visitor import Role, Visitor
+from finality.core.errors import Forbidden
+from finality.core.job_key import parse_job_key
+from finality.site.audit.actor import acting_as
+
+__all__ = ["Caller", "ShowProgress", "implements", "requires"]
+
+_F = TypeVar("_F", bound=Callable[..., Any])
+ShowProgress = Callable[[int, str], None]  # It takes the number of finished items, and the same in words.
+
+
+class Caller:
+    """A visitor for the length of one operation. A remote one must not make this process read a file or a secret."""
+
+    def __init__(self, visitor: Visitor, *, is_remote: bool = True) -> None:
+        self.visitor = visitor
+        self.is_remote = is_remote
+        self.tenants = visitor.tenants  # None stands for all tenants.
+        self.messages: list[str] = []
+
+    def sees(self, tenant: str) -> bool:
+        """Return whether this is one of the caller's tenants."""
+        return self.visitor.sees(tenant)
+
+    def report(self, line: str) -> None:
+        """Tell the caller about progress or a warning. The operation returns `messages` with its result."""
+        self.messages.append(line)
+
+    @contextmanager
+    def progress(self, title: str) -> Iterator[ShowProgress]:
+        """Show the progress of a long task, if the caller has a terminal."""
+        yield _show_nothing
+
+    def responsible(self, owner: str) -> str:
+        """Return who is recorded as having decided something. A remote caller cannot act under another name."""
+        return f"{self.visitor.name} for {owner}" if owner else self.visitor.name
+
+    def tenant(self, name: str) -> str:
+        """Return the given tenant, or else the caller's only one, or else `default`. Raises `Forbidden`."""
+        own = self.tenants or frozenset()
+        name = name or (next(iter(own)) if len(own) == 1 else "default")
+        self.require_tenant(name)
+        return name
+
+    def require_job(self, key: str) -> None:
+        """Raise `UsageError` for an invalid key, and `Forbidden` for another tenant's, whether or not it exists."""
+        self.require_tenant(parse_job_key(checked_key(key)).tenant)
+
+    def require_role(self, role: Role) -> None:
+        """Raise `Forbidden` if the caller has a lower role."""
+        if not self.visitor.may(role):
+            raise Forbidden(
+                f"this request requires the role {role}; {self.visitor.name} has the role {self.visitor.role}"
+            )
+
+    def require_tenant(self, tenant: str) -> None:
+        """Raise `Forbidden` unless this is one of the caller's tenants."""
+        if not self.sees(tenant):
+            raise Forbidden(
+                f"{self.visitor.name} does not have permission for tenant {tenant[:80]!r}; specify one of the token's "
+                f"tenants: {', '.join(sorted(self.tenants or ()))[:150]}"
+            )
+
+    def require_all_tenants(self, what: str) -> None:
+        """Raise `Forbidden` if the caller is limited to some tenants."""
+        if self.tenants is not None:
+            raise Forbidden(f"{what} concerns the whole site; use a token for all tenants")
+
+
+def requires(role: Role) -> Callable[[_F], _F]:
+    """Check the caller's role before an operation, and attribute its changes to the caller in the audit trail.
+
+    The operation itself must check the caller's tenants. One that needs more than a reader never starts in an outage.
+    """
+
+    def decorate(function: _F) -> _F:
+        @wraps(function)
+        def checked(caller: Caller, backend: Backend, /, *args: Any, **kwargs: Any) -> Any:
+            caller.require_role(role)
+            if role == "reader":
+                return function(caller, backend, *args, **kwargs)
+            backend.require_contact()
+            try:
+                with acting_as(caller.visitor.name, caller.is_remote and caller.visitor.is_verified):
+                    return function(caller, backend, *args, **kwargs)
+            finally:
+                backend.contracts.expire()
+
+        return cast(_F, checked)
+
+    return decorate
+
+
+def implements(operation: Operation[..., Any]) -> Callable[[_F], _F]:
+    """Like `requires`, with the role of a declaration. Further keyword parameters are for the dashboard's route."""
+    return requires(operation.role)
+
+
+def _show_nothing(done: int, text: str) -> None:
+    """A worker process can receive this function, unlike a lambda."""

@@ -1,0 +1,122 @@
+"""`finality site status`. Unlike the other commands of its group, it also works through the API."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any
+
+import typer
+
+from finality.api.declarations.site import show_site_status
+from finality.cli.output import note, plain, show_json, show_table
+from finality.cli.target import Target, with_target
+from finality.core.errors import DependencyError, Failed, IntegrityFault
+from finality.core.plurals import counted
+from finality.site.status_lines import idle_line, restart_line
+
+__all__ = ["app", "judge", "status"]
+
+app = typer.Typer()
+
+_CORRECTED_IN_4 = """\
+Fold version 4 corrects these wrong results. Upgrade all processes, and then run 'finality site fold 4'.
+  - A run that ends after its deadline can be SATISFIED.
+  - A run can be judged by an earlier attempt's metrics, or by an outdated metric or label.
+  - A run that reports only its ending meets every latency limit.
+  - A run that hangs or is cancelled beyond its runTime or latency is not a miss.
+  - A run can escape its contract through a late name, an empty rerun label or a rollout.
+  - Importing old runs can start actions."""
+
+
+@app.command()
+@with_target(site=False)
+def status(
+    target: Target,
+    site: Annotated[str, typer.Option(help="Only this site. Default: all sites.")] = "",
+    json: Annotated[bool, typer.Option("--json", help="Print one JSON document.")] = False,
+) -> None:
+    """Show partition progress, voter health, the settings of each process, and open system alerts.
+
+    Exits with 4 if a replica is quarantined, 3 if Kafka or Redis is unreachable, and 1 for any other problem: a
+    system alert, a site without a quorum of running voters, a standby that is far behind, a reader that retention
+    will soon overtake, lasting settings drift, a failed reload or a failing plugin.
+
+    Example: finality site status
+    """
+    found = [dict(status) for status in target.run(show_site_status, site)]
+    if json:
+        show_json({"sites": found})
+    else:
+        for document in found:
+            _show(document)
+    judge(found)
+
+
+def judge(found: list[dict[str, Any]]) -> None:
+    """Raise what the documents of sites amount to, the gravest first."""
+    alerts = [alert for document in found for alert in document["alerts"]]
+    away = [line for document in found for line in document["unreachable"]]
+    problems = [*filter(None, map(idle_line, found)), *(line for row in found for line in row.get("problems", ()))]
+    for line in problems[0 if alerts or away else 1 :]:
+        note(line)
+    grave = [alert for alert in alerts if alert["name"] == "QUARANTINED"]
+    if grave:
+        raise IntegrityFault(
+            "QUARANTINED",
+            f"{counted(len(grave), 'open system alert')}; first: {grave[0]['text'].removeprefix('QUARANTINED: ')}",
+        )
+    if away:
+        raise DependencyError(f"{counted(len(away), 'status request')} failed; first: {away[0]}")
+    if alerts:
+        raise Failed(f"{counted(len(alerts), 'open system alert')}; first: {alerts[0]['text']}")
+    if problems:
+        raise Failed(problems[0])
+    debts = [debt for document in found for debt in document.get("debts", ())]
+    if debts:
+        raise Failed(f"{debts[0]['what']}; {debts[0]['why']}")
+
+
+def _show(document: dict[str, Any]) -> None:
+    """One site for people."""
+    role = document["role"]
+    if document["active"] is None:
+        typer.echo(f"{document['site']}: {role}")
+    else:
+        of = len(document["voters"])
+        rule = f"quorum {document['quorum']} of {counted(of, 'voter')}, fold version {document['fold']}"
+        typer.echo(f"{document['site']}: {role}, epoch {document['epoch']}, {rule}")
+    columns = ("partition", "leader", "term", "input", "position", "folded", "attested", "published")
+    if document["partitions"]:
+        show_table(columns, [[_cell(row[column]) for column in columns] for row in document["partitions"]])
+        rows = [
+            (row["voter"], {True: "yes", False: "NO", None: "?"}[row["lives"]], len(row["leads"]), _cell(row["behind"]))
+            for row in document["voters"]
+        ]
+        show_table(("voter", "running", "leads", "entries behind"), rows)
+    _show_processes(document)
+    if document["fold"] and document["fold"] < 4:
+        typer.echo(_CORRECTED_IN_4)
+    for alert in document["alerts"]:
+        typer.echo(f"system alert: {alert['text']}")
+    for debt in document["debts"]:
+        typer.echo(f"{debt['what']}; {debt['why']}")
+    for line in document["unreachable"]:
+        typer.echo(f"unavailable: {line}")
+
+
+def _show_processes(document: dict[str, Any]) -> None:
+    processes = document.get("processes", ())
+    if processes:
+        rows = [
+            (row["process"], row["fingerprint"], "FAILED" if row["reload_error"] else "ok", ", ".join(row["plugins"]))
+            for row in processes
+        ]
+        show_table(("process", "settings", "reload", "plugins"), rows)
+    for line in filter(None, map(restart_line, processes)):
+        typer.echo(plain(line))
+    for row in document.get("drift", ()):
+        sides = "; ".join(f"{fingerprint} in {', '.join(names)}" for fingerprint, names in row["fingerprints"].items())
+        typer.echo(plain(f"settings drift in {row['section']}: {sides}"))
+
+
+def _cell(value: object) -> object:
+    return "?" if value is None else value

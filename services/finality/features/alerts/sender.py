@@ -1,0 +1,200 @@
+"""Gives each receiver one sender in a process, with one rate limit, one backoff and one disabled state.
+
+Job alerts, system alerts and changes each use a `Channel` of that sender, from their own threads. Any channel that is
+polled also collects the response to another channel's request. A component that waits for Kafka therefore never keeps
+a system alert from leaving.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from hashlib import sha256
+from threading import Lock
+
+import msgspec
+
+from finality.clock import MS_PER_S, NS_PER_MS
+from finality.core.interfaces import Clock
+from finality.core.notes import Notes
+from finality.features.alerts.http_post import Answer, Post
+from finality.features.alerts.postman import Postman
+from finality.features.alerts.progress import UNWANTED, Unwanted
+from finality.features.alerts.receivers.kind import Kind, Verdict
+from finality.outbound.route import Route
+from finality.runtime.service_log import SERVICE_LOG
+from finality.settings import ReceiverOptions
+
+__all__ = ["Channel", "Senders", "retry_pause_ms"]
+
+_FIRST_PAUSE_MS = 5_000
+_LONGEST_PAUSE_MS = 20_000  # A receiver that is back must hear of a miss within a minute.
+_LONGEST_THROTTLE_MS = 240_000
+_FAILED_GAP_MS = 1_000  # After a failure, other messages wait this long.
+_GONE = Answer(410, "the receiver is disabled", arrived=False)
+
+
+def retry_pause_ms(attempt: int, answer: Answer) -> int:
+    """Return how long a message waits after this response to its `attempt`th request."""
+    longest_ms = _LONGEST_THROTTLE_MS if answer.status == 429 or answer.deferred else _LONGEST_PAUSE_MS
+    return min(_FIRST_PAUSE_MS << min(attempt - 1, 10), longest_ms)
+
+
+class Senders:
+    """The senders of one process. A sender lasts while it has an open channel."""
+
+    def __init__(self) -> None:
+        self._lock = Lock()
+        self._senders: dict[str, _Sender] = {}
+
+    def channel(self, name: str, options: ReceiverOptions, kind: Kind, route: Route | None, clock: Clock) -> Channel:
+        """Open a channel to a receiver. Changed settings get a new sender, which is not disabled."""
+        with self._lock:
+            sender = self._senders.get(name)
+            if sender is None or (sender.options, sender.route) != (options, route) or not sender.retain():
+                sender = _Sender(name, options, kind, route, clock)
+                self._senders[name] = sender
+            return Channel(sender)
+
+
+class Channel:
+    """One user's way to a receiver, with at most one request outstanding. One thread at a time may use it."""
+
+    def __init__(self, sender: _Sender) -> None:
+        self.is_sending = False  # A request has been given, and its response has not been taken yet.
+        self._sender = sender
+        self._is_closed = False
+
+    @property
+    def is_disabled(self) -> bool:
+        """Whether the receiver has responded with 410 Gone to any request."""
+        return self._sender.is_disabled
+
+    def disable(self) -> None:
+        """Send nothing more to this receiver, on any channel."""
+        self._sender.is_disabled = True
+
+    def is_ready(self) -> bool:
+        """Return whether a request may be given now."""
+        return not self.is_sending and self._sender.accepts(self)
+
+    def give(self, post: Post, attempt: int) -> None:
+        """Send a request when it is this channel's turn. `attempt` counts the requests for the same message."""
+        self.is_sending = True
+        self._sender.enqueue(self, post, attempt)
+
+    def answer(self, wait_s: float = 0.0) -> Answer | None:
+        """Return the response once, or None if there is none within this time."""
+        answer = self._sender.collect(self, wait_s if self.is_sending else 0.0)
+        if answer is not None:
+            self.is_sending = False
+        return answer
+
+    def share_disabled_state(self, notes: Notes, now_ns: int) -> None:
+        """Take the disabled state from the notes, or store it there, so that other processes obey it too."""
+        sender = self._sender
+        stored = UNWANTED.get(notes, sender.name, now_ns)
+        if stored is None and not sender.is_disabled:
+            return
+        own = Unwanted(_settings_hash(sender.options))
+        if stored == own:
+            self.disable()
+        elif sender.is_disabled:
+            UNWANTED.put(notes, sender.name, own, now_ns)
+
+    def close(self) -> None:
+        """Drop a request that has not left yet. This never waits for the receiver."""
+        if not self._is_closed:
+            self._is_closed = True
+            self._sender.release(self)
+
+
+class _Sender:
+    """Sends the requests of its channels one at a time, in the order of their arrival. Times are monotonic."""
+
+    def __init__(self, name: str, options: ReceiverOptions, kind: Kind, route: Route | None, clock: Clock) -> None:
+        self.name = name
+        self.options = options
+        self.route = route
+        self.is_disabled = False
+        self._kind = kind
+        self._clock = clock
+        self._lock = Lock()
+        self._postman = Postman(name, route)
+        self._channels = 1
+        self._queue: deque[tuple[Channel, Post, int]] = deque()
+        self._answers: dict[Channel, Answer] = {}
+        self._last_channel: Channel | None = None
+        self._last_attempt = 0
+        self._not_before_ms = 0
+        self._has_failed = False
+
+    def retain(self) -> bool:
+        with self._lock:
+            if self._channels:
+                self._channels += 1
+            return bool(self._channels)
+
+    def release(self, channel: Channel) -> None:
+        with self._lock:
+            self._queue = deque(request for request in self._queue if request[0] is not channel)
+            self._answers.pop(channel, None)
+            if self._last_channel is channel:
+                self._last_channel = None
+            self._channels -= 1
+            if not self._channels:
+                self._postman.close()
+
+    def accepts(self, channel: Channel) -> bool:
+        """A channel that did not send last may queue up during the rate limit, so that a busy one cannot starve it."""
+        with self._lock:
+            may_queue = not self._has_failed and self._last_channel is not channel
+            return not self.is_disabled and (may_queue or self._now_ms() >= self._not_before_ms)
+
+    def enqueue(self, channel: Channel, post: Post, attempt: int) -> None:
+        with self._lock:
+            self._queue.append((channel, post, attempt))
+            self._send_next()
+
+    def collect(self, channel: Channel, wait_s: float) -> Answer | None:
+        with self._lock:
+            if (answer := self._postman.answer(0.0 if channel in self._answers else wait_s)) is not None:
+                self._take(answer)
+            self._send_next()
+            return self._answers.pop(channel, None)
+
+    def _take(self, answer: Answer) -> None:
+        if self._last_channel is not None:
+            self._answers[self._last_channel] = answer
+        verdict = self._kind.verdict(answer)
+        self._has_failed = verdict is Verdict.LATER or (verdict is Verdict.TAKEN and bool(answer.deferred))
+        if self._has_failed:
+            self._not_before_ms = self._now_ms() + self._backoff_ms(answer)
+        elif verdict is Verdict.GONE:
+            self.is_disabled = True
+            text = f"receiver {self.name} responded with 410 Gone; it gets no more requests until its settings change"
+            SERVICE_LOG.event("alerts_unwanted", text, "error", receiver=self.name)
+
+    def _backoff_ms(self, answer: Answer) -> int:
+        if answer.after_s is not None:
+            return round(answer.after_s * MS_PER_S)
+        if answer.status == 429:
+            return max(retry_pause_ms(self._last_attempt, answer), self._kind.rhythm.calm)
+        return _FAILED_GAP_MS
+
+    def _send_next(self) -> None:
+        while self._queue and self.is_disabled:
+            self._answers[self._queue.popleft()[0]] = _GONE
+        if self._queue and not self._postman.is_away and self._now_ms() >= self._not_before_ms:
+            self._last_channel, post, self._last_attempt = self._queue.popleft()
+            self._not_before_ms = self._now_ms() + self._kind.rhythm.gap
+            self._postman.give(post)
+
+    def _now_ms(self) -> int:
+        return self._clock.monotonic_ns() // NS_PER_MS
+
+
+def _settings_hash(options: ReceiverOptions) -> str:
+    """Newer settings are left out, so that the hash is the one that earlier releases stored."""
+    newer = ("sender", "recipients", "plugin", "owners", "labels")
+    hashed = {name: value for name, value in msgspec.to_builtins(options).items() if name not in newer}
+    return sha256(msgspec.json.encode(hashed)).hexdigest()

@@ -1,0 +1,23 @@
+"""The history of a site's contracts as plain records, which need no connection to Kafka."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+__all__ = ["ContractChange", "ContractHistory"]
+
+
+class ContractChange(NamedTuple):
+    """`at` is in ns UTC. `document` is empty for a removal."""
+
+    at: int
+    document: bytes
+
+
+class ContractHistory(NamedTuple):
+    """The changes of each contract, oldest first, up to the command with the epoch and number `last`."""
+
+    changes: Mapping[tuple[str, str], Sequence[ContractChange]]
+    last: tuple[int, int] = (1, 0)
+    partitions: int = 0  # of the site

@@ -1,0 +1,38 @@
+"""The queries that someone on call needs still answer through the API while the broker is frozen."""
+
+from support.waiting import until
+
+WARNING = "warning: the API cannot refresh its data"
+
+
+def test_queries_answer_with_their_age_and_changes_are_rejected(teams, stack1):
+    acme = teams.populate("acme")
+    assert teams.remote("rollouts start acme-next.yaml").code == 0
+    assert "payroll" in teams.remote("rollouts status").out
+    expected = {
+        "jobs list": acme["job"],
+        f"jobs show {acme['job']}": "VIOLATED",
+        "alerts list": acme["alert"],
+        f"alerts why {acme['job']}": "acme: ",
+        "contracts list": "payroll",
+        "contracts expected": "ledger",
+        "rollouts status": "payroll",
+        "sources show": "payments",
+    }
+    (broker,) = stack1.brokers()
+    broker.pause()
+    try:
+        answers = {line: teams.remote(line) for line in expected}
+        rejected = [teams.remote(line) for line in (f"alerts acknowledge {acme['alert']}", "report --check")]
+    finally:
+        broker.resume()
+    for line, text in expected.items():
+        done = answers[line]
+        assert (done.code, text in done.out, done.err.count(WARNING)) == (0, True, 1), (line, done)
+    assert "history is unavailable" in answers[f"jobs show {acme['job']}"].err
+    assert [done.code for done in rejected] == [3, 3], rejected
+
+    until(lambda: WARNING not in teams.remote("alerts list").err, "current answers")
+    assert "acknowledged by" not in teams.remote("alerts list").out
+    assert teams.remote(f"alerts acknowledge {acme['alert']}").code == 0
+    assert "acknowledged by" in teams.remote("alerts list").out

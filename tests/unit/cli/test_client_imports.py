@@ -1,0 +1,28 @@
+"""A command with a URL loads neither Kafka's client, Redis's client nor the server."""
+
+import subprocess
+import sys
+
+import pytest
+
+from finality.cli.main import COMMANDS
+from serve.command_cases import QUERIES, SEQUENCE, cases_in
+
+PROGRAM = """
+import sys
+from finality.cli.main import command_line
+
+for words in sys.argv[1:]:
+    command_line(*words.split())
+    loaded = {"confluent_kafka", "redis", "litestar", "finality.api.backend"} & sys.modules.keys()
+    assert not loaded, f"finality {words} loads {loaded}"
+"""
+
+
+@pytest.mark.slow
+def test_no_command_that_can_use_the_api_loads_a_server_or_its_client():
+    lines = {" ".join(line.split()[:2]) for table in (QUERIES, SEQUENCE) for _, line in cases_in(table)}
+    commands = sorted({line if line.startswith("site ") else line.split()[0] for line in lines})
+    assert {"jobs", "series", "contracts"} <= set(commands) & COMMANDS.keys()
+    done = subprocess.run([sys.executable, "-c", PROGRAM, *commands], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
