@@ -7,9 +7,10 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from confluent_kafka import Consumer, Producer
+from confluent_kafka import Consumer, Producer, TopicPartition
 
 from finality.core.errors import IntegrityFault, UsageError
+from finality.kafka.client import stall
 from finality.kafka.client.read_to_end import end_offsets
 from finality.kafka.client.reader import KafkaReader, Start
 from support.servers.kafka_case import PATIENCE_S, KafkaCase, drain
@@ -275,3 +276,31 @@ def test_a_broker_that_stands_still_is_silence_and_then_goes_on(kafka: KafkaCase
     kafka.fill(topic, [b"on"])
     assert [record.value for record in drain(reader, 1)] == [b"on"]
     reader.close()
+
+
+def test_a_client_that_silently_stops_fetching_a_partition_is_replaced(kafka, monkeypatch):
+    monkeypatch.setattr(stall, "_FIRST_PATIENCE_NS", 10**9)
+    topic = kafka.topic(partitions=2)
+    kafka.fill(topic, [b"before"], 1)
+    reader = open_reader(kafka, topic, {0: 0, 1: 0})
+    assert len(drain(reader, 1)) == 1
+    reader._consumer.pause([TopicPartition(topic, 1)])
+    kafka.fill(topic, [b"other"], 0)
+    kafka.fill(topic, [b"after"], 1)
+    assert [(record.partition, record.value) for record in drain(reader, 2)] == [(0, b"other"), (1, b"after")]
+
+
+def test_a_commit_marker_at_the_end_is_no_stall(kafka, monkeypatch):
+    monkeypatch.setattr(stall, "_FIRST_PATIENCE_NS", 10**9)
+    topic = kafka.topic()
+    producer = Producer({**kafka.settings.options, "transactional.id": topic})
+    producer.init_transactions(PATIENCE_S)
+    producer.begin_transaction()
+    producer.produce(topic, b"committed", partition=0)
+    producer.commit_transaction(PATIENCE_S)
+    reader = KafkaReader(kafka.settings, topic, {0: 0}, kafka.clock, "read_committed")
+    assert len(drain(reader, 1)) == 1
+    client = reader._consumer
+    later = kafka.clock.monotonic_ns() + 4 * 10**9
+    until(lambda: not reader.poll(100, 0.1) and reader.end(0) and reader.end(0).fetched_at > later, "later answers")
+    assert (reader.position(0), reader.end(0).offset, reader._consumer) == (1, 2, client)

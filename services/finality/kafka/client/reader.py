@@ -6,23 +6,27 @@ exception passing through `consume` frees a fetched batch though the client's po
 its partitions again at its own positions, and nothing is lost or handed out twice.
 
 In a *dense* topic (no transactions, no compaction: `input`, `log`) offsets have no holes; one is a lost record.
-A fault is final: every later `poll` raises it again.
+A fault is final: every later `poll` raises it again. A client that has stopped fetching is replaced.
 
 What can vanish below a position, and how it shows, is told by `kafka.watch`.
 """
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Mapping
+from contextlib import suppress
+from functools import partial
 from typing import Literal
 
-from confluent_kafka import KafkaError, KafkaException, Message, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
 
 from finality.core.errors import Disposition, FinalityError, IntegrityFault
 from finality.core.interfaces import Clock, End
 from finality.core.records import Record
 from finality.kafka.client.connection import KafkaSettings, open_consumer
 from finality.kafka.client.errors import translate
+from finality.kafka.client.stall import StallCheck
 from finality.kafka.client.watch import GONE, TopicWatch
 
 __all__ = ["CONSUMER", "LASTING", "Isolation", "KafkaReader", "Start", "record_of"]
@@ -62,6 +66,11 @@ def record_of(message: Message, partition: int, offset: int) -> Record:
     )
 
 
+def _close_quietly(consumer: Consumer) -> None:
+    with suppress(KafkaException, RuntimeError):
+        consumer.close()
+
+
 class KafkaReader:
     """A `RecordReader`. starts: first offset to hand out of each partition.
 
@@ -98,7 +107,9 @@ class KafkaReader:
         self._stale = True  # the client's position is not ours; assign again before reading on
         self._closed = False
         config = {**CONSUMER, **LASTING, "isolation.level": isolation}
-        self._consumer, self.events = open_consumer(settings, f"{topic}.reader", config)
+        self._open_consumer = partial(open_consumer, settings, f"{topic}.reader", config)
+        self._consumer, self.events = self._open_consumer()
+        self._stall = StallCheck()
 
     @property
     def topic_id(self) -> str:
@@ -122,7 +133,10 @@ class KafkaReader:
             raise self._fault
         if self._error is not None:
             self._act_on_error()
-        return self._accept(self._consume(limit, timeout_s))
+        records = self._accept(self._consume(limit, timeout_s))
+        if len(records) < limit and self._stall.is_stalled(self._positions, self._watch.ends, self._skipped):
+            self._replace_consumer()
+        return records
 
     def position(self, partition: int) -> int:
         """The next offset that `poll` would hand out."""
@@ -152,6 +166,19 @@ class KafkaReader:
             self._consumer.close()
         except (KafkaException, RuntimeError) as error:
             self.events.last = str(error)
+
+    def _skipped(self, partition: int) -> int:
+        with suppress(KafkaException):
+            return int(self._consumer.position([TopicPartition(self._topic, partition)])[0].offset)
+        return -1
+
+    def _replace_consumer(self) -> None:
+        """The old client is closed on another thread, because a stuck one may never finish that."""
+        stuck = self._consumer
+        with suppress(FinalityError):  # The next stall tries again.
+            self._consumer, self.events = self._open_consumer()
+            self._stale = True
+            threading.Thread(target=_close_quietly, args=(stuck,), name="close-consumer", daemon=True).start()
 
     def _resolve(self, starts: Mapping[int, Start], timeout_s: float) -> dict[int, int]:
         if all(isinstance(start, int) for start in starts.values()):
