@@ -67,7 +67,7 @@ def _alert_cells(alert: operations.ListedAlert) -> dict[str, object]:
         **dict.fromkeys(_COLUMNS, ""),
         **alert,
         "notified": ", ".join(alert["told"]),
-        "acknowledged by": acknowledged.owner if acknowledged else "",
+        "acknowledged by": ": ".join(filter(None, (acknowledged.owner, acknowledged.comment))) if acknowledged else "",
         "latest error": alert["error"],
     }
 
@@ -101,6 +101,8 @@ def acknowledge(
     owner: Annotated[str, typer.Option(help="Who is handling it. Default: the current user.")] = "",
 ) -> None:
     """Record that you are handling a job alert. Its reminders stop, and it stays open.
+
+    It replaces an earlier acknowledgement, so you can take an alert over from someone else.
 
     Example: finality alerts acknowledge 5b0c7c2f9d0e4a1b8c3d2e1f --comment "restoring the input"
     """
