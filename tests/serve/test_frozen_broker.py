@@ -1,4 +1,4 @@
-"""The queries that someone on call needs still answer through the API while the broker is frozen."""
+"""The queries that someone on call needs still answer through the API while the broker or Redis is frozen."""
 
 from support.waiting import until
 
@@ -31,8 +31,21 @@ def test_queries_answer_with_their_age_and_changes_are_rejected(teams, stack1):
         assert (done.code, text in done.out, done.err.count(WARNING)) == (0, True, 1), (line, done)
     assert "history is unavailable" in answers[f"jobs show {acme['job']}"].err
     assert [done.code for done in rejected] == [3, 3], rejected
+    assert "cannot reach Kafka, so it has rejected this request" in rejected[0].err
 
     until(lambda: WARNING not in teams.remote("alerts list").err, "current answers")
     assert "acknowledged by" not in teams.remote("alerts list").out
-    assert teams.remote(f"alerts acknowledge {acme['alert']}").code == 0
-    assert "acknowledged by" in teams.remote("alerts list").out
+    assert teams.remote(f"alerts acknowledge {acme['alert']} --comment restoring").code == 0
+    assert ": restoring" in teams.remote("alerts list").out
+
+
+def test_queries_say_that_results_are_missing_while_redis_is_frozen(teams, stack1):
+    job = "acme/canonical/prod/run/unseen"
+    stack1.redis.pause()
+    try:
+        teams.root.send([{"job": job, "phase": "FAILED"}])
+        until(lambda: WARNING in teams.remote("jobs list").err, "the warning")
+    finally:
+        stack1.redis.resume()
+    until(lambda: WARNING not in teams.remote("jobs list").err, "current answers")
+    teams.served.shows(job, "VIOLATED")

@@ -21,6 +21,7 @@ __all__ = [
     "IntegrityFault",
     "NotFound",
     "NotProcessed",
+    "OutOfContact",
     "Rejected",
     "Retry",
     "UsageError",
@@ -76,6 +77,10 @@ class DependencyError(FinalityError):
 
 class NotProcessed(DependencyError):
     """A command is stored, but the partitions did not process it in time. The message names no server."""
+
+
+class OutOfContact(DependencyError):
+    """The API has rejected a request because it cannot reach Kafka. The message names no server."""
 
 
 class Retry(DependencyError):

@@ -7,7 +7,7 @@ from concurrent.futures import Executor, Future
 from contextlib import suppress
 
 from finality.clock import NS_PER_S, SystemClock
-from finality.core.errors import DependencyError, FinalityError
+from finality.core.errors import DependencyError, FinalityError, OutOfContact
 
 __all__ = ["KafkaContact"]
 
@@ -42,8 +42,10 @@ class KafkaContact:
 
     def require(self) -> None:
         """Raise `DependencyError` during an outage, so that a change is neither based on old data nor queued."""
-        if self.outage_s():
-            self._probe()
+        if self.outage_s() and not self._answers():
+            raise OutOfContact(
+                "the API cannot reach Kafka, so it has rejected this request; repeat it when Kafka is back"
+            )
 
     def watch(self) -> None:
         """Probe in the background if the brokers have been silent. The API calls this in each step."""

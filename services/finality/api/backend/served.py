@@ -18,6 +18,7 @@ from finality.api.backend.contracts import FollowedContractStore
 from finality.api.backend.freshness import Freshness
 from finality.api.backend.notes import DirectNoteStore, NoteStore
 from finality.api.backend.runs import FollowedRunStore
+from finality.api.backend.stall import SiteStall
 from finality.api.backend.status import FollowedStatusStore
 from finality.api.change_feed import ChangeFeed
 from finality.api.http.limits import CAUSES_RUNS, CAUSES_S, VERIFY_S
@@ -69,7 +70,7 @@ class ServedBackend(Backend):
         return self
 
     def stale_s(self) -> float:
-        """Return for how long the API has been cut off from its own site's Kafka or from the active site's, or 0."""
+        """Return for how long the API has been cut off from Kafka, or the site has published no results, or 0."""
         return 0.0
 
     def outage_s(self) -> float:
@@ -110,6 +111,7 @@ class FollowingBackend(ServedBackend):
         self.job_index = shared.index()
         self._contact = KafkaContact(self._ask_own_site, self._pool, self.job_index.heard_s)
         self._active_site: tuple[str, KafkaContact] | None = None  # This is set while another site is active.
+        self._stall = SiteStall()
         self._feed = ChangeFeed(notes.redacted)
         self._verifier = VerifyBeside(settings, shared.site, VERIFY_S)
 
@@ -149,7 +151,7 @@ class FollowingBackend(ServedBackend):
     def stale_s(self) -> float:
         """See `ServedBackend`."""
         active = self._active_site
-        return max(self.outage_s(), 0.0 if active is None else active[1].outage_s())
+        return max(self.outage_s(), 0.0 if active is None else active[1].outage_s(), self._stall.age_s())
 
     def outage_s(self) -> float:
         """See `ServedBackend`."""
@@ -164,6 +166,7 @@ class FollowingBackend(ServedBackend):
         self._contact.watch()
         if (active := self._other_active_site()) is not None:
             active[1].watch()
+        self._stall.watch(self.notes.records, self.site if active is None else active[0])
         count = self.job_index.step()
         self.contracts.follow()
         return count

@@ -19,6 +19,7 @@ from finality.core.errors import (
     Forbidden,
     NotFound,
     NotProcessed,
+    OutOfContact,
     Rejected,
     UsageError,
 )
@@ -82,7 +83,7 @@ def _of_http(request: Request[Any, Any, Any], error: HTTPException) -> Response[
 def _of_ours(request: Request[Any, Any, Any], error: FinalityError) -> Response[bytes]:
     if isinstance(error, Forbidden | NotFound):
         return problem(403 if isinstance(error, Forbidden) else 404, str(error))
-    if isinstance(error, NotProcessed):
+    if isinstance(error, NotProcessed | OutOfContact):
         return problem(503, str(error), {"Retry-After": "2"})
     if isinstance(error, UsageError | Rejected):
         return problem(400, str(error))
