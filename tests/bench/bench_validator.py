@@ -23,7 +23,7 @@ from finality.components.validator_loop import LOOK_S
 from finality.core.contracts.contract import Contract
 from finality.core.names import Names
 from finality.core.records import EVENT, KIND, TICK, Record
-from finality.features.schedules import minder
+from finality.features.schedules import checker, input_runs
 from finality.features.schedules.schedule import slots
 from support.api.kept_notes import KeptNotes
 from support.contract_documents import contract
@@ -99,8 +99,8 @@ def _parts(site: Any) -> Iterator[list[Part]]:
     }
     with ExitStack() as stack:
         for name, stand_in in stand_ins.items():
-            stack.enter_context(patch.object(minder, name, stand_in))
-        schedules = minder.Minder(site, site.notes, site)
+            stack.enter_context(patch.object(checker if name == "OwnEvents" else input_runs, name, stand_in))
+        schedules = checker.ScheduleChecker(site, site.notes, site)
         yield [Part("schedules", schedules.watch, schedules.step)]
 
 

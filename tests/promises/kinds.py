@@ -6,12 +6,10 @@ company, and is as narrow as the known bug that it stands for, so that it hides 
 
 from __future__ import annotations
 
-import re
 from math import inf
 
 from promises.faults import TAKEOVERS
 from promises.known import KNOWN
-from promises.observer import POLL_S
 from promises.truth import is_punctual
 
 UNEXPLAINED = "no special circumstance"
@@ -26,7 +24,6 @@ _FAULTS = {
 }
 _ABOUT_AN_ALERT = ("no recovery", "no ending", "late ending", "heard")
 _MOST_LABELS = 32
-_REREAD_S = 200  # A change of a schedule has invented its runs by then.
 
 
 def kind_of(judge, violation):
@@ -52,8 +49,6 @@ def _circumstances(judge, violation):
 
 
 def _without_a_run(judge, violation):
-    if slot := re.search(r"([\w-]+)@", violation.detail):
-        yield from _changes_before(judge, slot[1], violation.at)
     repeated = [one for one in judge.seen.notifications if one.id == violation.detail]
     if repeated and repeated[0].data["cause"] == "SYSTEM":
         yield "system alert"
@@ -117,9 +112,6 @@ def _of_the_run(judge, run):
     if run.has_slot and own and any(report.delay for report in own[0].reports):
         arrived = min(report.arrived for report in own[0].reports)
         yield from ["first report after the grace period"] if arrived > run.due + run.terms.grace - 5 else []
-    late_runs = [other for other in judge.runs_at[run.place] if other.trigger == "late" and other.names_slot]
-    if run.has_slot and any(other.due == run.due for other in late_runs):
-        yield "late start that names its slot"
     empty = [other for other in judge.runs_at[run.place] if other.has_slot and not other.started_by("scheduler")]
     if run.trigger == "manual" and any(0 <= run.due - other.due <= other.terms.grace for other in empty):
         yield "manual run beside a missed slot"
@@ -129,23 +121,9 @@ def _of_the_run(judge, run):
 
 def _of_its_contract(judge, run, until):
     changes = [row for row in judge.company.changes if row[1].place == run.terms.place]
-    began = min([run.due, *(attempt.start for attempt in run.attempts)])
-    for at, terms, kind in changes:
+    for at, _, kind in changes:
         if kind == "removal" and run.due < at < until:
             yield "removal"
-        if kind in ("schedule edit", "reapplication") and began < at and "finishBy" in terms.spec.get("expect", ()):
-            yield "new finishBy"
-        if kind == "schedule edit" and run.has_slot and began < at < run.due + run.terms.grace + 6:
-            yield "edit while a slot is open"
-    invented = [key for key in judge.seen.jobs if f"{run.terms.name}@" in key and judge.run_of(key) is None]
-    for appeared in (judge.seen.jobs[key][0].at for key in invented if judge.seen.jobs[key][0].at <= until + POLL_S):
-        yield from _changes_before(judge, run.terms.name, appeared)  # A real miss can join the invented run's alert.
-
-
-def _changes_before(judge, contract, time):
-    for at, terms, kind in judge.company.changes:
-        if kind in ("reapplication", "schedule edit") and terms.name == contract and time - _REREAD_S < at <= time:
-            yield kind
 
 
 def _neighbours(judge, run, at):

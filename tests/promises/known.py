@@ -103,37 +103,6 @@ BUGS = (
         seed="1.17",
     ),
     Bug(
-        "new finishBy",
-        "A changed schedule gives a run that has ended a new finish time.",
-        ("5 healthy run reported", "8 counted wrongly"),
-        seed="2.4",
-    ),
-    Bug(
-        "schedule edit",
-        "A changed schedule expects slots from before the edit.",
-        ("3 never heard", "5 action for an invented run", "5 invented run"),
-        seed="3.11",
-    ),
-    Bug(
-        "reapplication",
-        "A contract that is applied again expects the slots from while it was removed.",
-        ("3 never heard", "5 action for an invented run", "5 invented run"),
-        seed="2.17",
-    ),
-    Bug(
-        "edit while a slot is open",
-        "A slot that is due at an edit is judged by the new schedule, so it is dropped or loses its run.",
-        (
-            "2 never shown",
-            "3 never heard",
-            "5 action for a healthy run",
-            "5 healthy run reported",
-            "8 counted twice",
-            "8 not counted",
-        ),
-        seed="1.13",
-    ),
-    Bug(
         "removal",
         "An alert stays open after its contract was removed.",
         ("4 late ending", "4 no ending"),
@@ -165,15 +134,9 @@ BUGS = (
     ),
     Bug(
         "first report after the grace period",
-        "A run that reports after its slot was missed counts beside that slot, unless it names the slot.",
-        ("2 shown late", "3 heard late", "8 counted twice"),
-        seed="2.9",
-    ),
-    Bug(
-        "late start that names its slot",
-        "A run that starts after the grace period still fills the slot that it names, if it is read in time.",
-        ("2 never shown", "3 never heard", "8 not counted"),
-        seed="4.1",
+        "A punctual run that reports after its slot was missed does not repair it if a retry started late.",
+        ("8 counted wrongly",),
+        seed="2.20",
     ),
     Bug(
         "manual run beside a missed slot",

@@ -32,8 +32,8 @@ from finality.features.contracts.last_selected import record_selected
 from finality.features.rollouts.commands import send
 from finality.features.rollouts.controller import RolloutController, RolloutSite
 from finality.features.rollouts.ledger import Ledger
+from finality.features.schedules.checker import ScheduleChecker
 from finality.features.schedules.known_runs import known_runs
-from finality.features.schedules.minder import Minder
 from finality.features.schedules.series_slots import SeriesSlots
 from finality.features.self_monitoring.presence import PRESENCES
 from finality.features.series.upkeep import end_retirements, expire_excuses
@@ -41,6 +41,7 @@ from finality.host.shared import Shared
 from finality.runtime.kept_answers import KeptAnswer
 from finality.runtime.tasks import Task, TaskTable
 from finality.site.audit.trail import Trail
+from finality.site.contract_commands import ContractHistory, contract_history
 
 __all__ = ["CAUGHT_UP", "ActiveTasks"]
 
@@ -70,8 +71,10 @@ class ActiveTasks:
         registry = self._registry = alerting.registry
         self._max_age_ms = parse_written_duration(options.max_age) // 10**6
         self._versions: dict[tuple[str, str, str], Contract | None] = {}
-        self._cached_contracts = KeptAnswer("contracts", self._read_contracts, pool, _FRESH_S, clock)
+        self._cached_contracts = KeptAnswer("contracts", self._read_with_history, pool, _FRESH_S, clock)
         self._contracts: list[Contract] | None = None
+        self._history: ContractHistory | None = None
+        self._history_of: list[tuple[int, int]] | None = None  # the commands that were applied when it was read
         self._is_outdated, self._drift_at = False, 0
         self._outages = Outages(notes.notes)
         self._collectors = CollectorLag(shared.context, notes.notes)
@@ -85,7 +88,7 @@ class ActiveTasks:
             jobs, alerting, self._contract_of, *history, self.evidence.downstream, clock, self._job_of_request
         )
         self._problems.begin(site.genesis.partitions)
-        self.schedules = Minder(
+        self.schedules = ScheduleChecker(
             site,
             notes,
             clock,
@@ -125,7 +128,7 @@ class ActiveTasks:
             Task("probes", self._open_jobs.run_probes),
             Task("drift", partial(self._check_drift, drift, every_s), every_s),
             Task("load-contracts", self._load_contracts, every_s),
-            Task("load-schedules", partial(self._with_contracts, self.schedules.watch), every_s),
+            Task("load-schedules", partial(self._with_contracts, self._watch_schedules), every_s),
             Task("load-budgets", partial(self._with_contracts, self._budgets.watch), every_s),
             Task("load-probes", partial(self._with_contracts, self._open_jobs.watch_probes), every_s),
             Task("forecast", partial(self._with_contracts, self._check_risks), every_s),
@@ -139,7 +142,7 @@ class ActiveTasks:
         return self._table.step()
 
     def commands_changed(self) -> None:
-        """Read the contracts again soon, because a schedule counts from when the validator first sees it."""
+        """Read the contracts again soon, because new runs may be waiting for what their schedule says."""
         self._is_outdated = True
         self._changes.commands_changed()
         self._rollouts.commands_changed()
@@ -179,6 +182,9 @@ class ActiveTasks:
         if self._contracts is not None:
             use(self._contracts)
 
+    def _watch_schedules(self, contracts: list[Contract]) -> None:
+        self.schedules.watch(contracts, self._history)
+
     def _check_drift(self, drift: Drift, every_s: float) -> None:
         """Drift counts checks, so they keep their interval, and pause while Finality itself is what keeps jobs open."""
         now = self._clock.wall_ns()
@@ -205,6 +211,15 @@ class ActiveTasks:
 
     def _read_contracts(self) -> list[Contract]:
         return [row.contract for row in applied_contracts(self._site).values()]
+
+    def _read_with_history(self) -> list[Contract]:
+        """The history is read second, so that it is never older than the contracts."""
+        applied = applied_contracts(self._site).values()
+        commands = [(row.epoch, row.number) for row in applied]
+        if commands != self._history_of:
+            self._history = contract_history(self._site)
+            self._history_of = commands
+        return [row.contract for row in applied]
 
     def _contract_of(self, tenant: str, name: str, version: str) -> Contract | None:
         """The newest version of a job's contract, which is read again whenever a job has a version not seen before."""

@@ -17,6 +17,7 @@ MODULES = {
     "finality.cli.run_scaling": "finality.components.scaling",
     "finality.cli.run_validator": "finality.components.validator",
     "finality.features.drills.page.markup": "finality.formats.markup",
+    "finality.features.schedules.minder": "finality.features.schedules.checker",
     "finality.runtime.run_service": "finality.host.run_service",
     "finality.validator.messages": "finality.api.stream.messages",
     "finality.validator.outcome_filter": "finality.api.stream.outcome_filter",

@@ -92,7 +92,11 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "DECISION": "finality.features.scaling.decisions:DECISION",
         "FLEET": "finality.features.scaling.decisions:FLEET",
     },
-    "finality.features.schedules.minder": {"TIMETABLE": "finality.features.schedules.expected_runs:TIMETABLE"},
+    "finality.features.schedules.checker": {
+        "Minder": "ScheduleChecker",
+        "TIMETABLE": "finality.features.schedules.expected_runs:TIMETABLE",
+        "missed_job": "finality.features.schedules.placeholders:missed_job",
+    },
     "finality.cli.api": {"UTC": "datetime:UTC"},
     "finality.site.fork.report": {"UTC": "datetime:UTC"},
     "finality.cli.setup": {

@@ -11,7 +11,7 @@ from finality.core.names import Names
 from finality.core.records import KIND, Record
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.problems import Problems
-from finality.features.schedules import minder
+from finality.features.schedules import checker, input_runs
 from finality.features.schedules.known_runs import known_runs
 from finality.features.schedules.series_slots import SeriesSlots
 from finality.features.series.overview import Overview, Selection
@@ -32,12 +32,12 @@ class WatchedSite(IndexedSite):
     def __init__(self, folder, monkeypatch, contracts):
         super().__init__(folder / "index", contracts, 1, fold=4)
         self.kafka, self.names, self.genesis = None, Names(), SimpleNamespace(partitions=1)
-        self.case, self._count, self._read = AlertCase("webhook"), 0, 0
+        self.case, self._count = AlertCase("webhook"), 0
         self.tick(MIDNIGHT)
         sender = SimpleNamespace(send=lambda events: list(map(self.event, events)), close=list)
-        monkeypatch.setattr(minder, "offsets_at", lambda *_: {0: len(self.log)})
-        monkeypatch.setattr(minder, "start_offsets", lambda *_: {0: 0})
-        monkeypatch.setattr(minder, "OwnEvents", lambda _: sender)
+        monkeypatch.setattr(input_runs, "offsets_at", lambda *_: {0: len(self.log)})
+        monkeypatch.setattr(input_runs, "start_offsets", lambda *_: {0: 0})
+        monkeypatch.setattr(checker, "OwnEvents", lambda _: sender)
         self.use_receivers()
         self.start_validator()
         self.restart_schedules()
@@ -56,7 +56,7 @@ class WatchedSite(IndexedSite):
     def restart_schedules(self, with_index=False):
         """The new validator reads no earlier input."""
         stored = {"known_runs": partial(known_runs, self.jobs)} if with_index else {}
-        self.schedules = minder.Minder(
+        self.schedules = checker.ScheduleChecker(
             self, self.case.kept, self, **stored, series=SeriesSlots(self.jobs, self.registry)
         )
         self.schedules.watch(self._contracts)
@@ -118,11 +118,11 @@ class WatchedSite(IndexedSite):
         super().tick(time)
 
     def reader(self, kind, starts):
-        self._read = starts[0]
-        return SimpleNamespace(poll=self._poll, close=list)
+        return SimpleNamespace(poll=partial(self._poll, starts), close=list)
 
-    def _poll(self, limit, timeout_s):
-        rows, self._read = self.log[self._read :], len(self.log)
+    def _poll(self, positions, limit, timeout_s):
+        rows = self.log[positions[0] :]
+        positions[0] += len(rows)
         return [Record(0, 0, None, value, ((KIND, kind),), self.time // 10**6) for _, kind, value in rows]
 
     def wall_ns(self):

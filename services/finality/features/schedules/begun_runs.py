@@ -1,7 +1,7 @@
 """Internal. Finds the runs that can fill a schedule among events.
 
 A job belongs to the contract that selects it, and is selected again when its name or series arrives, as in the fold.
-It has begun once an event says that it runs or ran; one that only waits in a queue has not.
+It has begun once an event says that it runs or ran; one that only waits in a queue, or is suspended, has not.
 A manual run, a backfill or a rerun never fills a slot. Under
 `successEvery`, only the event that reports the target phase counts, whatever started the run. A date more than a day
 after the event arrived is ignored. The validator and dry runs share this module.
@@ -21,14 +21,14 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.contracts.selectors import SelectorIndex
 from finality.core.errors import Rejected
 from finality.core.event import ENDED, ORDER_LABEL, TRIGGER, UNSCHEDULED, is_time
-from finality.core.job_key import parse_job_key
+from finality.core.job_key import JobKey, parse_job_key
 from finality.core.jobs.describing.description import MAX_TEXT
 from finality.features.schedules.timetable import Run, Timetable
 from finality.index.members import is_placeholder_key, member_of
 
 __all__ = ["Begun", "BegunRuns", "evidence_for", "selectors_of"]
 
-_WAITING = ("", "PENDING", "UNKNOWN")
+_WAITING = ("", "PENDING", "PAUSED", "UNKNOWN")
 _KEPT = 100_000  # jobs of contracts with a schedule
 _KEPT_OTHERS = 20_000  # jobs that a later name or series may bring under such a contract
 _REQUEST_ID = re.compile("[0-9a-f]{32}")
@@ -46,6 +46,8 @@ class Begun(NamedTuple):
 class _Said(msgspec.Struct, gc=False):
     job: str = ""
     at: str = ""
+    attempt: int = 0
+    created: str = ""
     end: str = ""
     ends_children: bool = False
     labels: dict[str, str] = {}
@@ -59,7 +61,10 @@ class _Said(msgspec.Struct, gc=False):
 class _Known(msgspec.Struct, gc=False):
     """What the earlier events of a job said. Its later events may not repeat it."""
 
+    key: JobKey
+    seen: int
     contract: Contract | None = None
+    selected_by: SelectorIndex | None = None
     name: str = ""
     series: str = ""
     labels: dict[str, str] = {}
@@ -92,10 +97,8 @@ class BegunRuns:
             said = _said.decode(value)
             if said.ends_children or not all(map(is_time, filter(None, (said.start, said.at, said.end, said.slot)))):
                 return None  # The fold rejects an invalid time.
-            known = self._selected(said, contracts)
+            known = self._selected(said, contracts, now)
         except (msgspec.MsgspecError, UnicodeDecodeError, Rejected):
-            return None
-        if known is None:
             return None
         is_news = _merge(known, said, arrived, now) or not known.has_begun
         contract = known.contract
@@ -116,28 +119,29 @@ class BegunRuns:
             is_cancelled=known.is_cancelled,
             name=known.name,
             labels=tuple((name, value[:MAX_TEXT]) for name, value in labels),
+            seen=known.seen,
         )
         known.has_begun = True
         return Begun(contract.tenant, contract.name, run)
 
-    def _selected(self, said: _Said, contracts: Mapping[str, SelectorIndex]) -> _Known | None:
+    def _selected(self, said: _Said, contracts: Mapping[str, SelectorIndex], now: int) -> _Known:
         """What is known of a job, with its contract as of this event."""
         earlier = self._known.get(said.job) or self._others.get(said.job)
-        known = earlier or _Known()
+        known = earlier or _Known(parse_job_key(said.job), now)
         is_named = (said.name and not known.name) or (said.series and not known.series)
         is_labelled = known.contract is None and not said.labels.items() <= known.labels.items()
         known.name, known.series = said.name or known.name, said.series or known.series
         known.labels.update(said.labels)
-        if earlier is not None and not is_named and not is_labelled:
+        selectors = contracts.get(known.key.tenant)
+        if earlier is not None and not is_named and not is_labelled and selectors is known.selected_by:
             return known
-        key = parse_job_key(said.job)
-        if key.tenant not in contracts:
-            return None
-        chosen = contracts[key.tenant].select(
-            key.source, key.kind, known.name, known.labels, known.series, key.instance
-        )
-        if chosen is not None and chosen is not known.contract:
-            known.contract, known.has_begun = chosen, False
+        known.selected_by = selectors
+        if selectors is not None:
+            key = known.key
+            chosen = selectors.select(key.source, key.kind, known.name, known.labels, known.series, key.instance)
+            if chosen is not None:
+                known.has_begun &= known.contract is not None and known.contract.name == chosen.name
+                known.contract = chosen
         has_schedule = known.contract is not None and known.contract.expect is not None
         kept, limit = (self._known, _KEPT) if has_schedule else (self._others, _KEPT_OTHERS)
         kept[said.job] = known
@@ -162,30 +166,53 @@ def _merge(known: _Known, said: _Said, arrived: int, now: int) -> bool:
     if said.phase == (known.contract.target_phase if known.contract else "SUCCEEDED"):
         known.success = first(said.end, said.at)
     if said.start or (said.phase not in _WAITING and said.phase not in ENDED):
-        known.start = min(filter(None, (known.start, first(said.start, said.at))), default=0)
+        # The start of a later attempt says nothing about the first one, which followed the job's creation.
+        created = said.created if said.attempt > 1 and not known.start and is_time(said.created) else ""
+        known.start = min(filter(None, (known.start, first(created, said.start, said.at))), default=0)
     return bool(said.start) or said.phase not in _WAITING
 
 
 def evidence_for(
-    timetable: Timetable, run: Run, slot: int | None, missed: Container[int] = ()
+    timetable: Timetable,
+    run: Run,
+    slot: int | None,
+    missed: Container[int] = (),
+    contract: Contract | None = None,
+    since: int = 0,
 ) -> dict[str, Any] | None:
     """The event that gives a run the slot or the finish time that its contract needs. slot: the one that it fills.
 
-    A cancelled run gets its slot under any contract, because the slot makes it a miss.
+    A cancelled run gets its slot under any contract, because the slot makes it a miss. So does a run that was on time
+    for a slot in `missed` but reported too late, so that reports count the two as one.
+
+    contract: the run's version, if that is not the timetable's. since: when the timetable's schedule was applied. A
+    finish time from before that does not apply to a later run.
     """
-    contract, found = timetable.contract, dict[str, Any]()
-    filled, slot = slot, slot or timetable.overdue_slot(run, missed)
+    contract = contract or timetable.contract
+    found: dict[str, Any] = {}
+    filled = slot
+    reported_late = None if slot else _missed_in_time(timetable, run, missed)
+    slot = slot or reported_late or timetable.overdue_slot(run, missed)
     if contract.finish_by and not run.is_repeat:
         own = run.slot or (slot if slot and run.is_ending else 0)
         finish = 0 if run.is_unscheduled else timetable.schedule.finish_time(run.at, own)
+        if finish <= since <= run.at:
+            finish = 0
         found["metrics"] = {FINISH_METRIC: str(finish // 10**9)}
     if run.is_cancelled:
-        slot = timetable.slot_of(run) or filled
+        slot = timetable.slot_of(run) or filled or reported_late
     elif run.is_ending and slot is not None and slot > run.at:
         slot = None  # A deadline from a slot after the end is always met, whatever start is reported later.
-    if slot is not None and not run.slot and (run.is_cancelled or contract.deadline is not None):
+    if slot is not None and not run.slot and (run.is_cancelled or reported_late or contract.deadline is not None):
         found["slot"] = str(slot)
     return {"job": run.job, **found} if found else None
+
+
+def _missed_in_time(timetable: Timetable, run: Run, missed: Container[int]) -> int | None:
+    if not missed or run.is_unscheduled or timetable.schedule.is_rolling or timetable.filled_by(run):
+        return None
+    slot = timetable.own_slot(run)
+    return slot if slot in missed and slot <= run.at <= timetable.closes_at(slot) else None
 
 
 def selectors_of(contracts: list[Contract]) -> dict[str, SelectorIndex]:

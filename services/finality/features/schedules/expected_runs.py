@@ -1,6 +1,6 @@
 """Runs that contracts expect, as people are told of them: what is due next, and what never came.
 
-Who minds the timetables keeps in the notes how far it has decided, so any machine can say this.
+The schedule checker keeps in the notes how far it has decided, so any machine can say this.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class Decided(msgspec.Struct, frozen=True):
     job. unjudged: the last periods that could not be judged, newest first. since: when the current interval began, if
     the schedule counts from the previous run. owners: what owes runs under `per: series`. lacks_starts: the last run
     reported no start. gap_slots: the unjudged slots that a late report can fill. gap: the last gap in the reports.
-    Times in ms UTC."""
+    earlier: `upto` and `since` of a schedule that was replaced while it had open slots. Times in ms UTC."""
 
     tenant: str
     contract: str
@@ -77,6 +77,7 @@ class Decided(msgspec.Struct, frozen=True):
     lacks_starts: bool = False
     gap_slots: tuple[GapSlot, ...] = ()
     gap: tuple[int, int] | None = None
+    earlier: tuple[int, int] | None = None
 
 
 # A forced failover removes all contracts for a moment, which must not lose their progress.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 from finality.core.contracts.selectors import SelectorIndex
 from finality.core.interfaces import RecordReader
@@ -11,8 +11,10 @@ from finality.core.log.ticks import Completeness
 from finality.core.portion import Portion
 from finality.core.records import EVENT, GENESIS, KIND, TICK, Record
 from finality.features.schedules.begun_runs import Begun, BegunRuns
+from finality.kafka.client.read_to_end import offsets_at, start_offsets
+from finality.site.open_site import OpenSite
 
-__all__ = ["Begun", "InputRuns"]
+__all__ = ["Begun", "InputRuns", "read_runs"]
 
 _BATCH = 5_000
 
@@ -22,15 +24,22 @@ class InputRuns:
 
     at_head: partitions that are read from their oldest retained record, although earlier input is wanted. blind_until:
     input from before this time may be missing, ns UTC; 0 = none is. It is final once `log_time` is known.
+
+    contracts_at: replaces `contracts` if they depend on when an event was stored. former: a second selection, by
+    versions that have been replaced. Each step leaves the runs that it finds in `former_runs`.
     """
 
     def __init__(self, reader: RecordReader, partitions: int, at_head: Iterable[int] = ()) -> None:
         self.contracts: Mapping[str, SelectorIndex] = {}
+        self.contracts_at: Callable[[int], Mapping[str, SelectorIndex]] = lambda stored: self.contracts
+        self.former: Mapping[str, SelectorIndex] = {}
+        self.former_runs: list[Begun] = []
         self.blind_until = 0
         self._at_head = set(at_head)
         self._reader = reader
         self.ticks = Completeness(partitions)
         self._runs = BegunRuns()
+        self._former_runs = BegunRuns()
         self._portion = Portion(_BATCH)
 
     @property
@@ -41,6 +50,7 @@ class InputRuns:
     def step(self) -> list[Begun]:
         """Read a little, without waiting. Raises as `RecordReader.poll` does."""
         found = []
+        self.former_runs = []
         records = self._reader.poll(self._portion.count, 0)
         self._portion.learn(records)
         for record in single_records(records):
@@ -74,4 +84,18 @@ class InputRuns:
     def _event(self, record: Record) -> Begun | None:
         stored = record.timestamp * 10**6
         arrived = self.ticks.times[record.partition] or stored
-        return self._runs.take(record.value or b"", self.contracts, arrived, max(arrived, stored))
+        now = max(arrived, stored)
+        value = record.value or b""
+        if self.former and (begun := self._former_runs.take(value, self.former, arrived, now)):
+            self.former_runs.append(begun)
+        return self._runs.take(value, self.contracts_at(now), arrived, now)
+
+
+def read_runs(site: OpenSite, since: int) -> InputRuns:
+    """Start to read the input that was stored from a time on. Raises `DependencyError`."""
+    partitions = range(site.genesis.partitions)
+    topic = site.names.topic("input")
+    starts = offsets_at(site.kafka, topic, partitions, max(0, since // 10**6))
+    heads = start_offsets(site.kafka, topic, partitions)
+    at_head = [partition for partition, offset in starts.items() if offset <= heads[partition]]
+    return InputRuns(site.reader("input", starts), len(partitions), at_head)

@@ -12,13 +12,17 @@ __all__ = ["Intervals", "timetable_of"]
 
 
 class Intervals(Timetable):
-    """Runs fill no slots here. Each one restarts the interval, and so does each miss."""
+    """Runs fill no slots here. Each one restarts the interval, and so does each miss.
 
-    def __init__(self, contract: Contract, upto: int, since: int = 0) -> None:
+    An interval that has ended by `upto` is no miss. The next one starts at `upto`, because a shorter interval must not
+    apply to the past. With `keeps_rhythm`, it starts where the last one ended.
+    """
+
+    def __init__(self, contract: Contract, upto: int, since: int = 0, keeps_rhythm: bool = False) -> None:
         super().__init__(contract, upto)
         self._runs_ahead: list[int] = []  # a heap of the times of runs that `decide` has not reached
         self._restart(since or upto)
-        if self._end <= upto:  # The interval was shortened, which must not apply to the past.
+        if self._end <= upto and not keeps_rhythm:
             self._restart(upto)
 
     def began(self, run: Run) -> None:
@@ -53,7 +57,8 @@ class Intervals(Timetable):
             if self._end + self.grace > log_time:
                 self.upto = max(self.upto, log_time - self.grace)
                 break
-            (self.unjudged if 0 < self.since <= blind_until else missed).append(self._end)
+            if self._end > self._resumed_at:
+                (self.unjudged if 0 < self.since <= blind_until else missed).append(self._end)
             self.upto = max(self.upto, self._end)
             self._restart(self._end)
         return missed
@@ -63,7 +68,9 @@ class Intervals(Timetable):
         self._end = self.schedule.due_after(self.since)
 
 
-def timetable_of(contract: Contract, upto: int, since: int = 0) -> Timetable:
+def timetable_of(contract: Contract, upto: int, since: int = 0, keeps_rhythm: bool = False) -> Timetable:
     """The timetable that fits a contract's schedule. Raises `ScheduleError`."""
     assert contract.expect is not None
-    return Intervals(contract, upto, since) if schedule_of(contract.expect).is_rolling else Timetable(contract, upto)
+    if schedule_of(contract.expect).is_rolling:
+        return Intervals(contract, upto, since, keeps_rhythm)
+    return Timetable(contract, upto)

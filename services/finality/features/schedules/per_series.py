@@ -38,9 +38,17 @@ class _Owed(NamedTuple):
 class PerSeries(Timetable):
     """Until a series has run, the contract as a whole owes the runs. is_full: an owner was left out for the limit."""
 
-    def __init__(self, contract: Contract, upto: int, since: int = 0, owners: Iterable[OwnerNote] = ()) -> None:
+    def __init__(
+        self,
+        contract: Contract,
+        upto: int,
+        since: int = 0,
+        owners: Iterable[OwnerNote] = (),
+        keeps_rhythm: bool = False,
+    ) -> None:
         super().__init__(contract, upto)
-        self._whole = timetable_of(contract, upto, since)
+        self._keeps_rhythm = keeps_rhythm
+        self._whole = timetable_of(contract, upto, since, keeps_rhythm)
         self._owed: dict[object, _Owed] = {}
         self._wake_at, self._bytes, self.is_full = self._whole.wake_time(), 0, False
         for owner, last, own_since in owners:
@@ -85,6 +93,17 @@ class PerSeries(Timetable):
         slot = owed.timetable.began(run)
         self._wake_at = min(self._wake_at, owed.timetable.wake_time())
         return slot
+
+    def use(self, contract: Contract) -> None:
+        """See `Timetable`."""
+        super().use(contract)
+        for timetable in (self._whole, *(owed.timetable for owed in self._owed.values())):
+            timetable.use(contract)
+
+    def filled_by(self, run: Run) -> int | None:
+        """See `Timetable`."""
+        owed = self._owed.get(run.owner.key)
+        return (self._whole if owed is None else owed.timetable).filled_by(run)
 
     def slot_of(self, run: Run) -> int | None:
         """See `Timetable`."""
@@ -138,7 +157,7 @@ class PerSeries(Timetable):
         if len(self._owed) >= MOST_OWNERS or self._bytes > _MOST_BYTES:
             self.is_full = True
             return
-        timetable = timetable_of(self.contract, self.upto, since if self.upto else 0)
+        timetable = timetable_of(self.contract, self.upto, since if self.upto else 0, self._keeps_rhythm)
         self._owed[owner.key] = _Owed(owner, timetable, [last])
         self._bytes += len(ascii(owner))
         self._wake_at, self.is_changed = min(self._wake_at, timetable.wake_time()), True
@@ -163,12 +182,14 @@ class PerSeries(Timetable):
         return any(bisect_right(starts, silent) < bisect_right(starts, self.closes_at(slot)) for starts in others)
 
 
-def timetable_for(contract: Contract, upto: int, since: int = 0, owners: Iterable[OwnerNote] = ()) -> Timetable:
+def timetable_for(
+    contract: Contract, upto: int, since: int = 0, owners: Iterable[OwnerNote] = (), keeps_rhythm: bool = False
+) -> Timetable:
     """The timetable of a contract. Owners from a version with other `splitBy` labels are left out."""
     if contract.expect is None or contract.expect.per != "series":
-        return timetable_of(contract, upto, since)
+        return timetable_of(contract, upto, since, keeps_rhythm)
     kept = [note for note in owners if dict(note.owner.labels).keys() == set(contract.split_by)]
-    return PerSeries(contract, upto, since, kept)
+    return PerSeries(contract, upto, since, kept, keeps_rhythm)
 
 
 def owners_of(timetable: Timetable) -> tuple[OwnerNote, ...]:

@@ -14,7 +14,7 @@ from finality.features.schedules.timetable import Owner, Timetable
 from finality.features.series.slot_ids import slot_id
 from finality.index.members import EXPECTED
 
-__all__ = ["NO_START_ADVICE", "is_selected", "missed_job", "missed_run", "needs_start"]
+__all__ = ["NO_START_ADVICE", "is_selected", "missed_job", "missed_run", "needs_start", "under_version"]
 
 NO_START_ADVICE = "set 'expect.reports: end' and a deadline, so that an ending fills the slot that it follows"
 _PHASES = ("FAILED", "SKIPPED")  # A placeholder takes the first that its contract does not allow.
@@ -70,6 +70,22 @@ def missed_run(timetable: Timetable, slot: int, others: SelectorIndex, owner: Ow
     if contract.finish_by:  # A make-up run is an attempt of this job, and has the same finish time.
         event["metrics"] = {FINISH_METRIC: str(timetable.schedule.finish_time(slot, slot) // 10**9)}
     return event | ({"series": series} if series else {}) | {"message": message}
+
+
+def under_version(event: dict[str, Any], contract: Contract, others: SelectorIndex) -> dict[str, Any]:
+    """The event of a replaced version's missed slot, changed so that the newest version selects and rejects it."""
+    if example_job(contract) is None:
+        return event
+    own = missed_job(contract, int(event["slot"]), int(event["at"]))
+    _, mark, suffix = event["job"].partition("Z~")
+    event = event | {"job": f"{own['job']}~{suffix}" if mark else own["job"], "phase": own["phase"]}
+    event["labels"] = event["labels"] | own["labels"]
+    if not is_selected(contract, Owner(event.get("series", ""), tuple(event["labels"].items()), event["name"]), others):
+        event.pop("series", None)
+        event |= {"name": own["name"]} | ({"series": series} if (series := example_series(contract)) else {})
+    if contract.finish_by:
+        event.setdefault("metrics", {FINISH_METRIC: "0"})
+    return event
 
 
 def needs_start(timetable: Timetable) -> bool:

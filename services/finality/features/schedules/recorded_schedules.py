@@ -58,11 +58,7 @@ class RecordedSchedules:
         timetable = self._timetables.get(begun[:2]) if begun is not None else None
         if begun is None or timetable is None or begun.run.at <= 0:
             return [value]
-        # The validator reports the miss before a run that starts after the grace period of its own slot.
-        is_named = begun.run.slot > 0 and not timetable.schedule.is_rolling
-        is_too_late = is_named and timetable.closes_at(begun.run.slot) < begun.run.at
-        timetable.lacks_starts |= is_too_late and begun.run.is_ending
-        slot = None if is_too_late else timetable.began(begun.run)
+        slot = timetable.began(begun.run)
         if not begun.run.is_unscheduled or timetable.schedule.field == "successEvery":
             first = begun.run.at if slot is None else slot
             self._first[begun[:2]] = min(self._first.get(begun[:2], first), first)

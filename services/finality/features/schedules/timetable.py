@@ -1,8 +1,8 @@
 """One contract's timetable: which slot each run fills, and which slots stay empty.
 
 A run fills the first free slot whose time has come when it begins, up to `grace` later. It may also begin a little
-early: by `grace`, but no more than half way back to the slot before. A run that says itself for which slot it is, such
-as one that makes up for an old day, fills that one and no other. A slot is missed when log time has passed its grace,
+early: by `grace`, but no more than half way back to the slot before. A run that names its slot fills no other one, and
+fills that one only if it is on time. A slot is missed when log time has passed its grace,
 so that everything from before has been read; whoever was away finds that out later, never wrongly. Pure.
 
 Under `reports: end`, an ending without a start fills the slot that it follows, and a slot waits until its run would
@@ -55,7 +55,7 @@ class Run(NamedTuple):
 
     is_scheduled: its scheduler started it for that slot. series: its series, if it has one. is_unscheduled: it is a
     manual run or a backfill. is_repeat: an earlier event already showed that it had begun. is_ending: no start was
-    reported, so `at` is its end. labels: its values of the `splitBy` labels.
+    reported, so `at` is its end. labels: its values of the `splitBy` labels. seen: when its first event was stored.
     """
 
     job: str
@@ -69,6 +69,7 @@ class Run(NamedTuple):
     is_cancelled: bool = False
     name: str = ""
     labels: tuple[tuple[str, str], ...] = ()
+    seen: int = 0
 
     @property
     def owner(self) -> Owner:
@@ -101,6 +102,10 @@ class Timetable:
         self.series = ""
         self.lacks_starts = self.is_changed = False
 
+    def use(self, contract: Contract) -> None:
+        """Continue under another version of the contract that expects the same runs."""
+        self.contract = contract
+
     def next(self, count: int) -> list[int]:
         """The slots that are not decided yet."""
         return [slot for slot, _ in zip(slots(self._expect, self.upto), range(count), strict=False)]
@@ -114,6 +119,8 @@ class Timetable:
             return self._place_again(run, taken or 0)
         if run.job in self._runs or not self.upto < (run.slot or run.at + self.grace) <= run.at + self.grace:
             return None
+        if run.slot and run.at > self.closes_at(run.slot):
+            return None  # The slot is missed, whether or not it has been decided yet.
         if not run.slot and run.is_ending and self._expect.reports == "end":
             slot = self._last_free(run.at)
         elif not run.slot:
@@ -145,6 +152,10 @@ class Timetable:
                 return found or (slot if slot - self.grace <= at and not is_end else 0)
             found = slot
         return found
+
+    def filled_by(self, run: Run) -> int | None:
+        """The slot that `began` has given to a run."""
+        return self._runs.get(run.job)
 
     def slot_of(self, run: Run) -> int | None:
         """The slot that a run has filled. One from before a restart is recognised by its start."""

@@ -14,7 +14,7 @@ __all__ = ["WakeQueue"]
 class WakeQueue:
     """Contracts of one tenant and source share a heap, because a collector that lags delays all of them alike.
 
-    known_until: see `Minder`. It must depend only on a contract's tenant, source and `held_by`, which
+    known_until: see `ScheduleChecker`. It must depend only on a contract's tenant, source and `held_by`, which
     separates the contracts that wait for different items of a collector.
     """
 

@@ -1,6 +1,6 @@
 """A live site and a dry run give the same outcomes for the same runs.
 
-The live site here is the validator's `Minder` with both implementations of the fold, on a simulated input log.
+The live site here is the validator's `ScheduleChecker` with both implementations of the fold, on a simulated input log.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from finality.core.names import Names
 from finality.core.quorum.replica import Replica
 from finality.core.records import COMMAND, EVENT, GENESIS, KIND, TICK, Record
 from finality.features.contracts.rehearsal import Rehearsal
-from finality.features.schedules import minder
+from finality.features.schedules import checker, input_runs
 from finality.features.schedules.expected_runs import decided_in, outlook
 from finality.features.schedules.timetable import Timetable
 from finality.verify.refold import Refold
@@ -40,7 +40,7 @@ class Live:
 
     def __init__(self, monkeypatch, spec):
         self.kafka, self.names, self.genesis = None, Names(), SimpleNamespace(partitions=1)
-        self.now, self.position, self.records, self.outcomes, self.notes = START, 0, [], {}, KeptNotes()
+        self.now, self.records, self.outcomes, self.notes = START, [], {}, KeptNotes()
         self.contracts = [contract({"selector": {"job": "n"}, **spec})]
         voters = (Voters(1, "primary", ("r1",)),)
         start = Genesis(1, str(START), "n", Parameters(), 1, "primary", voters, 4)
@@ -50,13 +50,13 @@ class Live:
         document = json.loads(self.contracts[0].document)
         self.append(COMMAND, {"document": document, "epoch": 1, "number": 1, "op": "contract"})
         sender = SimpleNamespace(send=lambda events: [self.append(EVENT, one) for one in events], close=self.close)
-        monkeypatch.setattr(minder, "offsets_at", self.offsets_at)
-        monkeypatch.setattr(minder, "start_offsets", lambda *_: {0: 0})
-        monkeypatch.setattr(minder, "OwnEvents", lambda _: sender)
+        monkeypatch.setattr(input_runs, "offsets_at", self.offsets_at)
+        monkeypatch.setattr(input_runs, "start_offsets", lambda *_: {0: 0})
+        monkeypatch.setattr(checker, "OwnEvents", lambda _: sender)
         self.restart()
 
     def restart(self):
-        self.validator = minder.Minder(self, self.notes, self)
+        self.validator = checker.ScheduleChecker(self, self.notes, self)
         self.validator.watch(self.contracts)
 
     def append(self, kind, value):
@@ -88,12 +88,12 @@ class Live:
         return {0: next((row.offset for row in self.records if row.timestamp >= time_ms), len(self.records))}
 
     def reader(self, kind, starts):
-        self.position = starts[0]
-        return self
+        def poll(limit, timeout_s):
+            found = self.records[starts[0] :]
+            starts[0] += len(found)
+            return found
 
-    def poll(self, limit, timeout_s):
-        found, self.position = self.records[self.position :], len(self.records)
-        return found
+        return SimpleNamespace(poll=poll, close=self.close)
 
     def wall_ns(self):
         return self.now

@@ -41,11 +41,11 @@ def test_nothing_is_missed_before_all_from_its_time_has_been_read() -> None:
     assert table.decide(7 * HOUR) == []
 
 
-def test_a_run_for_an_old_day_fills_that_one_only() -> None:
+def test_a_run_for_an_old_day_fills_neither_that_slot_nor_todays() -> None:
     table = Timetable(contract(), 0)
-    assert table.began(Run("makes up", 29 * HOUR, slot=5 * HOUR)) == 5 * HOUR
+    assert table.began(Run("makes up", 29 * HOUR, slot=5 * HOUR)) is None
     assert table.began(Run("for long ago", 29 * HOUR, slot=-19 * HOUR)) is None
-    assert table.decide(30 * HOUR) == [29 * HOUR]
+    assert table.decide(30 * HOUR) == [5 * HOUR, 29 * HOUR]
 
 
 def test_an_early_run_is_not_taken_for_the_slot_before() -> None:

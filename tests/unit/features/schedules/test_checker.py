@@ -2,105 +2,28 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from finality.core.contracts.contract import Contract
-from finality.core.errors import IntegrityFault
-from finality.core.names import Names
-from finality.core.records import EVENT, GENESIS, KIND, TICK, Record
+from finality.core.records import EVENT, TICK
 from finality.features.collectors.collector_lag import CollectorLag
-from finality.features.schedules import minder, schedule, timetable
+from finality.features.schedules import checker, contract_schedule, schedule, timetable
 from finality.features.schedules.expected_runs import decided_in, outlook
 from finality.features.schedules.timetable import Run, Timetable
 from finality.options import CollectorOptions
 from finality.settings import Context
 from finality.site.collector_positions import Position, save_position
-from support.api.kept_notes import KeptNotes
 from support.contract_documents import contract
+from support.schedule_site import HOUR, MINUTE, START, Site
 
-MINUTE = 60 * 10**9
-HOUR = 60 * MINUTE
-START = 20_000 * 24 * HOUR
 YEAR_2099 = 4_070_908_800 * 10**9
 
 
 def expecting(cron: str = "0 * * * *", name: str = "hourly", **more: str) -> Contract:
     return contract({"selector": {"job": name}, "expect": {"cron": cron, "grace": "10m"}, **more}, name)
-
-
-class Site:
-    """An input log of one partition, with its reader and a clock. head: the first offset that retention has left."""
-
-    def __init__(self) -> None:
-        self.kafka, self.names, self.genesis = None, Names(), SimpleNamespace(partitions=1)
-        self.now, self.head, self.position = START + 30 * MINUTE, 0, 0
-        self.records: list[Record] = []
-        self.sent: list[dict[str, Any]] = []
-        self.notes = KeptNotes()
-        self.notices = []
-        self.append(GENESIS, {})
-
-    def append(self, kind: bytes, value: dict[str, str]) -> None:
-        data = json.dumps(value).encode()
-        self.records.append(Record(0, len(self.records), None, data, ((KIND, kind),), self.now // 10**6))
-
-    def run(self, name: str = "hourly", at: int = 0) -> None:
-        job = f"default/s/i/run/{len(self.records)}"
-        self.append(EVENT, {"job": job, "name": name, "phase": "RUNNING", "start": str(at or self.now)})
-
-    def pass_time(self, minutes: int, runs: bool = False) -> None:
-        for _ in range(minutes // 5):
-            self.now += 5 * MINUTE
-            self.append(TICK, {"at": str(self.now)})
-            if runs and self.now % HOUR == 0:
-                self.run()
-
-    def validator(self, *contracts: Contract) -> minder.Minder:
-        site: Any = self
-        made = minder.Minder(site, self.notes, site, not_judged=self.notices.append)
-        made.watch(contracts)
-        made.step()
-        return made
-
-    def missed(self) -> list[int]:
-        """The hours after `START` of the slots that were reported as missed."""
-        return [(int(row["slot"]) - START) // HOUR for row in self.sent if row.get("reason") == "NEVER_BEGAN"]
-
-    def offsets_at(self, settings: object, topic: str, partitions: object, time_ms: int) -> dict[int, int]:
-        later = (row.offset for row in self.records[self.head :] if row.timestamp >= time_ms)
-        return {0: next(later, len(self.records))}
-
-    def reader(self, kind: str, starts: dict[int, int]) -> Site:
-        self.position = starts[0]
-        return self
-
-    def poll(self, limit: int, timeout_s: float) -> list[Record]:
-        if self.position < self.head:
-            raise IntegrityFault("RETENTION_OVERTOOK", "the records are gone")
-        found, self.position = self.records[self.position :], len(self.records)
-        return found
-
-    def wall_ns(self) -> int:
-        return self.now
-
-    monotonic_ns = wall_ns
-
-    def close(self) -> None:
-        """There is no connection."""
-
-
-@pytest.fixture
-def site(monkeypatch: pytest.MonkeyPatch) -> Site:
-    made = Site()
-    monkeypatch.setattr(minder, "offsets_at", made.offsets_at)
-    monkeypatch.setattr(minder, "start_offsets", lambda *_: {0: made.head})
-    monkeypatch.setattr(minder, "OwnEvents", lambda _: SimpleNamespace(send=made.sent.extend, close=lambda: None))
-    return made
 
 
 @pytest.mark.parametrize("restarts", [True, False], ids=["stopped", "overtaken"])
@@ -186,7 +109,7 @@ def collector_lag(site: Site, **options: str) -> CollectorLag:
 
 def test_no_run_is_missed_until_its_collector_has_read_past_it_and_the_records_were_ingested(site: Site) -> None:
     lag, some = collector_lag(site), site
-    running = minder.Minder(some, site.notes, some, lag.known_until)
+    running = checker.ScheduleChecker(some, site.notes, some, lag.known_until)
     running.watch([expecting()])
 
     def missed_after(minutes: int, collected_in_epoch: int = 0) -> list[int]:
@@ -211,7 +134,7 @@ def test_no_run_is_missed_until_its_collector_has_read_past_it_and_the_records_w
 
 def test_a_cluster_that_cannot_be_read_does_not_delay_the_misses_of_another(site: Site) -> None:
     lag, expect = collector_lag(site, watch=("gone", "birch")), {"cron": "0 * * * *", "grace": "10m"}
-    running = minder.Minder(site, site.notes, site, lag.known_until, held_by=lag.held_by)
+    running = checker.ScheduleChecker(site, site.notes, site, lag.known_until, held_by=lag.held_by)
     running.watch([contract({"selector": {"instance": name}, "expect": expect}, name) for name in ("gone", "birch")])
     for minutes in (5, 60, 5):
         site.pass_time(minutes)
@@ -240,14 +163,14 @@ def test_a_run_that_ended_during_an_outage_of_its_collector_is_no_history(site: 
 
 @pytest.mark.parametrize("function", ["evidence_for", "missed_run"])
 def test_an_error_in_one_schedule_neither_loses_nor_invents_a_miss(site, function, monkeypatch, failures):
-    original, contracts = getattr(minder, function), [expecting(), expecting(name="other")]
+    original, contracts = getattr(contract_schedule, function), [expecting(), expecting(name="other")]
 
     def faulty(timetable, *arguments):
         return 1 / 0 if timetable.contract.name == "hourly" else original(timetable, *arguments)
 
     running = site.validator(*contracts)
     with monkeypatch.context() as patch:
-        patch.setattr(minder, function, faulty)
+        patch.setattr(contract_schedule, function, faulty)
         site.pass_time(60, runs=True)
         site.pass_time(60)
         running.step()

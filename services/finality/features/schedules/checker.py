@@ -1,0 +1,322 @@
+"""Checks the schedules of all contracts against the input log, and sends what it finds to that log.
+
+For a slot that stayed empty, the checker sends the event of a placeholder job, which misses its contract. The miss
+therefore has an outcome and a proof like any other, and alerts and actions follow. A run gets its slot if a deadline
+counts from there, and its finish time under `finishBy`. An event that is sent again changes nothing. The notes record
+how far the slots were decided, so that another validator can continue.
+
+`versions.py` says which version of a contract was in force when, `periods.py` gives each slot and run to one version,
+and `contract_schedule.py` holds the state of one contract. Times are ns UTC.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable, Iterator
+from contextlib import contextmanager
+
+from finality.core.contracts.contract import Contract
+from finality.core.contracts.selectors import SelectorIndex
+from finality.core.errors import IntegrityFault
+from finality.core.interfaces import Clock
+from finality.core.log.ticks import Gap
+from finality.core.notes import Followed
+from finality.features.schedules.begun_runs import Begun
+from finality.features.schedules.contract_schedule import ContractSchedule, Surroundings
+from finality.features.schedules.expected_runs import RETIRED_NS, TIMETABLES, Decided, decided_in, timetable_id
+from finality.features.schedules.gap_slots import NotJudged
+from finality.features.schedules.input_runs import InputRuns, read_runs
+from finality.features.schedules.rereader import Rereader
+from finality.features.schedules.schedule import fault_of
+from finality.features.schedules.series_slots import SeriesSlots
+from finality.features.schedules.timetable import Run
+from finality.features.schedules.versions import Place
+from finality.features.schedules.wake_queue import WakeQueue
+from finality.runtime.service_log import SERVICE_LOG
+from finality.runtime.set_aside import SetAside
+from finality.site.contract_changes import ContractHistory
+from finality.site.open_site import OpenSite
+from finality.site.own_events import OwnEvents
+
+__all__ = ["ScheduleChecker"]
+
+_MS = 10**6
+_MINUTE = 60 * 10**9
+_HOUR = 60 * _MINUTE
+_REVIEW_NS = 5 * _MINUTE  # While the contracts stay the same, their notes are compared with them this often.
+
+
+class ScheduleChecker:
+    """Runs at the active site. Its caller keeps `notes` up to date.
+
+    known_until: for a contract and a log time, the time before which all its runs have arrived. Later slots wait.
+    known_runs: the stored runs of a contract. not_judged: is called for each empty slot in a gap.
+    has_job: whether the index has a job. held_by: see `WakeQueue`.
+    """
+
+    def __init__(
+        self,
+        site: OpenSite,
+        notes: Followed,
+        clock: Clock,
+        known_until: Callable[[Contract, int], int] = lambda contract, log_time: log_time,
+        known_runs: Callable[[Contract, SelectorIndex], Iterable[Run]] = lambda contract, others: (),
+        not_judged: Callable[[NotJudged], None] = lambda slot: None,
+        has_job: Callable[[str], object] = lambda job: True,
+        series: SeriesSlots | None = None,
+        held_by: Callable[[Contract], Hashable] = lambda contract: None,
+    ) -> None:
+        self._site = site
+        self._clock = clock
+        self._known_until = known_until
+        self._shared = Surroundings(notes, clock, known_runs, not_judged, has_job, series)
+        self._schedules: dict[str, ContractSchedule] = {}  # by the ID of their note
+        self._unsaved: set[str] = set()
+        self._retired: set[str] = set()
+        self._closing: set[str] = set()  # A replaced version of these contracts selects other runs, and has open slots.
+        self._queue = WakeQueue(self._complete_until, held_by)
+        self._events = OwnEvents(site)
+
+        self._runs: InputRuns | None = None
+        self._current_from = 0
+        # Runs since an edit may be waiting for their finish time, so they must not queue behind a long pass.
+        self._recent = Rereader(site, clock)
+        self._earlier = Rereader(site, clock)
+        self._noted_gaps: set[Gap] = set()  # They may be older than the input that is read after a start.
+        self._reviewed_gap = (0, 0)
+
+        self._watched: tuple[list[Contract], tuple[int, int] | None] = ([], None)
+        self._review_at = 0
+        self._invalid: set[str] = set()  # the versions whose schedules cannot be evaluated here
+        self._failed = SetAside("the schedule of contract", clock)
+        self._dropped: set[str] = set()  # the failed schedules that are still to be rebuilt
+
+    @property
+    def unjudged(self) -> int:
+        """How many slots it could not judge."""
+        return self._shared.unjudged
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether an event or a note is still to be written."""
+        return bool(self._shared.unsent or self._unsaved)
+
+    @property
+    def is_current(self) -> bool:
+        """Whether it knows the contracts, has caught up after its start, and has sent what the runs so far need."""
+        has_read = self._runs is None or self._runs.log_time >= self._current_from
+        return bool(self._review_at) and has_read and not self._shared.unsent
+
+    def watch(self, contracts: Iterable[Contract], history: ContractHistory | None = None) -> None:
+        """Take all applied contracts, and a history that is at least as new. Raises `DependencyError`."""
+        now = self._clock.wall_ns()
+        watched = (list(contracts), history.last if history else None)
+        is_same = watched == self._watched and (self._runs is not None or not self._schedules)
+        is_same = is_same and all(map(self._failed.is_waiting, self._dropped))
+        if is_same and now < self._review_at:
+            return
+        notes = decided_in(self._shared.notes.notes, now)
+        if not is_same:
+            self._shared.versions.update(watched[0], history, now)
+            self._update(watched[0], notes, now)
+        self._retire(notes, now)
+        self._watched = watched
+        self._review_at = now + _REVIEW_NS
+
+    def step(self) -> int:
+        """Read, decide and send. Returns the number of runs and misses. After a `DependencyError`, call it again."""
+        if (runs := self._runs) is None:
+            return 0
+        found = sum(self._reread(rereader) for rereader in (self._earlier, self._recent))
+        try:
+            found += self._take(runs.step())
+        except IntegrityFault as fault:
+            if fault.name != "RETENTION_OVERTOOK":
+                raise
+            self._open_input()
+            return found
+        for tenant, name, run in runs.former_runs:
+            if (ident := timetable_id(tenant, name)) in self._closing and ident in self._schedules:
+                with self._working_on(ident) as schedule:
+                    schedule.take_former(run)
+        if (gaps := runs.ticks.gaps) and gaps[-1] != self._reviewed_gap:
+            for ident, schedule in self._schedules.items():
+                schedule.review(gaps[-1])
+                self._wake(ident)
+            self._reviewed_gap = gaps[-1]
+        found += self._decide(runs)
+        self._send(runs)
+        return found
+
+    def close(self) -> None:
+        """Free the connections. The next validator finds again what was not sent."""
+        if self._runs is not None:
+            self._runs.close()
+        self._runs = None
+        self._recent.close()
+        self._earlier.close()
+        self._events.close()
+
+    @contextmanager
+    def _guard(self, ident: str, resolves: bool = False) -> Iterator[None]:
+        """A schedule that fails may have lost a run or a slot. It is dropped, and later rebuilt from its note."""
+        with self._failed.guard(ident, resolves):
+            try:
+                yield
+            except Exception:
+                self._schedules.pop(ident, None)
+                self._dropped.add(ident)
+                raise
+
+    @contextmanager
+    def _working_on(self, ident: str, resolves: bool = False) -> Iterator[ContractSchedule]:
+        with self._guard(ident, resolves):
+            yield self._schedules[ident]
+            self._wake(ident)
+
+    def _update(self, contracts: list[Contract], notes: dict[str, Decided], now: int) -> None:
+        applied = {timetable_id(contract.tenant, contract.name): contract for contract in contracts}
+        self._schedules = {ident: schedule for ident, schedule in self._schedules.items() if ident in applied}
+        self._dropped = set()
+        for ident, contract in applied.items():
+            if contract.expect is not None or ident in self._schedules or ident in notes:
+                with self._guard(ident):
+                    self._follow(ident, contract, notes.get(ident), now)
+        if not self._schedules:
+            self.close()
+        elif self._runs is None:
+            self._open_input()
+            if not notes and not any(schedule.contract.finish_by for schedule in self._schedules.values()):
+                self._current_from = 0  # These are the site's first schedules, and no run waits for them.
+        self._select_former()
+
+    def _follow(self, ident: str, contract: Contract, note: Decided | None, now: int) -> None:
+        """Bring a schedule to the newest version of its contract, and request the input that it has not seen."""
+        self._report_fault(ident, contract)
+        place = (contract.tenant, contract.name)
+        versions = self._shared.versions.of(place)
+        schedule = self._schedules.pop(ident, None)
+        is_new_version = schedule is None or schedule.periods.latest is not versions[-1]
+        if schedule is None or schedule.periods.latest not in versions:
+            schedule = self._start(place, note, now)
+        elif is_new_version:
+            self._edit(schedule)
+        if not schedule.periods.open():
+            return
+        self._schedules[ident] = schedule
+        self._retired.discard(ident)
+        schedule.update_owners(is_new_version)
+        if is_new_version and (early := schedule.periods.early_start()):
+            self._earlier.request(place, early - _HOUR)
+        self._wake(ident)
+
+    def _start(self, place: Place, note: Decided | None, now: int) -> ContractSchedule:
+        log_time = 0 if self._runs is None else self._runs.log_time
+        schedule = ContractSchedule(place, self._shared, note, max(now, log_time))
+        if note is not None and note.gap is not None:
+            self._noted_gaps.add((note.gap[0] * _MS, note.gap[1] * _MS))
+        if self._runs is not None and schedule.periods.open():
+            self._recent.request(place, max(schedule.periods.latest.since, now - _HOUR) - _MINUTE)
+            if (first := schedule.periods.first_run_time()) > schedule.periods.all[-1].since or note is not None:
+                self._earlier.request(place, first - _HOUR)
+        return schedule
+
+    def _edit(self, schedule: ContractSchedule) -> None:
+        """The runs since the edit have been read under the earlier version."""
+        versions = self._shared.versions.of(schedule.place)
+        added = versions[versions.index(schedule.periods.latest) + 1 :]
+        since = min(added[0].since, schedule.periods.unsettled_since())
+        for version in added:
+            schedule.periods.add(version)
+        schedule.is_changed = True
+        self._recent.request(schedule.place, since - _MINUTE)
+
+    def _report_fault(self, ident: str, contract: Contract) -> None:
+        """The machine that accepted a contract may have had a time zone or holidays that this one lacks."""
+        if contract.expect is None or contract.version in self._invalid:
+            return
+        field, reason, advice = fault_of(contract.expect)
+        if field:
+            self._invalid.add(contract.version)
+            text = f"{ident} is not monitored, because expect.{field} {reason}; {advice}"
+            SERVICE_LOG.event("schedule_not_monitored", text, "error")
+
+    def _select_former(self) -> None:
+        former = {ident: one for ident, row in self._schedules.items() if (one := row.periods.former_selection())}
+        self._closing = set(former)
+        if self._runs is not None:
+            self._runs.former = self._shared.versions.selectors_with(list(former.values())) if former else {}
+
+    def _retire(self, notes: dict[str, Decided], now: int) -> None:
+        """Let the notes of removed contracts and schedules expire."""
+        unused = notes.keys() - self._schedules.keys() - self._dropped
+        for ident in unused - self._retired:
+            TIMETABLES.put(self._shared.notes.notes, ident, notes[ident], now, ends=now + RETIRED_NS)
+        self._retired = unused
+
+    def _open_input(self) -> None:
+        """Read from before the first run that may fill an undecided slot."""
+        gaps = list(self._noted_gaps)
+        former = {} if self._runs is None else self._runs.former
+        if self._runs is not None:
+            gaps += self._runs.ticks.gaps
+            self._runs.close()
+        self._runs = None
+        first = min(schedule.periods.first_run_time() for schedule in self._schedules.values())
+        self._runs = read_runs(self._site, first - _HOUR)
+        self._runs.ticks.add_gaps(gaps)
+        self._runs.contracts_at = self._shared.versions.selectors_at
+        self._runs.former = former
+        self._current_from = self._clock.wall_ns()
+
+    def _reread(self, rereader: Rereader) -> int:
+        begun, complete = rereader.step(self._shared.versions.current)
+        found = self._take(begun)
+        for place, blind_until in complete.items():
+            if (ident := timetable_id(*place)) in self._schedules:
+                with self._working_on(ident) as schedule:
+                    schedule.blind_until = max(schedule.blind_until, blind_until)
+        return found
+
+    def _take(self, begun: list[Begun]) -> int:
+        found = 0
+        for tenant, name, run in begun:
+            if (ident := timetable_id(tenant, name)) in self._schedules:
+                with self._working_on(ident) as schedule:
+                    found += schedule.take(run)
+        return found
+
+    def _decide(self, runs: InputRuns) -> int:
+        found = 0
+        for ident in self._queue.due(runs.log_time):
+            if ident not in self._schedules or self._is_rereading(self._schedules[ident].place):
+                continue  # The end of the pass wakes it again.
+            with self._working_on(ident, resolves=True) as schedule:
+                complete_until = self._complete_until(schedule.contract, runs.log_time)
+                found += schedule.decide(complete_until, runs.ticks, runs.blind_until)
+            if ident in self._closing and not schedule.periods.former_selection():
+                self._select_former()
+        return found
+
+    def _is_rereading(self, place: Place) -> bool:
+        return place in self._recent or place in self._earlier
+
+    def _wake(self, ident: str) -> None:
+        schedule = self._schedules[ident]
+        self._queue.wake(ident, schedule.contract, schedule.wake_time())
+        if schedule.is_changed:
+            self._unsaved.add(ident)
+
+    def _complete_until(self, contract: Contract, log_time: int) -> int:
+        read = log_time if self._runs is None else self._runs.ticks.complete_until(contract.tenant, contract.source)
+        return min(read, self._known_until(contract, log_time))
+
+    def _send(self, runs: InputRuns) -> None:
+        """A note must not say that a slot was decided before its event has been stored."""
+        self._events.send(self._shared.unsent)
+        self._shared.unsent.clear()
+        gap = runs.ticks.gaps[-1] if runs.ticks.gaps else None
+        for ident in self._unsaved & self._schedules.keys():
+            schedule = self._schedules[ident]
+            TIMETABLES.put(self._shared.notes.notes, ident, schedule.note(gap), self._clock.wall_ns())
+            schedule.mark_noted()
+        self._unsaved.clear()

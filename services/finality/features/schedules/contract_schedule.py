@@ -1,0 +1,239 @@
+"""The state of one contract's schedule: it places each run, and turns each empty slot into a miss or a notice."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any
+
+from finality.core.contracts.contract import Contract
+from finality.core.contracts.selectors import SelectorIndex
+from finality.core.errors import Retry, UsageError
+from finality.core.interfaces import Clock
+from finality.core.log.ticks import Completeness, Gap
+from finality.core.notes import Followed
+from finality.features.schedules.begun_runs import evidence_for
+from finality.features.schedules.calendar.days_off import NEVER
+from finality.features.schedules.expected_runs import Decided, timetable_id
+from finality.features.schedules.gap_slots import NotJudged, ends_earlier_slot, gap_over, slot_filled_late
+from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, owners_of
+from finality.features.schedules.periods import Period, Periods
+from finality.features.schedules.placeholders import is_selected, missed_run, under_version
+from finality.features.schedules.series_slots import SeriesSlots
+from finality.features.schedules.slot_record import SlotRecord
+from finality.features.schedules.timetable import Owner, Run, Timetable
+from finality.features.schedules.unjudged_slots import record_unjudged
+from finality.features.schedules.versions import ContractVersions, Place
+from finality.runtime.service_log import SERVICE_LOG
+from finality.runtime.set_aside import report_item
+
+__all__ = ["ContractSchedule", "Surroundings"]
+
+_MS = 10**6
+_HOUR = 3_600 * 10**9
+
+
+@dataclass
+class Surroundings:
+    """What the schedules of all contracts share. See `ScheduleChecker` for the functions.
+
+    unsent: the events that the checker has yet to send. unjudged: how many slots could not be judged.
+    """
+
+    notes: Followed
+    clock: Clock
+    known_runs: Callable[[Contract, SelectorIndex], Iterable[Run]]
+    not_judged: Callable[[NotJudged], None]
+    has_job: Callable[[str], object]
+    series: SeriesSlots | None
+    versions: ContractVersions = field(default_factory=ContractVersions)
+    unsent: list[dict[str, Any]] = field(default_factory=list)
+    unjudged: int = 0
+
+
+class ContractSchedule:
+    """Continues from the contract's note, if it has one. Times are ns UTC.
+
+    is_changed: the note is outdated. blind_until: input of this contract from before this time may be missing.
+    """
+
+    def __init__(self, place: Place, shared: Surroundings, note: Decided | None, now: int) -> None:
+        self.place = place
+        self.periods = Periods(shared.versions.of(place), note, now)
+        self.is_changed = True
+        self.blind_until = 0
+        self._shared = shared
+        self._record = SlotRecord(timetable_id(*place), note)
+        self._noted_upto = 0
+
+    @property
+    def contract(self) -> Contract:
+        """The newest version that has a schedule."""
+        return self.periods.all[-1].timetable.contract
+
+    def update_owners(self, is_new_version: bool) -> None:
+        """Under `per: series`, add the series that have run before, and drop those that another contract selects."""
+        period = self.periods.all[-1]
+        timetable = period.timetable
+        if not isinstance(timetable, PerSeries) or period.until != NEVER:
+            return
+        for run in self._stored_runs(timetable) if is_new_version else ():
+            timetable.enrol(run)
+        for note in timetable.notes():
+            if not is_selected(timetable.contract, note.owner, self._selectors):
+                timetable.retire(note.owner)
+
+    def take(self, run: Run) -> bool:
+        """Let a run fill a slot, and send it what its contract needs to know. Returns whether it has filled one.
+
+        A run that its own period does not need may be early for the first slot of a later one.
+        """
+        own = self.periods.of_run(run)
+        others = [
+            period
+            for period in self.periods.open()
+            if period is not own and (period.since > own.since or period.timetable.schedule.is_rolling)
+        ]
+        filled = self._fill(run, [own, *others])
+        if (contract := self.periods.contract_at(run.seen)) is not None and contract.expect is not None:
+            missed = self._record.missed_by(run)
+            if evidence := evidence_for(own.timetable, run, filled, missed, contract, own.since):
+                self._shared.unsent.append(evidence)
+        return filled is not None
+
+    def take_former(self, run: Run) -> None:
+        """Take a run that only a replaced version may have selected."""
+        own = self.periods.of_run(run)
+        if own.until != NEVER:
+            self._fill(run, [own])
+
+    def decide(self, complete_until: int, ticks: Completeness, blind_until: int) -> int:
+        """Report the slots that have stayed empty until a time, and return their number."""
+        blind_until = max(blind_until, self.blind_until)
+        return sum(self._decide(period, complete_until, ticks, blind_until) for period in self.periods.open())
+
+    def review(self, gap: Gap) -> None:
+        """After a failover, the note can list misses that were decided in the gap, whose jobs were lost with it."""
+        for slot_ms, job in reversed(self._record.missed):
+            timetable = self.periods.of_slot(slot_ms * _MS).timetable
+            if gap[0] < timetable.closes_at(slot_ms * _MS) <= gap[1] and not self._shared.has_job(job):
+                event = self._placeholder(timetable, slot_ms * _MS, None) | {"job": job}
+                self._record.remove_missed(job)
+                self._leave_unjudged(NotJudged(timetable.contract, event, gap), job.partition("~")[2])
+
+    def wake_time(self) -> int:
+        """The log time at which to decide again. An idle schedule wakes once an hour, so that its note advances."""
+        times = []
+        for period in self.periods.open():
+            timetable = period.timetable
+            self.is_changed |= timetable.is_changed
+            timetable.is_changed = False
+            if isinstance(timetable, PerSeries) and timetable.is_full:
+                text = f"it has reached the limit of {MOST_OWNERS:,} series and label values; divide the contract"
+                report_item(f"a further series of contract {timetable_id(*self.place)}", UsageError(text))
+            times += [timetable.wake_time(), timetable.closes_at(timetable.upto) + _HOUR]
+            if period.until != NEVER:
+                times.append(timetable.closes_at(period.until))
+        return min(times, default=NEVER)
+
+    def note(self, gap: Gap | None) -> Decided:
+        """What another validator needs in order to continue. `gap` is the latest one in the reports."""
+        last = self.periods.all[-1]
+        closing = next((period.timetable for period in self.periods.open() if period.until != NEVER), None)
+        return Decided(
+            *self.place,
+            upto=(last.timetable.upto if last.until == NEVER else last.until) // _MS,
+            missed=self._record.missed,
+            unjudged=self._record.unjudged,
+            since=last.timetable.since // _MS,
+            owners=owners_of(last.timetable),
+            lacks_starts=last.timetable.lacks_starts,
+            gap_slots=self._record.gap_slots,
+            gap=(gap[0] // _MS, gap[1] // _MS) if gap else None,
+            earlier=(closing.upto // _MS, closing.since // _MS) if closing else None,
+        )
+
+    def mark_noted(self) -> None:
+        """The note has been written."""
+        self.is_changed = False
+        self._noted_upto = self.periods.all[-1].timetable.upto
+
+    @property
+    def _selectors(self) -> SelectorIndex:
+        return self._shared.versions.current[self.place[0]]
+
+    def _stored_runs(self, timetable: Timetable) -> Iterable[Run]:
+        return self._shared.known_runs(self.periods.latest.contract or timetable.contract, self._selectors)
+
+    def _fill(self, run: Run, periods: list[Period]) -> int | None:
+        """A run fills a slot in the first of these periods that has one for it, and restarts every interval."""
+        filled = None
+        is_placed = False
+        for period in periods:
+            timetable = period.timetable
+            if is_placed and not timetable.schedule.is_rolling:
+                continue
+            slot = self._fill_in(period, run)
+            if slot is not None and slot <= period.until:
+                filled = slot
+            taken = timetable.filled_by(run)
+            is_placed |= filled is not None or (taken is not None and taken <= period.until)
+        return filled
+
+    def _fill_in(self, period: Period, run: Run) -> int | None:
+        """A late report takes its slot off the list of those that were not judged."""
+        timetable = period.timetable
+        waiting = tuple(row for row in self._record.gap_slots if self.periods.of_slot(row.slot * _MS) is period)
+        row = slot_filled_late(timetable, waiting, run)
+        if row is None:
+            return None if ends_earlier_slot(timetable, waiting, run) else timetable.began(run)
+        slot = row.slot * _MS
+        timetable.began(run._replace(slot=slot))  # With that slot, it cannot fill a later one as well.
+        self._record.remove_gap_slot(row)
+        self._count_unjudged({row.slot: self._record.runs_lacking(slot)})
+        return None if timetable.schedule.is_rolling else slot
+
+    def _decide(self, period: Period, complete_until: int, ticks: Completeness, blind_until: int) -> int:
+        timetable = period.timetable
+        interval_start = timetable.since
+        empty = [miss for miss in timetable.misses(complete_until, blind_until) if miss[0] <= period.until]
+        stored_runs = partial(self._stored_runs, timetable)
+        series = self._shared.series
+        for slot, owner in series.expected(timetable, empty, stored_runs) if series else empty:
+            event = self._placeholder(timetable, slot, owner)
+            if gap := gap_over(timetable, slot, ticks, stored_runs):
+                self._leave_unjudged(NotJudged(timetable.contract, event, gap), owner.suffix if owner else "")
+            else:
+                self._shared.unsent.append(event)
+                self._record.add_missed(slot, event["job"])
+                SERVICE_LOG.event("run_missed", f"{event['job']}: {event['word']}", "warning")
+        if unread := [slot for slot in timetable.unjudged if slot <= period.until]:
+            self._shared.unjudged += self._record.add_unjudged(unread, blind_until)
+            self._count_unjudged({slot // _MS: 1 for slot in unread})
+        timetable.unjudged = []
+        has_advanced = timetable.since != interval_start or timetable.upto - self._noted_upto >= _HOUR
+        self.is_changed |= bool(empty) or has_advanced or not period.is_open
+        return len(empty)
+
+    def _placeholder(self, timetable: Timetable, slot: int, owner: Owner | None) -> dict[str, Any]:
+        """The fold gives a new job the newest version, so that one must select the event."""
+        contract = self.periods.latest.contract or timetable.contract
+        event = missed_run(timetable, slot, self._selectors, owner)
+        if contract is not timetable.contract:
+            event = under_version(event, contract, self._selectors)
+        if self._shared.series is not None:
+            with suppress(Retry):  # A busy index must not delay the miss. Alerting looks for the labels again.
+                return self._shared.series.labelled(contract, event, self._selectors)
+        return event
+
+    def _leave_unjudged(self, found: NotJudged, owner: str) -> None:
+        self._shared.not_judged(found)
+        slot = int(found.event["slot"])
+        self._shared.unjudged += self._record.add_gap_slot(slot, owner, found.gap[0])
+        self._count_unjudged({slot // _MS: self._record.runs_lacking(slot)})
+
+    def _count_unjudged(self, runs_by_slot_ms: dict[int, int]) -> None:
+        record_unjudged(self._shared.notes.notes, self.contract, runs_by_slot_ms, self._shared.clock.wall_ns())
+        self.is_changed = True
