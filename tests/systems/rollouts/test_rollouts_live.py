@@ -59,7 +59,7 @@ class Operator:
         time.sleep(0.5)
 
     def rollout(self):
-        return ((self.site.get("rollouts") or {}).get("rollouts") or [{"state": "", "percent": 0}])[0]
+        return ((self.site.get("rollouts") or {}).get("rollouts") or [{"state": "", "percent": 0, "ended_ms": None}])[0]
 
     def entries(self, site="primary"):
         opened = open_site(load_context(str(self.config)), site)
