@@ -147,3 +147,18 @@ def test_a_source_of_another_tenant_does_not_prolong_the_wait_for_evidence():
     site.late = []
     site.run(1)
     assert site.part.state.behind == ()
+
+
+@pytest.mark.parametrize("caught_up_s", [0, 6])
+def test_a_new_leader_starts_the_wait_for_evidence_again(caught_up_s):
+    site = Site(contract={"settle": "none", "after": [{"series": "load"}], "evidenceWait": "1m"})
+    site.part.event("SUCCEEDED", key("report"), start=START, at=START)
+    site.late = ["default/lake"]
+    site.run(180)
+    site.late = []
+    site.run(caught_up_s)
+    site.new_leader()
+    site.run(35)
+    assert site.part.last(key("report"))["marks"] == ["AWAITING_EVIDENCE"]
+    site.run(17)
+    assert site.part.last(key("report"))["outcome"] == "UNPROVEN"

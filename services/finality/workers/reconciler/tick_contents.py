@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 
 from finality.core.interfaces import IntakeGaps, ScopedLagWatch
 from finality.core.jobs.state import State
@@ -37,6 +37,7 @@ class TickContents:
         self._contracts, self._has_schedules = 0, False
         self._behind_at: dict[str, int] = {}  # for each tenant with terms across runs, when a source was last behind
         self._down_since = self._noticed_at = 0
+        self._last_tick_at = 0
 
     def tick(self, state: State, at: int, forced_at: int) -> Tick | None:
         """The tick for a time, or None to hold log time. forced_at: the time of the last forced failover."""
@@ -57,6 +58,9 @@ class TickContents:
         self._follow_contracts(state)
         if self._behind_at:
             gaps = gaps or [state.gap] * bool(state.gap[1])  # The sender of evidence reads only the latest ticks.
+        if state.log_time > self._last_tick_at:  # Another leader wrote the last tick, so its wait starts again.
+            self._behind_at |= dict.fromkeys(self._tenants_of(state.behind), at)
+        self._last_tick_at = max(self._last_tick_at, at)
         settling = self._settling(behind, at)
         if (self._behind_at or self._has_schedules) and self._awaits_validator(state, at):
             behind.add(VALIDATOR)
@@ -75,11 +79,15 @@ class TickContents:
 
     def _settling(self, behind: set[str], at: int) -> list[str]:
         """The scopes that keep jobs waiting for evidence after a source of their tenant has caught up."""
-        tenants = {scope.removeprefix(COLLECTOR).partition("/")[0] for scope in behind if "/" in scope}
-        tenants = set(self._behind_at) if EVERY_SOURCE in behind else tenants & self._behind_at.keys()
+        tenants = self._tenants_of(behind)
         self._behind_at |= dict.fromkeys(tenants, at)
         recent = {tenant for tenant, last in self._behind_at.items() if at - last < _SETTLING}
         return [evidence_scope(tenant) for tenant in sorted(recent - tenants)]
+
+    def _tenants_of(self, scopes: Collection[str]) -> set[str]:
+        """The tenants with terms across runs that these scopes concern."""
+        tenants = {scope.removeprefix(COLLECTOR).partition("/")[0] for scope in scopes if "/" in scope}
+        return set(self._behind_at) if EVERY_SOURCE in scopes else tenants & self._behind_at.keys()
 
     def _awaits_validator(self, state: State, at: int) -> bool:
         if self._validator is None:
