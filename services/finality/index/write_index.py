@@ -8,9 +8,9 @@ from finality.core.results.achievement import Achieved
 from finality.index.changes import Change, Ended, Mark, change_of, count_ended, ended_of, remembered
 from finality.index.database import Database
 from finality.index.job_batch import Entry, Job, JobBatch
-from finality.index.packed_entries import pack
+from finality.index.packed_entries import pack, unpack
 from finality.index.past_entries import keep_entry, note_loss, set_fact
-from finality.index.runs import Run
+from finality.index.runs import Run, decode_run
 from finality.index.series_table import adopt_missed, refresh_series
 from finality.index.tables import END, UNCLASSIFIED, place_of
 from finality.index.tallies import recount
@@ -34,6 +34,11 @@ _FORGOTTEN_AT_ONCE = 5_000
 _MARK = (
     "insert into marks values (?, ?, ?, ?) on conflict (partition) "
     "do update set mark = excluded.mark, at = excluded.at, number = excluded.number"
+)
+_SECOND = "second = ? and tenant = ? and source = ? and contract = ?"
+_KEPT_ENTRIES = (
+    "select number, entry from jobs join entries using (id) where key = ? "
+    "union all select number, entry from jobs join past using (id) where key = ?"
 )
 
 SplitOf = Callable[[str], tuple[str, ...]]
@@ -67,6 +72,7 @@ class IndexWriter:
                 base.execute("delete from marks where partition = ?", (partition,))
                 set_fact(base, f"{_BACKFILL}{partition}", "")
                 keys = [key for (key,) in base.execute(f"{sql} limit ?", (partition, _FORGOTTEN_AT_ONCE))]
+                self._uncount(keys)
                 JobBatch(base).delete(keys)
             if len(keys) < _FORGOTTEN_AT_ONCE:
                 return
@@ -159,6 +165,18 @@ class IndexWriter:
             refresh_series(base, members)
             recount(base)
             set_fact(base, UNCLASSIFIED, "")
+
+    def _uncount(self, keys: Sequence[str]) -> None:
+        """Take the outcomes of these jobs out of the table `seconds`, because they will be read again."""
+        ended: dict[Ended, Achieved] = {}
+        for found in self._base.execute_each(_KEPT_ENTRIES, [(key, key) for key in keys]):
+            for entry in dict(found.fetchall()).values():
+                count_ended(ended, decode_run(unpack(entry)))
+        self._base.executemany(
+            f"update seconds set met = met - ?, missed = missed - ? where {_SECOND}",
+            [(*counts, *place) for place, counts in ended.items()],
+        )
+        self._base.executemany(f"delete from seconds where {_SECOND} and met + missed <= 0", list(ended))
 
     def _count(self, ended: Mapping[Ended, Achieved]) -> None:
         self._base.executemany(

@@ -14,7 +14,7 @@ from finality.index.past_entries import period_time
 from finality.index.period_jobs import PeriodJobs
 from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
-from finality.index.write_index import IndexWriter
+from finality.index.write_index import IndexWriter, count_ended
 from support.api.written_runs import HOUR, T0, back_to_form_4, change_of_entry, index_runs, run_entry
 
 CONTRACT = ("acme", "nightly")
@@ -89,3 +89,23 @@ def test_a_stored_entry_stays_readable():
     )
     stored = bytes.fromhex("208bf5000030375d3132227d07000c434b3239030ed17743c7f8261504e605c99c0002")
     assert unpack(stored) == unpack(pack(entry)) == unpack(entry) == entry
+
+
+def test_a_partition_that_is_read_again_adds_nothing_to_the_achievement(tmp_path):
+    time = {"time": str(T0 + HOUR)}
+    entries = [
+        (0, run_entry("a", 0, **time)),
+        (0, run_entry("b", 0, "VIOLATED", **time)),
+        (0, run_entry("b", 0, kind="amendment")),
+        (1, run_entry("c", 0, **time)),
+    ]
+    with closing(IndexWriter(open_tables(tmp_path / "i", "h"))) as writer:
+        for read in (entries, entries[:3]):
+            writer.forget(0)
+            changes = [change_of_entry(entry, number, partition) for number, (partition, entry) in enumerate(read, 1)]
+            ended = {}
+            for change in changes:
+                count_ended(ended, change.run)
+            writer.write(changes, {}, ended)
+    with closing(IndexReader(tmp_path / "i")) as jobs:
+        assert list(jobs.achieved(0, 2**40).values()) == [(2, 1)]
