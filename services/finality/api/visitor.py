@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Literal, NamedTuple, Protocol
+from unicodedata import normalize
 from urllib.parse import unquote
 
 __all__ = ["EVERYBODY", "Access", "Role", "Visitor"]
 
 Role = Literal["reader", "operator", "admin"]
 _RANKS: dict[Role, int] = {"reader": 0, "operator": 1, "admin": 2}
+_SERVICE_NAME = re.compile(r"^\W*(finality|site)\s|\bin\s+cluster\s", re.IGNORECASE)
 
 
 class Visitor(NamedTuple):
@@ -23,6 +26,11 @@ class Visitor(NamedTuple):
     def identity(self) -> str:
         """Distinguishes the callers of different tenants that have the same name."""
         return f"{self.name} {sorted(self.tenants or ())}"
+
+    @property
+    def audited_name(self) -> str:
+        """The name for the audit trail. One that has the form of a service's name is marked as a caller's."""
+        return f"API caller {self.name}" if _SERVICE_NAME.search(normalize("NFKC", self.name)) else self.name
 
     @property
     def is_verified(self) -> bool:

@@ -79,4 +79,4 @@ def must_be(visitor: Visitor, role: Role) -> None:
 
 def acting_for(visitor: Visitor) -> AbstractContextManager[None]:
     """Attribute the changes in this block to the caller."""
-    return acting_as(visitor.name, visitor.is_verified)
+    return acting_as(visitor.audited_name, visitor.is_verified)

@@ -15,6 +15,7 @@ from finality.core.errors import NotFound, UsageError
 from finality.features.actions.memory import ALL_ACTIONS, PAUSES, pause_of
 from finality.features.actions.memory import Pause as StoredPause
 from finality.features.actions.orders import APPROVALS, Done, decide, order_in, order_row, orders_in
+from finality.settings.scrubbing import scrub
 from finality.site.audit.actor import is_verified
 from finality.site.audit.notes import record_change
 
@@ -92,7 +93,8 @@ def pause_actions(caller: Caller, backend: Backend, reason: str, owner: str = ""
     caller.require_all_tenants("pausing all actions")
     if max(len(reason), len(owner)) > _MAX_PAUSE_TEXT:
         raise UsageError(f"the reason and the owner can each have {_MAX_PAUSE_TEXT:,} characters; shorten them")
-    backend.notes.put(PAUSES, ALL_ACTIONS, StoredPause(owner or caller.responsible(""), reason, backend.now_ms()))
+    pause = StoredPause(owner or caller.responsible(""), scrub(reason), backend.now_ms())
+    backend.notes.put(PAUSES, ALL_ACTIONS, pause)
 
 
 @implements(declared.resume_actions)

@@ -27,6 +27,7 @@ from finality.features.alerts.progress import position_of
 from finality.features.alerts.silences import SILENCES, Silence
 from finality.features.alerts.try_receivers import Tried, try_receivers
 from finality.features.alerts.why import JobNotifications, notifications_of
+from finality.settings.scrubbing import scrub
 
 __all__ = [
     "acknowledge_job_alert",
@@ -93,7 +94,7 @@ def acknowledge_job_alert(
         raise UsageError(f"the comment can have {_MAX_COMMENT} characters; shorten it")
     opened = open_alert(caller, backend, alert).alert
     name = caller.responsible(owner)[:_MAX_OWNER]
-    acknowledgement = Acknowledgement(opened.opened, name, backend.now_ms(), comment, opened.tenant)
+    acknowledgement = Acknowledgement(opened.opened, name, backend.now_ms(), scrub(comment), opened.tenant)
     backend.notes.put(ACKNOWLEDGEMENTS, alert, acknowledgement)
     return _acknowledged(acknowledgement)
 
@@ -108,7 +109,7 @@ def withdraw_acknowledgement(caller: Caller, backend: Backend, alert: str) -> No
 @implements(declared.close_job_alert)
 def close_job_alert(caller: Caller, backend: Backend, alert: str, comment: str = "") -> None:
     """Store the request to close an alert. The validator then ends it."""
-    backend.notes.put(CLOSINGS, alert, closing_of(open_alert(caller, backend, alert), comment))
+    backend.notes.put(CLOSINGS, alert, closing_of(open_alert(caller, backend, alert), scrub(comment)))
 
 
 @implements(declared.create_silence)
@@ -123,7 +124,7 @@ def create_silence(caller: Caller, backend: Backend, silence: Silence) -> Stored
     elif own is not None and silence.tenant not in map(exactly, own):
         is_implied = silence.tenant == "*" and len(own) == 1
         silence = replace(silence, tenant=exactly(caller.tenant("" if is_implied else silence.tenant)))
-    silence = replace(silence, owner=silence.owner or caller.responsible("")[:_MAX_OWNER])
+    silence = replace(silence, owner=silence.owner or caller.responsible("")[:_MAX_OWNER], reason=scrub(silence.reason))
     check_silence(silence, backend.now_ms())
     ident = token_hex(4)
     backend.notes.put(SILENCES, ident, silence)

@@ -92,8 +92,9 @@ def requires(role: Role) -> Callable[[_F], _F]:
             if role == "reader":
                 return function(caller, backend, *args, **kwargs)
             backend.require_contact()
+            name = caller.visitor.audited_name if caller.is_remote else caller.visitor.name
             try:
-                with acting_as(caller.visitor.name, caller.is_remote and caller.visitor.is_verified):
+                with acting_as(name, caller.is_remote and caller.visitor.is_verified):
                     return function(caller, backend, *args, **kwargs)
             finally:
                 backend.contracts.expire()

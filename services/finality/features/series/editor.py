@@ -33,6 +33,7 @@ from finality.features.series.registry import Registry
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
 from finality.index.series_facts import first_runs_after
+from finality.settings.scrubbing import scrub
 from finality.site.audit.actor import actor
 from finality.site.audit.changes import Change, change_of
 from finality.site.audit.notes import AUDIT
@@ -52,7 +53,10 @@ class Editor:
 
     def __init__(self, registry: Registry, jobs: IndexReader, reason: str, via: Write | None = None) -> None:
         _check_text("reason", reason, _MAX_REASON)
-        self._registry, self._jobs, self._reason, self._via = registry, jobs, reason.strip(), via
+        self._registry = registry
+        self._jobs = jobs
+        self._reason = scrub(reason.strip())
+        self._via = via
         self._now = registry.now() // 10**6
 
     def describe(self, tenant: str, name: str, fields: Mapping[str, str], labels: Mapping[str, str]) -> None:

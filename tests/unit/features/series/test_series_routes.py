@@ -9,6 +9,7 @@ from finality.api.backend.notes import NoteStore
 from finality.api.visitor import Visitor
 from finality.core.event import Event
 from finality.core.notes import note_key
+from finality.features.series.records import BREAKS, EXCUSES
 from finality.site.audit.notes import noted_changes
 from support.api.api_case import CONTRACT, ApiCase
 from support.api.recurring_jobs import current_fold
@@ -16,6 +17,7 @@ from support.histories.borg_history import written
 
 JOB, SERIES = "acme/canonical/prod/run/1", {"tenant": "acme", "name": "a/b é"}
 ROLES = ("reader", "operator", "admin")
+LIKE_SERVICES = ("finality validator", " Finality  Validator", "site dr", "StatefulJob/a/b in cluster prod")
 CHANGES = {
     "series/settings": ("operator", SERIES | {"owner": "payments"}),
     "series/pause": ("operator", SERIES | {"duration": "3d"}),
@@ -43,6 +45,7 @@ def api(tmp_path):
         case = ApiCase(tmp_path, events, 1, contract=CONTRACT, noted=noted, say=say)
     case.visitors = {role: Visitor(role, role, frozenset({"acme"})) for role in ROLES}
     case.visitors |= {name: Visitor(name, "admin", frozenset({name})) for name in ("beta", "gamma")}
+    case.visitors |= {name: Visitor(name, "operator", frozenset({"acme"})) for name in LIKE_SERVICES}
     case.read()
     with closing(case), case.client() as client:
         yield ask, noted.records
@@ -99,3 +102,19 @@ def test_bad_input_is_rejected_in_one_line_and_changes_nothing(api):
             assert answer.json()["detail"].isprintable()
             assert len(answer.json()["detail"]) < 300
     assert notes.changes == 0
+
+
+@pytest.mark.parametrize("path", ["excuses", "series/pause", "series/retire"])
+def test_a_secret_in_a_reason_is_not_stored(api, path):
+    ask, notes = api
+    answer = ask("operator", path, CHANGES[path][1] | {"reason": "wrong login, password=hunter2secret"})
+    stored = repr([kind.all(notes, time.time_ns()) for kind in (EXCUSES, BREAKS)])
+    assert "wrong login, password=***" in stored
+    assert "hunter2secret" not in stored + answer.text
+
+
+@pytest.mark.parametrize("name", LIKE_SERVICES)
+def test_a_token_cannot_pass_for_a_service(api, name):
+    ask, notes = api
+    assert ask(name, "excuses", {"job": JOB, "reason": "r"}).status_code == 200
+    assert noted_changes(notes, 0)[-1].by == f"API caller {name}"
