@@ -27,7 +27,8 @@ RUN_ENTRY_KINDS = ("delta", "outcome", "amendment")  # Other entries, such as co
 
 _STATES: dict[str, RunState] = {"VIOLATED": "failed", "EXPIRED": "expired", "UNPROVEN": "unproven"}
 # An entry may omit these. Every entry states the current message, so a retry clears the error of the attempt before.
-_DESCRIPTIVE = ("name", "series", "labels", "metrics", "parent", "slot", "url", "created", "start", "attempts")
+_DESCRIPTIVE: tuple[str, ...] = ("name", "series", "labels", "metrics", "parent", "slot", "url")
+_OF_ONE_RUN = ("created", "start", "attempts")
 
 
 class Run(msgspec.Struct, gc=False):
@@ -201,11 +202,15 @@ class Run(msgspec.Struct, gc=False):
         found = [tag_of(f"{name}={value}") for name, value in self.all_labels.items()]
         return " ".join([*found, tag_of(self.parent, "parent")] if self.parent else found)
 
+    def reuses_key_of(self, earlier: Run) -> bool:
+        """Whether this is a new run under a key that the state machine has forgotten since the earlier entry."""
+        return bool(earlier.outcome) and self.kind in ("delta", "outcome")
+
     def inherit(self, earlier: Run) -> bool:
         """Take the descriptive fields that this entry omits from an earlier one. Returns whether there were any."""
-        kept = (
-            (*_DESCRIPTIVE, "time") if self.kind == "amendment" else _DESCRIPTIVE
-        )  # The time is that of the amended outcome.
+        kept = _DESCRIPTIVE if self.reuses_key_of(earlier) else (*_DESCRIPTIVE, *_OF_ONE_RUN)
+        if self.kind == "amendment":
+            kept = (*kept, "time")  # The time is that of the amended outcome.
         names = [name for name in kept if not getattr(self, name) and getattr(earlier, name)]
         for name in names:
             setattr(self, name, getattr(earlier, name))

@@ -25,6 +25,7 @@ __all__ = [
     "history_entry",
     "job_of",
     "job_of_change",
+    "job_with_excuse",
     "order_of",
     "proof_of",
     "proof_of_row",
@@ -41,11 +42,17 @@ def job_of(row: Row) -> Job:
     return _job(row.run, row.place, row.partition, row.number)
 
 
-def with_excuse(job: _Shown, registry: Registry) -> _Shown:
-    """Add the excuse to a job's document, if it has one."""
-    if excuse := registry.excuse(job.key, job.attempts):
+def with_excuse(job: _Shown, registry: Registry, run: Run | None = None) -> _Shown:
+    """Add the excuse to a job's document, if it has one. `run` tells the runs of one key apart."""
+    if excuse := registry.excuse_of(run) if run else registry.excuse(job.key, job.attempts):
         job.excuse = excuse_document(job.key, excuse)
     return job
+
+
+def job_with_excuse(row: Row, registry: Registry) -> Job:
+    """A job as lists have it, with its excuse."""
+    run = row.run
+    return with_excuse(_job(run, row.place, row.partition, row.number), registry, run)
 
 
 def job_of_change(change: Change) -> Job:

@@ -12,7 +12,7 @@ from typing import Literal
 from finality.api.documents import Limit, Series, SeriesPage, SeriesRun
 from finality.api.documents.series import SeriesMember
 from finality.api.http.moments import time_of
-from finality.api.http.show_jobs import job_of, seconds_of, with_excuse
+from finality.api.http.show_jobs import job_with_excuse, seconds_of
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import Expect
 from finality.core.contracts.quantity import format_duration, parse_bound, parse_duration
@@ -61,7 +61,7 @@ def series_of(row: SeriesRuns, overview: Overview) -> Series:
     """A series with the figures of its recent runs."""
     registry = overview.registry
     managed = overview.managed_fields(row.tenant, row.name, row)
-    latest = with_excuse(job_of(row.latest), registry)
+    latest = job_with_excuse(row.latest, registry)
     worst = row.worst.run
     judged = [run.state == "succeeded" for run in row.runs if run.is_miss or run.state in ("succeeded", "failed")]
     timed = [(run.state, run.took) for run in row.runs if run.took is not None]
@@ -76,7 +76,7 @@ def series_of(row: SeriesRuns, overview: Overview) -> Series:
         status=STATUS_OF[overview.state_of(worst)],
         note=overview.dismissal(worst)
         or _NOTES.get("skipped" if (worst.state, worst.phase) == ("cancelled", "SKIPPED") else worst.state, ""),
-        status_run=with_excuse(job_of(row.worst), registry) if worst.job != latest.key else None,
+        status_run=job_with_excuse(row.worst, registry) if worst.job != latest.key else None,
         member=worst.member.title if row.members > 1 else "",
         last_run=latest,
         success_rate=sum(judged) / len(judged) if judged else None,
@@ -99,13 +99,13 @@ def series_of(row: SeriesRuns, overview: Overview) -> Series:
 
 def _is_excused(run: RecentRun, overview: Overview) -> bool:
     row = overview.jobs.job(run.key) if overview.registry.excuse(run.key, None) else None
-    return row is not None and overview.registry.excuse(run.key, row.run.attempts) is not None
+    return row is not None and overview.registry.excuse_of(row.run) is not None
 
 
 def member_of_row(row: Row, overview: Overview) -> SeriesMember:
     """The member to which this run gives its status."""
     (instance, labels) = row.run.member
-    run = with_excuse(job_of(row), overview.registry)
+    run = job_with_excuse(row, overview.registry)
     return SeriesMember(instance=instance, labels=dict(labels), status=STATUS_OF[overview.state_of(row.run)], run=run)
 
 

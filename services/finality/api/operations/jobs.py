@@ -265,7 +265,7 @@ def _send_command(caller: Caller, backend: Backend, op: str, key: str, wait_s: f
 def _excuse(backend: Backend, run: Run) -> Excuse | None:
     """The job is shown even if the notes cannot be read."""
     try:
-        return Registry(backend.notes.of_this_site(), backend.now_ns).excuse(run.job, run.attempts)
+        return Registry(backend.notes.of_this_site(), backend.now_ns).excuse_of(run)
     except FinalityError:
         return None
 

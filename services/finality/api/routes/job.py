@@ -77,10 +77,10 @@ def require_current(catching_up: str) -> None:
         raise ServiceUnavailableException(f"{catching_up}; retry in a moment", headers={"Retry-After": "2"})
 
 
-def _with_probe(backend: ServedBackend, state: ContractState) -> ContractState:
+def _with_notes(backend: ServedBackend, row: Row, state: ContractState) -> ContractState:
     if not state.final:
         state.probe = backend.notes.listing.probe(parse_job_key(state.key).tenant, state.contract[0])
-    return with_excuse(state, backend.notes.series)
+    return with_excuse(state, backend.notes.series, row.run)
 
 
 def job_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
@@ -97,16 +97,16 @@ def job_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         """Returns a job's requirements, actual values, unmet requirements and proof."""
         job, row = visible_job(backend, visitor_of(request), key)
         if row.chain is not None:
-            return _with_probe(backend, state_of(row.entry, proof_of_row(row, backend.site), row.inherited))
+            return _with_notes(backend, row, state_of(row.entry, proof_of_row(row, backend.site), row.inherited))
         require_current(backend.runs.index.catching_up)  # It may still find the proof.
         if b'"expected":' in row.entry:  # The index has already searched the retained log for it.
-            return _with_probe(backend, unproven_state_of(row, backend.site))
+            return _with_notes(backend, row, unproven_state_of(row, backend.site))
         # An earlier release took this row from the saved state, and the retained log may still have its entry.
         partition, history, _ = backend.runs.history(job, row.partition)
         entries = [one for one in history if one.decoded()["kind"] in RUN_ENTRY_KINDS]
         if not entries:
-            return _with_probe(backend, unproven_state_of(row, backend.site))
-        return _with_probe(backend, state_of(entries[-1].entry, proof_of(entries[-1], partition, backend.site)))
+            return _with_notes(backend, row, unproven_state_of(row, backend.site))
+        return _with_notes(backend, row, state_of(entries[-1].entry, proof_of(entries[-1], partition, backend.site)))
 
     @get("/jobs/{key:str}/history", summary="Get a job's history", responses=may_answer(404), sync_to_thread=True)
     def history(request: Ask, key: Key) -> list[HistoryEntry]:

@@ -16,7 +16,7 @@ from finality.api.documents import JobPage
 from finality.api.http.limits import PAGE, PAGE_MOST
 from finality.api.http.moments import moment
 from finality.api.http.problems import may_answer
-from finality.api.http.show_jobs import job_of, with_excuse
+from finality.api.http.show_jobs import job_with_excuse
 from finality.api.http.visitors import visitor_of
 from finality.api.visitor import Visitor
 from finality.core.errors import UsageError
@@ -141,7 +141,7 @@ def jobs_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         """Lists the jobs that match all filters, by default the most recently changed first."""
         rows, after = backend.runs.index.page(filters, limit, decode_cursor(cursor) if cursor else None)
         return JobPage(
-            jobs=[with_excuse(job_of(row), backend.notes.series) for row in rows],
+            jobs=[job_with_excuse(row, backend.notes.series) for row in rows],
             next=encode_cursor(after) if after else None,
         )
 

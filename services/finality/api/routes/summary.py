@@ -14,7 +14,7 @@ from litestar.params import Parameter
 from finality.api.backend.served import ServedBackend
 from finality.api.documents import BrokenContract, Job, Summary
 from finality.api.http.problems import may_answer
-from finality.api.http.show_jobs import job_of, with_excuse
+from finality.api.http.show_jobs import job_with_excuse
 from finality.api.http.show_sites import alerts_of, sites_for
 from finality.api.http.visitors import visitor_of
 from finality.api.visitor import Visitor
@@ -53,7 +53,7 @@ def summary_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
             open=counts[""],
             unproven=counts["UNPROVEN"],
             broken=sorted(_broken(backend, visitor), key=_newest, reverse=True) if broken else [],
-            owing=[with_excuse(job_of(row), backend.notes.series) for row in owing],
+            owing=[job_with_excuse(row, backend.notes.series) for row in owing],
             all_owing=backend.runs.index.counts(own._replace(owing=True)).total(),
             has_receivers=backend.has_receivers(),
             alerts=alerts_of(sites, visitor),
@@ -80,7 +80,7 @@ def _broken(backend: ServedBackend, visitor: Visitor) -> Iterator[BrokenContract
         rows: list[Job] = []
         for outcome in _BROKEN:
             asked = JobQuery(visitor.tenants, tenant, contract=contract, outcome=outcome, unmet=True, order="time")
-            rows += [with_excuse(job_of(row), backend.notes.series) for row in backend.runs.index.page(asked, _EACH)[0]]
+            rows += [job_with_excuse(row, backend.notes.series) for row in backend.runs.index.page(asked, _EACH)[0]]
         rows.sort(key=_time, reverse=True)
         if rows:
             yield BrokenContract(contract=contract, tenant=tenant, more=jobs, jobs=rows[:_EACH])

@@ -16,6 +16,8 @@ from finality.index.series_facts import first_runs_after
 
 __all__ = ["Registry"]
 
+_SKEW_MS = 3_600_000  # The clock of a job may be this far ahead. A key is remembered for much longer.
+
 
 class Registry:
     """A view of the notes that any thread may use. `now` returns ns UTC, and all other times are ms UTC."""
@@ -67,21 +69,28 @@ class Registry:
         found = SHARES.get(self.notes, series_id(tenant, name), self.now())
         return found.tenants if found else ()
 
-    def excuse(self, job: str, attempts: int | None) -> Excuse | None:
-        """The excuse of a run, unless the run has had another attempt since."""
+    def excuse(self, job: str, attempts: int | None, began: int = 0) -> Excuse | None:
+        """The excuse of a key. It covers neither a further attempt nor a run that `began` after it was given."""
         found = EXCUSES.get(self.notes, job, self.now())
-        return found if found is not None and (attempts or 1) <= found.attempts else None
+        is_covered = found is not None and (attempts or 1) <= found.attempts and began <= found.at + _SKEW_MS
+        return found if is_covered else None
+
+    def excuse_of(self, run: Run) -> Excuse | None:
+        """The excuse that covers a run."""
+        return self.excuse(run.job, run.attempts, _began_ms(run))
 
     def dismissal(self, run: Run) -> str:
         """Why a run's problems need no attention, or ""."""
         if not self.dismissals:
             return ""
+        if excuse := self.excuse_of(run):
+            return excuse.text
         missed = run.ended or run.late_since or self.now()
         return self.dismissal_of(run.job, run.group, run.attempts, run.began // 10**6, missed // 10**6)
 
     def dismissal_of(self, job: str, series: str, attempts: int | None, began: int, missed: int) -> str:
         """Every break covers the slots that were missed before its end. A retirement also covers earlier runs."""
-        if excuse := self.excuse(job, attempts):
+        if excuse := self.excuse(job, attempts, began or missed):
             return excuse.text
         for period in reversed(self.breaks(parse_job_key(job).tenant, series)):
             if is_placeholder_key(job) and (attempts or 1) == 1 and period.outlasts(began):
@@ -89,6 +98,11 @@ class Registry:
             if period.kind == "retired" and began <= period.since and period.outlasts(missed):
                 return period.text
         return ""
+
+
+def _began_ms(run: Run) -> int:
+    """A wrong clock can put the start after the run's own entry."""
+    return min(run.began, run.time_ns or run.began) // 10**6
 
 
 def _one_line(text: str) -> str:

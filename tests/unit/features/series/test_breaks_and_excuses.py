@@ -193,3 +193,18 @@ def test_an_excuse_lasts_as_long_as_a_report_can_show_its_run(watched, monkeypat
         monkeypatch.setattr(site.jobs, "job", lambda key: None)
     expire_excuses(site.jobs, later, 400)
     assert (later.excuse(run.job, 1) is not None) == is_kept
+
+
+def test_an_excuse_does_not_cover_a_new_run_with_the_same_key(watched):
+    site = watched(db={})
+    editor(site).excuse(old := site.run("db", "FAILED"))
+    site.wait(MINUTE)
+    site.sent()
+    site.wait(32 * DAY)
+    site.wait(32 * DAY)
+    site.parts[0].fold.state.forget()
+    site.sent()
+    new = site.end({"job": old.job, "series": "db", "name": "db"}, "FAILED")
+    assert new.kind == "outcome"
+    assert (site.sent(), site.series("db").status) == (["VIOLATED"], "failing")
+    assert site.series("db").last_run.excuse is None

@@ -144,6 +144,7 @@ class Problems:
         if run.miss and self._registry.dismissal(run):
             self._managed.review_soon()
         elif run.miss and not self.is_history(run):
+            _drop_miss_of_earlier_run(run, outbox)
             chain = upstream_of(run, self._jobs, self._contract)
             for at, (_, other) in enumerate(chain):  # A root in another partition may not have been read yet.
                 if other and other.run.miss and self._cursor.is_new(other) and not self._is_quiet(other.run):
@@ -268,6 +269,16 @@ class Problems:
             return ""
         job: str = missed_job(contract, run.slot_ns, run.slot_ns)["job"]
         return job if self._alerting.outbox.misses.find("link", (tenant, job)) else ""
+
+
+def _drop_miss_of_earlier_run(run: Run, outbox: Outbox) -> None:
+    """The record of a miss can outlive its job in the state machine. A new run with the same key needs its own."""
+    known = outbox.misses.latest("subject", run.job)
+    if known is None or not known.why or run.kind == "amendment" or is_placeholder_key(run.job):
+        return
+    appeared_ms = min(run.appeared, run.time_ns) // 10**6
+    if appeared_ms > known.ended and not any(receipt.is_waiting for receipt in known.receipts.values()):
+        outbox.misses.remove(known)
 
 
 def _is_slot_of(other: Miss, miss: Miss) -> bool:
