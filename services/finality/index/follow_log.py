@@ -7,7 +7,7 @@ is shorter; what retention took from the log's beginning, the fold's flushed sta
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 from hashlib import sha256
 from itertools import islice
@@ -50,6 +50,9 @@ _RECORDS = 200  # These are fetched at once. A block has up to thousands of entr
 _ENTRIES = 16_000
 _GATHER_S = 0.1  # Under steady traffic, one transaction covers this much time.
 _ROWS = 5_000  # remembered jobs of one write
+_TIMERS_S = 5.0
+_PAUSE_S = 30.0
+_IN_TRANSIT_NS = 5 * 10**9  # An ending that was sent in time gets this long to be certified.
 
 
 class Tell(Protocol):
@@ -68,6 +71,9 @@ class Destination(Protocol):
 
     def write(self, changes: list[Change], marks: Mapping[int, Mark], ended: Mapping[Ended, Achieved], /) -> None:
         """See `IndexWriter`. Raises `NotYet` if the call must be repeated."""
+
+    def mark_overdue(self, partitions: Collection[int], now_ns: int) -> None:
+        """See `IndexWriter`."""
 
     def prune(self, retention_ms: int, now_ms: int, limit: int) -> int:
         """See `IndexWriter`."""
@@ -108,6 +114,7 @@ class LogFollower:
         self._unwritten: _Batch | None = None
         self._numbers = {partition: view.tip.index for partition, view in views.items()}
         self._block_entries = 0.0
+        self._timers_at_s = 0.0
 
     def step(self, timeout_s: float = 0.25) -> int:
         """Read, write, tell. How many log records that were. Raises as `RecordReader.poll` does, and goes on after."""
@@ -165,6 +172,15 @@ class LogFollower:
     def is_backfilling(self) -> bool:
         """The index is still reading the log before the saved state that it started from."""
         return bool(self._backfills)
+
+    def fire_timers(self, monotonic_s: float, now_ns: int) -> None:
+        """Mark overdue attempts every few seconds. After an interruption, their endings get time to arrive first."""
+        is_interrupted = not self._timers_at_s or monotonic_s - min(self._timers_at_s, self.heard_s()) > _PAUSE_S
+        if is_interrupted:
+            self._timers_at_s = monotonic_s + _PAUSE_S
+        elif monotonic_s >= self._timers_at_s and 0 <= self.behind() <= _RECORDS:
+            self._timers_at_s = monotonic_s + _TIMERS_S
+            self._writer.mark_overdue(self._numbers.keys(), now_ns - _IN_TRANSIT_NS)
 
     def prune(self, retention_ms: int, now_ms: int) -> bool:
         """Delete some finished jobs that are older than the retention. Returns whether more may be left."""

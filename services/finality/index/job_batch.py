@@ -7,6 +7,7 @@ from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
+from finality.index.attempt_timers import drop_timer
 from finality.index.database import Database, Texts
 from finality.index.kinds import KIND, Kind
 from finality.index.member_table import bounded_time, miss_time
@@ -147,6 +148,9 @@ class JobBatch:
         self.load(keys)
         jobs = [job for key in keys if (job := self._jobs.pop(key))]
         ids = [(job.id,) for job in jobs]
+        for job in jobs:
+            if job.run.overdue_ns:
+                drop_timer(self._base, job.id)
         self._base.executemany("delete from reruns where original = ?", ids)
         for table in ("jobs", "entries", "undone", "past"):
             self._base.executemany(f"delete from {table} where id = ?", ids)

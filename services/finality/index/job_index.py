@@ -232,6 +232,7 @@ class JobIndex:
             self._restart()
             raise IndexPending(f"the job index is being compared with the log again: {fault}") from None
         self._publish_progress(follower, count)
+        follower.fire_timers(self._now_s(), self._clock.wall_ns())
         if self._now_s() >= self._prune_at:
             is_left = follower.prune(self.retention_s * 1_000, self._clock.wall_ns() // 10**6)
             self._prune_at = 0.0 if is_left else self._now_s() + _PRUNE_S

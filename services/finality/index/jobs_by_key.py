@@ -113,8 +113,10 @@ def _jobs(base: Database, ids: list[int]) -> Iterator[FoundJob]:
 
 
 def _job_of(row: Row) -> FoundJob:
-    """This reads the entry alone, without inherited fields, as the job table does."""
+    """This reads the entry alone, as the job table does, unless an earlier outcome stands."""
     run = decode_run(row.entry)
+    if row.inherited and run.kind == "amendment" and row.run.is_repeating:
+        run = row.run
     ended, url = (run.end or run.time, run.url) if run.outcome else ("", "")
     standing = (row.number, run.phase, run.outcome, run.contract[0], run.delta, run.marks, ended)
     entry = LatestEntry(*standing, run.name, run.series, run.message[:MAX_ROW_MESSAGE], url)

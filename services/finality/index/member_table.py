@@ -76,6 +76,8 @@ def bounded_time(run: Run, time: int, place: int) -> int:
 
 def miss_time(run: Run, at: int, place: int) -> int:
     """A run must start after this time to be a miss's recovery. `at` is the time by which the miss is ordered."""
+    if failure := run.standing_failure:
+        return bounded_time(run, failure.missed_ns, place)
     has_end = run.outcome and run.end and run.reason != "NEVER_BEGAN"
     return max(at, bounded_time(run, run.ended or 0, place)) if has_end else run.late_since or at
 

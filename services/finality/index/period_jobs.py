@@ -28,6 +28,7 @@ __all__ = ["JobEntries", "PeriodJobs", "Place", "Span"]
 
 Place = tuple[str, str]  # the tenant and the name of a contract
 Span = tuple[int, int]  # from a time until before another, in ns
+_NEWEST = 100
 _OWN = "from kinds cross join jobs indexed by jobs_by_period on kind = kinds.id where tenant = ? and contract = ?"
 _WITHIN = f"{_OWN} and counted >= ? and counted < ?"
 _PLAIN_KIND = f"(outcome = 'SATISFIED' or contract = '{BUILT_IN}')"
@@ -141,7 +142,36 @@ class PeriodJobs:
         (last,) = read_rows(base, base.execute(f"{LATEST} where id = ?", (job,)))
         columns = f"id, place, {last.partition:d}, number, entry, {'null, ' * 7}inherited"
         sql = f"select {columns} from past where id = ? and number < ? order by number"
-        return JobEntries(job, [*read_rows(base, base.execute(sql, (job, last.number))), last])
+        earlier = read_rows(base, base.execute(sql, (job, last.number)))
+        return JobEntries(job, [*(_with_timer(row, False) for row in earlier), self._by_log_time(last)])
+
+    def _by_log_time(self, row: Row) -> Row:
+        """A report must follow from the log alone, so it ignores the timers that the index fired by its own clock.
+
+        A failed run counts as missed while its rerun is open, and a further attempt once the log shows it overdue.
+        """
+        if not _has_timer(row):
+            return row
+        run = row.run
+        return _with_timer(row, not run.is_repeating or run.overdue_ns < self._log_time)
+
+    @cached_property
+    def _log_time(self) -> int:
+        """The latest time in the newest entries. Amendments have no time of their own, so one entry is not enough."""
+        sql = f"{LATEST} where partition = ? order by number desc limit {_NEWEST}"
+        partitions = self._base.execute("select distinct partition from entries").fetchall()
+        rows = (row for found in self._base.execute_each(sql, partitions) for row in read_rows(self._base, found))
+        return max((row.run.time_ns for row in rows), default=0)
+
+
+def _has_timer(row: Row) -> bool:
+    return b'"overdue_ns"' in (row.inherited or b"")
+
+
+def _with_timer(row: Row, is_overdue: bool) -> Row:
+    if row.inherited is None or not _has_timer(row):
+        return row
+    return row._replace(inherited=msgspec.json.encode(msgspec.json.decode(row.inherited) | {"is_overdue": is_overdue}))
 
 
 def _unusual(column: str) -> str:

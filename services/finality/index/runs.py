@@ -13,6 +13,7 @@ from finality.core.contracts.quantity import parse_duration
 from finality.core.event import ENDED
 from finality.core.job_key import parse_job_key
 from finality.core.log.evidence import Findings
+from finality.index.attempts import EarlierResult, apply_earlier_result, inherit_result, is_reopened
 from finality.index.members import Member, member_of
 from finality.index.misses import miss_cause
 from finality.index.search_text import searchable, tag_of
@@ -29,6 +30,7 @@ _STATES: dict[str, RunState] = {"VIOLATED": "failed", "EXPIRED": "expired", "UNP
 # An entry may omit these. Every entry states the current message, so a retry clears the error of the attempt before.
 _DESCRIPTIVE: tuple[str, ...] = ("name", "series", "labels", "metrics", "parent", "slot", "url")
 _OF_ONE_RUN = ("created", "start", "attempts")
+_SET_BY_INDEX = ("uncounted", "split", "earlier", "earlier_message", "overdue_ns", "is_overdue")
 
 
 class Run(msgspec.Struct, gc=False):
@@ -73,16 +75,38 @@ class Run(msgspec.Struct, gc=False):
     uncounted: bool = False  # The index sets this on a rerun that no job lists among its attempts.
     inherited: tuple[str, ...] = ()  # The values of these fields come from an earlier entry.
 
+    # `attempts.py` explains and sets the remaining fields.
+    earlier: EarlierResult | None = None
+    earlier_message: str = ""
+    overdue_ns: int = 0
+    is_overdue: bool = False  # That time has passed.
+    carried_miss: str | None = None  # It replaces the entry's own miss, unless it is None.
+    is_repeating: bool = False  # A further attempt is open, although the run has an outcome.
+
     @property
     def miss(self) -> str:
         """The cause under which it alerts if it is a miss, or ""."""
+        if self.carried_miss is not None:
+            return self.carried_miss
         return miss_cause(self.outcome, self.phase, self.contract[0], self.marks)
+
+    @property
+    def standing_failure(self) -> EarlierResult | None:
+        """The earlier result that makes it a miss, if its latest attempt has not undone that."""
+        return self.earlier if self.carried_miss and self.earlier is not None and self.earlier.cause else None
+
+    @property
+    def judged_attempts(self) -> int | None:
+        """The number of attempts up to the one whose result counts."""
+        return failure.attempts if (failure := self.standing_failure) else self.attempts
 
     @property
     def late_since(self) -> int | None:
         """When it exceeded its first time limit, if it is open and a miss."""
         if self.outcome or not self.miss:
             return None
+        if failure := self.standing_failure:
+            return failure.missed_ns
         times = [int(self.time)] if self.time else []
         for item, begin in (("runTime", self.start), ("latency", self.created)):
             with suppress(ValueError):
@@ -207,7 +231,7 @@ class Run(msgspec.Struct, gc=False):
         return bool(earlier.outcome) and self.kind in ("delta", "outcome")
 
     def inherit(self, earlier: Run) -> bool:
-        """Take the descriptive fields that this entry omits from an earlier one. Returns whether there were any."""
+        """Take what this entry omits from an earlier one. Returns whether there was anything."""
         kept = _DESCRIPTIVE if self.reuses_key_of(earlier) else (*_DESCRIPTIVE, *_OF_ONE_RUN)
         if self.kind == "amendment":
             kept = (*kept, "time")  # The time is that of the amended outcome.
@@ -215,11 +239,11 @@ class Run(msgspec.Struct, gc=False):
         for name in names:
             setattr(self, name, getattr(earlier, name))
         self.inherited += tuple(names)
-        return bool(names)
+        return inherit_result(self, earlier) or bool(names)
 
     def encode_inherited(self) -> bytes | None:
         """The inherited fields, which are stored beside the entry for `decode_run`."""
-        names = self.inherited + ("uncounted",) * self.uncounted + ("split",) * bool(self.split)
+        names = [*self.inherited, *(name for name in _SET_BY_INDEX if getattr(self, name))]
         return msgspec.json.encode({"kind": "", **{name: getattr(self, name) for name in names}}) if names else None
 
 
@@ -247,8 +271,9 @@ def decode_run(entry: bytes, inherited: bytes | None = None) -> Run:
     if inherited:
         earlier = _decode(inherited)
         run.inherit(earlier)
-        run.uncounted = earlier.uncounted
-        run.split = earlier.split
+        for name in _SET_BY_INDEX:
+            setattr(run, name, getattr(earlier, name))
+        apply_earlier_result(run)
     return run
 
 
@@ -260,6 +285,8 @@ def merge_entries(entries: Iterable[bytes]) -> Run | None:
             if merged is not None:
                 run.inherit(merged)
             merged = run
+    if merged is not None and not is_reopened(merged):  # Only the index knows whether that attempt is overdue.
+        apply_earlier_result(merged)
     return merged
 
 

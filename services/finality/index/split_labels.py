@@ -1,4 +1,4 @@
-"""Looks up a contract version's `splitBy` labels in the control topic, because entries do not carry them."""
+"""Looks up a contract version's `splitBy` labels and limits in the control topic, because entries lack them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from contextlib import suppress
 from hashlib import sha256
 
 from finality.clock import SystemClock
-from finality.core.contracts.contract import ContractError, compile_contract
+from finality.core.contracts.contract import Contract, ContractError, compile_contract
 from finality.site.audit.control_tail import ControlTail
 from finality.site.open_site import OpenSite
 
@@ -21,6 +21,8 @@ class SplitLabels:
     def __init__(self, site: OpenSite) -> None:
         self._site, self._tail, self._clock = site, ControlTail(), SystemClock()
         self._labels: dict[str, tuple[str, ...]] = {"": ()}
+        self._documents: dict[str, bytes] = {}
+        self._contracts: dict[str, Contract] = {}
         self._retry_at: dict[str, int] = {}
 
     def __call__(self, version: str) -> tuple[str, ...]:
@@ -32,10 +34,21 @@ class SplitLabels:
             self._retry_at[version] = self._clock.monotonic_ns() + _PAUSE_NS
         return self._labels.get(version, ())
 
+    def contract(self, version: str) -> Contract | None:
+        """A contract version, or None if it is unknown. Raises `DependencyError` while Kafka is unreachable."""
+        self(version)
+        return self._compiled(version)
+
     def _take(self, document: bytes) -> None:
+        version = sha256(document).hexdigest()[:12]
+        self._documents[version] = document
         if b'"splitBy"' not in document:  # Compiling every version would slow down the start.
-            self._labels[sha256(document).hexdigest()[:12]] = ()
-            return
-        with suppress(ContractError):
-            contract = compile_contract(document)
-            self._labels[contract.version] = contract.split_by
+            self._labels[version] = ()
+        elif (contract := self._compiled(version)) is not None:
+            self._labels[version] = contract.split_by
+
+    def _compiled(self, version: str) -> Contract | None:
+        if version not in self._contracts and version in self._documents:
+            with suppress(ContractError):
+                self._contracts[version] = compile_contract(self._documents[version])
+        return self._contracts.get(version)

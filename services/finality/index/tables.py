@@ -2,7 +2,7 @@
 
 | table | a row is |
 | --- | --- |
-| `facts` | a name and its text: `form` of the tables, `history` that they tell, `backfill N` while one is unfinished |
+| `facts` | a name and its text: `form` of the tables, `history` of the log, `backfill N`, `attempt ID` for a timer |
 | `marks` | a partition: how far its log was read, and the time of the newest entry there |
 | `kinds` | what jobs have in common by which lists are filtered, and how many there are |
 | `jobs` | a job. place: its latest change, greater is newer; ended: ns, null = open or unknown; the rest: see `Run` |

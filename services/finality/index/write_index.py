@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from typing import Protocol, runtime_checkable
 
+from finality.core.contracts.contract import Contract
 from finality.core.results.achievement import Achieved
+from finality.index.attempt_timers import drop_timer, due_timers, is_expired, set_timer
+from finality.index.attempts import apply_earlier_result, overdue_time
 from finality.index.changes import Change, Ended, Mark, change_of, count_ended, ended_of, remembered
 from finality.index.database import Database
 from finality.index.job_batch import Entry, Job, JobBatch
@@ -12,7 +16,7 @@ from finality.index.packed_entries import pack, unpack
 from finality.index.past_entries import keep_entry, note_loss, set_fact
 from finality.index.runs import Run, decode_run
 from finality.index.series_table import adopt_missed, refresh_series
-from finality.index.tables import END, UNCLASSIFIED, place_of
+from finality.index.tables import END, UNCLASSIFIED, changed_ms, place_of
 from finality.index.tallies import recount
 
 __all__ = [
@@ -44,6 +48,14 @@ _KEPT_ENTRIES = (
 SplitOf = Callable[[str], tuple[str, ...]]
 
 
+@runtime_checkable
+class _ContractLookup(Protocol):
+    """A `SplitOf` that also has whole contracts. Without one, no open attempt becomes overdue."""
+
+    def contract(self, version: str) -> Contract | None:
+        """The contract with this version, if it is known."""
+
+
 def backfills_in(base: Database) -> dict[int, bytes]:
     """The positions of the unfinished backfills, by partition."""
     rows = base.execute("select name, text from facts where name like ?", (f"{_BACKFILL}%",))
@@ -55,6 +67,7 @@ class IndexWriter:
 
     def __init__(self, connection: Database, split_of: SplitOf = lambda version: ()) -> None:
         self._base, self._split_of = connection, split_of
+        self._contracts = split_of if isinstance(split_of, _ContractLookup) else None
         self._pruned = 0
         self.rows = 0
         if connection.execute("select 1 from facts where name = ?", (UNCLASSIFIED,)).fetchone():
@@ -95,10 +108,10 @@ class IndexWriter:
         base, entries = self._base, [(change, _entry_of(change)) for change in changes]
         if not (entries or marks or backfills or ended or earlier or past):
             return
-        for version in {change.run.contract[1] for change, _ in entries if change.run.group}:
+        for version in {change.run.contract[1] for change, _ in entries if _needs_contract(change.run)}:
             self._split_of(version)  # The first call can wait for Kafka, which must not block other writers.
         with base.writing():
-            jobs = _Classifier(base)
+            jobs = _Classifier(base, self._contracts)
             jobs.batch.load(change.run.job for change, _ in entries)
             for change, entry in entries:
                 jobs.put(change, entry, self._split_of)
@@ -113,6 +126,21 @@ class IndexWriter:
             if ended:
                 self._count(ended)
         self.rows += len(entries)
+
+    def mark_overdue(self, partitions: Collection[int], now_ns: int) -> None:
+        """Make a miss of each open attempt in these partitions whose time is over."""
+        base = self._base
+        if not due_timers(base, partitions, now_ns):
+            return
+        with base.writing():
+            batch = JobBatch(base)
+            for row in due_timers(base, partitions, now_ns):
+                if (job := batch.get(row.run.job)) is not None:
+                    job.run.is_overdue = True
+                    batch.put(decode_run(unpack(job.entry.entry), job.run.encode_inherited()), job.place, job.entry)
+                    if is_expired(job.run.overdue_ns, now_ns):
+                        drop_timer(base, job.id)
+            batch.flush()
 
     def backfills(self) -> dict[int, bytes]:
         """The positions of the unfinished backfills; see `write`."""
@@ -193,18 +221,24 @@ class IndexWriter:
 class _Classifier:
     """Completes new entries from earlier ones, and decides which jobs count as reruns, within one transaction."""
 
-    def __init__(self, base: Database) -> None:
-        self._base, self.batch = base, JobBatch(base)
+    def __init__(self, base: Database, contracts: _ContractLookup | None = None) -> None:
+        self._base = base
+        self._contracts = contracts
+        self.batch = JobBatch(base)
         self._new_reruns: set[str] = set()
 
     def put(self, change: Change, entry: Entry, split_of: SplitOf) -> None:
         batch, run = self.batch, change.run
         if (known := batch.get(run.job)) is not None:
             run.inherit(before := known.run)
-            if (before.outcome or before.miss) and known.entry.number < change.number:
+            self._follow_attempts(known, run, change.changed * 10**6)
+            is_own_miss = bool(before.miss) and before.carried_miss is None
+            if (before.outcome or is_own_miss) and known.entry.number < change.number:
                 batch.keep_as_past(known)
-            if before.miss and not run.miss:
+            if before.miss and (not run.miss or (is_own_miss and run.carried_miss)):
                 batch.keep_as_undone(known)
+        elif run.earlier is not None:  # The batch had its earlier entries.
+            self._follow_attempts(batch.put(run, 0, entry), run, change.changed * 10**6)
         run.uncounted, run.split = self._is_uncounted(run), split_of(run.contract[1]) if run.group else ()
         job = self._store(run, place_of(change.changed, change.number), entry)
         if run.kind == "amendment":
@@ -213,12 +247,27 @@ class _Classifier:
 
     def complete(self, earlier: Run) -> None:
         if (job := self.batch.get(earlier.job)) is not None and job.run.inherit(earlier):
+            self._follow_attempts(job, job.run, changed_ms(job.place) * 10**6)
             self._store(job.run, job.place, job.entry)
 
     def classify_again(self, key: str) -> None:
         if (job := self.batch.get(key)) is not None:
             job.run.uncounted = self._is_uncounted(job.run)
             self._count_reruns(self._store(job.run, job.place, job.entry), job.run.reruns)
+
+    def _follow_attempts(self, job: Job, run: Run, certified_ns: int) -> None:
+        """Apply the result that `run` has inherited, and keep the job's timer up to date."""
+        before = job.run
+        had_timer = bool(before.overdue_ns)
+        if run.earlier is not None and run.carried_miss is None:
+            contract = self._contracts.contract(run.contract[1]) if self._contracts else None
+            run.overdue_ns = overdue_time(run, contract, certified_ns)
+            run.is_overdue = before.is_overdue and 0 < run.overdue_ns <= before.overdue_ns
+            apply_earlier_result(run)
+        if run.overdue_ns:
+            set_timer(self._base, job.id, run.overdue_ns)
+        elif had_timer:
+            drop_timer(self._base, job.id)
 
     def _store(self, run: Run, place: int, entry: Entry) -> Job:
         if run.reason == "NEVER_BEGAN" and not run.series and run.state == "missed":
@@ -242,6 +291,10 @@ class _Classifier:
                 self._new_reruns.add(key)
                 self.batch.add_rerun(key, job)
                 self.classify_again(key)
+
+
+def _needs_contract(run: Run) -> bool:
+    return bool(run.group or run.reruns) or (run.attempts or 0) > 1 or run.kind == "amendment"
 
 
 def _entry_of(change: Change) -> Entry:

@@ -18,6 +18,19 @@ from finality.index.write_index import IndexWriter, change_of
 from support.histories.small_partition import Partition
 
 
+class _Versions:
+    """Stands in for `SplitLabels`."""
+
+    def __init__(self, contracts: list[Contract]) -> None:
+        self._contracts = {contract.version: contract for contract in contracts}
+
+    def __call__(self, version: str) -> tuple[str, ...]:
+        return self._contracts[version].split_by if version in self._contracts else ()
+
+    def contract(self, version: str) -> Contract | None:
+        return self._contracts.get(version)
+
+
 class IndexedSite:
     """It is also the sender's `Link` and clock. log: every input record. error: Kafka's answer to evidence."""
 
@@ -29,10 +42,9 @@ class IndexedSite:
         for part in self.parts:
             for contract in contracts:
                 assert "error" not in part.command(op="contract", document=json.loads(contract.document))[0]
-        split = {contract.version: contract.split_by for contract in contracts}
         self.took_over = 0  # A failover sets log time back, but not the clock that dates the log's records.
         self._base = open_tables(file, "test")
-        self._writer = IndexWriter(self._base, lambda version: split.get(version, ()))
+        self._writer = IndexWriter(self._base, _Versions(contracts))
         self.jobs = IndexReader(file)
         self.log: list[tuple[int, bytes, bytes]] = []
         self.in_flight: list[tuple[int, bytes, bytes]] = []
@@ -67,6 +79,7 @@ class IndexedSite:
     def tick(self, time: int) -> None:
         for partition in range(len(self.parts)):
             self.fold(partition, TICK, encode({"at": str(time)}))
+        self._writer.mark_overdue(range(len(self.parts)), time)
 
     def validate(self, rounds: int = 1) -> None:
         """Deliver what the validator sent before, and let it take a step."""

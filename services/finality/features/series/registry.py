@@ -77,7 +77,7 @@ class Registry:
 
     def excuse_of(self, run: Run) -> Excuse | None:
         """The excuse that covers a run."""
-        return self.excuse(run.job, run.attempts, _began_ms(run))
+        return self.excuse(run.job, run.judged_attempts, _began_ms(run))
 
     def dismissal(self, run: Run) -> str:
         """Why a run's problems need no attention, or ""."""
@@ -86,7 +86,7 @@ class Registry:
         if excuse := self.excuse_of(run):
             return excuse.text
         missed = run.ended or run.late_since or self.now()
-        return self.dismissal_of(run.job, run.group, run.attempts, run.began // 10**6, missed // 10**6)
+        return self.dismissal_of(run.job, run.group, run.judged_attempts, run.began // 10**6, missed // 10**6)
 
     def dismissal_of(self, job: str, series: str, attempts: int | None, began: int, missed: int) -> str:
         """Every break covers the slots that were missed before its end. A retirement also covers earlier runs."""
@@ -101,7 +101,9 @@ class Registry:
 
 
 def _began_ms(run: Run) -> int:
-    """A wrong clock can put the start after the run's own entry."""
+    """When the attempt that counts began at the latest. A wrong clock can put its start after its entry."""
+    if failure := run.standing_failure:
+        return min(failure.missed_ns, failure.time_ns) // 10**6
     return min(run.began, run.time_ns or run.began) // 10**6
 
 

@@ -100,6 +100,7 @@ class Indexer:
         count = follower.step()
         self._rows += follower.rows - before
         self._measure(follower, count)
+        follower.fire_timers(time.monotonic(), time.time_ns())
         if 0 in self._leases.owned and time.monotonic() >= self._prune_at:
             is_left = follower.prune(self._retention_ms, time.time_ns() // 10**6)
             self._prune_at = 0.0 if is_left else time.monotonic() + _PRUNE_S

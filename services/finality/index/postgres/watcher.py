@@ -7,7 +7,7 @@ database holds it. Its start therefore does not depend on the size of the index.
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from finality.core.errors import IntegrityFault
 from finality.core.results.achievement import Achieved
@@ -76,6 +76,9 @@ class _Written:
             for change, row in zip(changes, rows, strict=True)
             if row is not None and row.number == change.number
         ]
+
+    def mark_overdue(self, partitions: Collection[int], now_ns: int) -> None:
+        """The indexers do this."""
 
     def prune(self, retention_ms: int, now_ms: int, limit: int) -> int:
         """The indexers do this."""

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from msgspec.structs import replace
 
 from finality.clock import SystemClock
 from finality.core.contracts.contract import AlertRules, Compensation, Contract
-from finality.core.event import DELAYED, ORDER_LABEL
+from finality.core.event import DELAYED, ENDED, ORDER_LABEL
 from finality.core.interfaces import Clock
 from finality.core.job_key import parse_job_key
 from finality.core.jobs.marks import GAP_IN_REPORTS, HISTORY, is_history
-from finality.features.alerts.outbox.grouping import absent_link
+from finality.features.alerts.outbox.grouping import absent_link, overlaps
 from finality.features.alerts.outbox.machine import Outbox
 from finality.features.alerts.outbox.records import Miss, miss_of
 from finality.features.alerts.problem import ENDINGS, Problem
@@ -27,6 +27,7 @@ from finality.features.alerts.wording import last_line, what_happened
 from finality.features.schedules.placeholders import missed_job
 from finality.features.series.labels import labels_of_run
 from finality.index.advice import what_to_send
+from finality.index.attempt_timers import overdue_attempts
 from finality.index.job_query import JobQuery
 from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader, Row
@@ -38,6 +39,7 @@ __all__ = ["Problems", "problem_of", "said_of"]
 _LINKS = 3  # upstream runs that a miss remembers
 _MAX_ADOPTED = 2_000
 _COUNTING_NS = 5 * 10**9  # Another partition has this long to count a failed rerun as an attempt.
+_OVERDUE_NS = 5 * 10**9  # Overdue attempts have no new entry, so they are looked up this often.
 ContractOf = Callable[[str, str, str], Contract | None]  # by tenant, name and version
 
 
@@ -48,7 +50,8 @@ def said_of(row: Row) -> Run:
 
 def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = None) -> Problem:
     """What is wrong with a job, by its latest entry. rules: those of its contract."""
-    run, rules = said_of(row), rules or AlertRules()
+    run = _as_failed(said_of(row))
+    rules = rules or AlertRules()
     chain = f", chain {row.chain.hex()[:16]}…" if row.chain is not None else ""
     return Problem(
         cause=cause,
@@ -57,7 +60,7 @@ def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = 
         job=run.job,
         owed={name: run.expected.get(name, "") for name in run.delta},
         got={name: run.actual.get(name, "unknown") for name in run.delta},
-        since=run.ended or run.late_since or run.time_ns,
+        since=failure.missed_ns if (failure := run.standing_failure) else run.ended or run.late_since or run.time_ns,
         attempts=run.attempts,
         proof=f"partition {row.partition}, entry {row.number}{chain}",
         text=text,
@@ -100,6 +103,8 @@ class Problems:
         self._uncounted: dict[str, int] = {}  # until when each failed rerun waits
         self._jobs, self._alerting, self._facts = jobs, alerting, SeriesFacts(jobs)
         self._registry = alerting.registry
+        self._overdue: set[tuple[str, int]] = set()  # the jobs and entries that the outbox has got as overdue
+        self._overdue_at_ns = 0
         self._managed = ManagedMisses(jobs, alerting, self.problem, SetAside("the owner of job", clock))
 
     def begin(self, partitions: int) -> None:
@@ -126,8 +131,21 @@ class Problems:
         for job in [job for job, row in again.items() if row is None or job not in self._failed]:
             del retries[job]
         self._cursor.passed(rows)
+        self._take_overdue_attempts()
         self._managed.step()
         return len(rows)
+
+    def _take_overdue_attempts(self) -> None:
+        if (now_ns := self._clock.monotonic_ns()) < self._overdue_at_ns:
+            return
+        self._overdue_at_ns = now_ns + _OVERDUE_NS
+        found = {(row.run.job, row.number): row for row in self._jobs.ask(overdue_attempts)}
+        self._overdue &= found.keys()
+        for entry, row in found.items():
+            if entry not in self._overdue:
+                with self._failed.guard(row.run.job):
+                    self._take(row, row.run)
+                    self._overdue.add(entry)
 
     def _ready(self, rows: list[Row]) -> list[Row]:
         """The rows before the first failed rerun that may still turn out to be an attempt of another job."""
@@ -138,9 +156,13 @@ class Problems:
         return rows[: min((at for at, job in failed.items() if now < self._uncounted[job]), default=len(rows))]
 
     def _take(self, row: Row, run: Run) -> None:
+        outbox, now = self._alerting.outbox, self._alerting.now()
         if run.is_rerun:
             return
-        outbox, now = self._alerting.outbox, self._alerting.now()
+        for job in run.reruns if run.outcome else ():  # The original job alerts for its chain.
+            outbox.repaired(job, 0, now)
+        if _repeats_result(run, outbox):
+            return
         if run.miss and self._registry.dismissal(run):
             self._managed.review_soon()
         elif run.miss and not self.is_history(run):
@@ -156,8 +178,6 @@ class Problems:
             outbox.settling(run.job, position_of(row.epoch or 0, row.number))
         if not run.miss:
             self._link_to_slot(run, outbox)
-        for job in run.reruns if run.outcome else ():  # The original job alerts for its chain.
-            outbox.repaired(job, 0, now)
         if run.outcome == "SATISFIED":
             self._succeeded(row, run, outbox, now)
 
@@ -173,10 +193,18 @@ class Problems:
         outbox.succeeded((tenant, "", run.contract[0]), "", arrival_bound(row, run, run.ended or 0) - 1, now)
         if outbox.misses.find("failing", scope := (tenant, run.group, "")):
             started = arrival_bound(row, run, recovery_time(run))
+            self._await_unread_entries(outbox.misses.find("failing", scope), run.member.key, started)
             outbox.succeeded(scope, run.member.key, started, now, lambda miss: can_recover(run, miss.slot))
         if failing := outbox.misses.find("failing", scope):
             aged = self._jobs.health(tenant, run.group).aged
             outbox.end([miss for miss in failing if miss.member in aged], "aged", now)
+
+    def _await_unread_entries(self, failing: Collection[Miss], member: str, started: int) -> None:
+        """A later entry can move the time of a miss, so a success that is read first must not recover it yet."""
+        for miss in [miss for miss in failing if miss.missed <= started and overlaps(member, miss.member)]:
+            row = self._jobs.job(miss.run.job)
+            if row is not None and self._cursor.is_new(row) and (row.run.ended or 0) // 10**6 > started:
+                self._alerting.outbox.settling(miss.run.job, position_of(row.epoch or 0, row.number))
 
     def problem(self, cause: str, row: Row, text: str = "") -> Problem:
         """As `problem_of`, with the rules of the job's contract and the profile and labels of its series."""
@@ -271,6 +299,23 @@ class Problems:
         return job if self._alerting.outbox.misses.find("link", (tenant, job)) else ""
 
 
+def _repeats_result(run: Run, outbox: Outbox) -> bool:
+    """Whether an entry is about an attempt that has changed nothing. The outbox has had the result that stands."""
+    if run.carried_miss == "":
+        return True
+    if (failure := run.standing_failure) is None or not failure.was_miss:
+        return False
+    known = outbox.misses.latest("subject", run.job)
+    return known is None or not known.is_settling
+
+
+def _as_failed(run: Run) -> Run:
+    """A message describes the attempt that failed, not a later one that has left the failure standing."""
+    if (failure := run.standing_failure) is None:
+        return run
+    return replace(run, phase=failure.phase, reason=failure.reason, delta=failure.delta, actual=failure.actual)
+
+
 def _drop_miss_of_earlier_run(run: Run, outbox: Outbox) -> None:
     """The record of a miss can outlive its job in the state machine. A new run with the same key needs its own."""
     known = outbox.misses.latest("subject", run.job)
@@ -302,7 +347,7 @@ def _remarks(run: Run, streak: int, downstream: list[str]) -> str:
     more = f" and {len(downstream) - 3} more" if len(downstream) > 3 else ""
     lost = "a report" if run.outcome == "UNPROVEN" else "its ending"
     remarks = (
-        "" if run.outcome else "still open beyond its time limit",
+        _latest_attempt(run),
         f"{lost} may have been lost while Finality could not receive reports" * (GAP_IN_REPORTS in run.marks),
         run.member.title if run.split else "",
         f"at least {streak} runs in a row missed the contract" if streak > 1 else "",
@@ -311,6 +356,15 @@ def _remarks(run: Run, streak: int, downstream: list[str]) -> str:
         f"affects downstream: {', '.join(downstream[:3])}{more}" if downstream else "",
     )
     return "; ".join(filter(None, remarks))
+
+
+def _latest_attempt(run: Run) -> str:
+    """What a notification says about an attempt that is open, or that was cancelled after a failure."""
+    if (failure := run.standing_failure) is not None and failure.phase in ENDED:
+        return "its rerun was cancelled" if run.outcome and not run.is_repeating else "its rerun is still running"
+    if run.is_repeating and run.is_overdue:
+        return "a further attempt is still open beyond its time limit"
+    return "" if run.outcome else "still open beyond its time limit"
 
 
 def _longest_wait(compensation: Compensation) -> int:

@@ -1,0 +1,181 @@
+"""Decides what a job's earlier attempts mean for its latest entry, for status, alerts and reports alike.
+
+A certified entry describes only the latest attempt. The index therefore keeps the last result before it, and applies
+two rules: only a success undoes a failure, and an outcome stands until a further attempt has ended or is overdue.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from finality.core.contracts.contract import Contract
+from finality.core.event import ENDED
+from finality.core.jobs.marks import OVERDUE
+from finality.index.members import DAY, is_placeholder_key
+
+if TYPE_CHECKING:
+    from finality.index.runs import Run
+
+__all__ = ["EarlierResult", "apply_earlier_result", "inherit_result", "is_reopened", "overdue_time"]
+
+_SECOND = 10**9
+_ENDING_WAIT = 60 * _SECOND  # for the ending of an attempt that is already overdue when it is reported
+_SKEW = 2 * _SECOND
+_RESULT_FIELDS = ("outcome", "phase", "reason", "start", "end", "delta", "actual", "marks")
+_CANCELLED = 0
+_FAILED = 1
+_DECIDED = 2
+
+
+class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
+    """What an earlier entry said about a run. The fields from `outcome` on are those of that entry.
+
+    `cause` is the cause under which it alerts or would have alerted, and `missed_ns` is the time of that miss.
+    `was_miss` is false for a failure that only waited for its outcome or for an action.
+    """
+
+    cause: str
+    was_miss: bool
+    missed_ns: int
+    time_ns: int
+    attempts: int
+    reruns: int
+    outcome: str = ""
+    phase: str = ""
+    reason: str = ""
+    start: str | None = ""
+    end: str = ""
+    delta: dict[str, str] = {}
+    actual: dict[str, str] = {}
+    marks: tuple[str, ...] = ()
+
+    @property
+    def weight(self) -> int:
+        """Of two results, the later one counts unless the earlier one has more weight."""
+        if self.was_miss or self.outcome == "SATISFIED":
+            return _DECIDED
+        return _FAILED if self.cause else _CANCELLED
+
+
+def is_reopened(run: Run) -> bool:
+    """Whether an entry amends an outcome while the job is open again. Its outcome then says only that."""
+    is_open_amendment = run.kind == "amendment" and run.phase not in ENDED and "CONFLICT" not in run.marks
+    return is_open_amendment and run.outcome in ("UNPROVEN", "EXPIRED")
+
+
+def inherit_result(run: Run, earlier: Run) -> bool:
+    """Take the result of an earlier entry if the run has none of its own. Returns whether it did.
+
+    Entries can be offered oldest first or newest first.
+    """
+    if _is_decided(run) or run.reuses_key_of(earlier):
+        return False
+    result, message = _latest_result(earlier)
+    if result is None or (run.earlier is not None and run.earlier.weight >= result.weight):
+        return False
+    run.earlier = result
+    run.earlier_message = message
+    return True
+
+
+def apply_earlier_result(run: Run) -> None:
+    """Make a run that has inherited a result say what counts. Calling it again changes nothing."""
+    earlier = run.earlier
+    if earlier is None or run.carried_miss is not None:
+        return
+    is_later = _is_later_attempt(run, earlier)
+    if is_reopened(run):
+        if run.is_overdue:
+            run.carried_miss = "EXPIRED"
+            run.end = str(run.overdue_ns)
+            run.is_repeating = True
+        elif earlier.outcome and (is_later or earlier.phase in ENDED):
+            for name in _RESULT_FIELDS:
+                setattr(run, name, getattr(earlier, name))
+            _carry(run, earlier)
+            run.is_repeating = True
+    elif run.outcome:
+        if is_later and _has_failed(run, earlier):
+            _carry(run, earlier)
+    elif run.phase not in ENDED and (earlier.was_miss or run.is_overdue):
+        _carry(run, earlier)
+        run.marks = (*run.marks, OVERDUE)
+
+
+def overdue_time(run: Run, contract: Contract | None, certified_ns: int) -> int:
+    """When an open attempt for which the state machine has no timer becomes a miss, in ns, or 0 if it never does."""
+    earlier = run.earlier
+    if earlier is None or earlier.was_miss or contract is None or run.phase in ENDED:
+        return 0
+    run_time = contract.run_time if run.phase == "RUNNING" else None
+    if is_reopened(run):
+        arrived = int(run.arrived or 0) or certified_ns
+        start = min(run.start_ns, arrived) if run.start_ns and run.start != earlier.start else arrived
+        due = min((start + limit for limit in (run_time, contract.deadline) if limit), default=0)
+        return arrived + _ENDING_WAIT if 0 < due <= arrived else due
+    has_timer = run_time or contract.deadline or contract.latency or contract.finish_by
+    if run.outcome or has_timer or not (_is_later_attempt(run, earlier) and _has_failed(run, earlier)):
+        return 0
+    requested = earlier.time_ns + contract.settle
+    started = run.start_ns if run.start != earlier.start else 0
+    is_rerun = len(run.reruns) > earlier.reruns or (started or run.time_ns) >= requested - _SKEW
+    waits = [row.expires for row in contract.compensations if row.on == earlier.cause]
+    return requested + max(waits) if is_rerun and waits else 0
+
+
+def _carry(run: Run, earlier: EarlierResult) -> None:
+    run.carried_miss = earlier.cause
+    run.message = run.earlier_message or run.message
+
+
+def _is_decided(run: Run) -> bool:
+    """Whether an entry itself is a success or a miss."""
+    return run.carried_miss is None and (run.outcome == "SATISFIED" or bool(run.miss)) and not is_reopened(run)
+
+
+def _latest_result(run: Run) -> tuple[EarlierResult | None, str]:
+    """The result that counts after this entry, and its error message."""
+    own = _own_result(run)
+    if own is None or (run.earlier is not None and run.earlier.weight > own.weight):
+        return run.earlier, run.earlier_message
+    return own, run.message if own.cause else ""
+
+
+def _own_result(run: Run) -> EarlierResult | None:
+    has_ended = bool(run.outcome) or run.phase in ENDED
+    if not (has_ended or run.marks or "deadline" in run.delta) or run.carried_miss is not None or is_reopened(run):
+        return None
+    cause = run.miss or _pending_cause(run)
+    if not (cause or run.outcome):
+        return None
+    is_empty_slot = is_placeholder_key(run.job) and not run.start
+    missed_ns = (run.slot_ns if is_empty_slot else 0) or run.ended or run.late_since or run.time_ns
+    fields = {name: getattr(run, name) for name in _RESULT_FIELDS}
+    return EarlierResult(cause, bool(run.miss), missed_ns, run.time_ns, run.attempts or 1, len(run.reruns), **fields)
+
+
+def _pending_cause(run: Run) -> str:
+    """The outcome for which an open job would get an action. One that is only late by its own times has no delta."""
+    if run.outcome or run.phase == "CANCELLED":
+        return ""
+    if run.delta.get("deadline") == "UNMET" or (run.phase in ENDED and not run.delta):
+        return "EXPIRED"
+    if run.phase not in ENDED:
+        return ""
+    return "VIOLATED" if "UNMET" in run.delta.values() else "UNPROVEN"
+
+
+def _has_failed(run: Run, earlier: EarlierResult) -> bool:
+    """An ending that lacked nothing for certain counts only if Finality started a rerun for it."""
+    is_certain = earlier.was_miss or "UNMET" in earlier.delta.values() or len(run.reruns) > earlier.reruns
+    return bool(earlier.cause) and is_certain
+
+
+def _is_later_attempt(run: Run, earlier: EarlierResult) -> bool:
+    """Otherwise the entry corrects the same attempt, or belongs to a much later run with the same key."""
+    if run.kind != "amendment" and run.created and 0 < earlier.time_ns < run.created_ns - DAY:
+        return False
+    has_restarted = earlier.phase in ENDED and run.start != earlier.start and run.start_ns > earlier.missed_ns
+    return (run.attempts or 1) > earlier.attempts or len(run.reruns) > earlier.reruns or has_restarted

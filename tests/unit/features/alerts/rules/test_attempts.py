@@ -1,0 +1,142 @@
+"""Only a success undoes a failure, in the status, the alerts and the report, on a real fold and index."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from finality.features.objectives.accounting import ContractRuns
+from finality.index.period_jobs import PeriodJobs
+from support.across_runs.dependent_runs import MINUTE, SECOND
+from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
+
+BY_SERIES = {"alerts": {"groupBy": "series"}}
+RERUN = {"compensations": [{"on": "VIOLATED", "action": "again", "budget": 1, "expires": "5m"}]}
+RUN_TIME = {"limits": {"runTime": "10m"}}
+
+
+def attempt(site, run, number=2):
+    started = {"job": run.job, "attempt": number, "start": str(site.time)}
+    site.event(started | {"phase": "RUNNING", "at": str(site.time)})
+    site.wait(10 * SECOND)
+    return started
+
+
+def counted(site):
+    inputs = SimpleNamespace(facts=SimpleNamespace(excuse=lambda run: None))
+    with site.jobs.snapshot(10) as base:
+        runs = ContractRuns(PeriodJobs(base, (MIDNIGHT, MIDNIGHT + DAY)), ("default", "db"), inputs)
+        return sorted(run.category for run in (*runs.others(), *runs.plain()))
+
+
+def seen(site):
+    return site.sent(), site.series("db").status, counted(site)
+
+
+def test_a_cancelled_compensation_leaves_the_failure(watched):
+    site = watched(db=RERUN | BY_SERIES)
+    started = attempt(site, site.run("db", "FAILED", attempt=1, message="KeyError: 'id'"))
+    assert site.sent() == []
+    assert site.end(started, "CANCELLED").outcome == "CANCELLED"
+    assert seen(site) == (["VIOLATED"], "failing", ["missed"])
+    assert "failed: KeyError: 'id'" in site.bodies[0]["data"]["summary"]
+
+
+def test_a_cancelled_retry_is_no_recovery(watched):
+    site = watched(db=BY_SERIES)
+    run = site.run("db", "FAILED", attempt=1)
+    assert site.sent() == ["VIOLATED"]
+    started = attempt(site, run)
+    assert seen(site) == ([], "failing", ["missed"])
+    site.end(started, "CANCELLED")
+    assert seen(site) == ([], "failing", ["missed"])
+    site.end(attempt(site, run, 3))
+    assert seen(site) == (["recovered"], "ok", ["repaired"])
+
+
+def test_a_cancellation_that_corrects_the_same_attempt_withdraws_the_miss(watched):
+    site = watched(db=BY_SERIES)
+    started = site.start("db", attempt=1)
+    site.wait(MINUTE)
+    site.end(started, "FAILED")
+    assert not site.end(started, "CANCELLED").miss
+
+
+def test_a_rerun_that_hangs_delays_the_miss_only_until_its_request_would_have_expired(watched):
+    site = watched(db=RERUN | BY_SERIES)
+    started = attempt(site, site.run("db", "FAILED", attempt=1))
+    site.wait(4 * MINUTE)
+    assert (site.sent(), site.series("db").status) == ([], "running")
+    site.wait(MINUTE)
+    assert seen(site) == (["VIOLATED"], "late", ["missed"])
+    assert "still running" in site.bodies[0]["data"]["jobs"][0]["text"]
+    site.end(started)
+    assert site.sent() == ["recovered"]
+
+
+def test_a_rerun_with_a_time_limit_gets_all_of_it(watched):
+    site = watched(db=RERUN | RUN_TIME)
+    started = attempt(site, site.run("db", "FAILED", attempt=1))
+    site.wait(9 * MINUTE)
+    site.end(started)
+    assert site.sent() == []
+
+
+@pytest.mark.parametrize("limit", [{}, RUN_TIME, {"deadline": "10m"}])
+@pytest.mark.parametrize(
+    ("ending", "wanted"), [("SUCCEEDED", ([], "ok", ["met"])), ("FAILED", (["VIOLATED"], "failing", ["missed"]))]
+)
+def test_a_further_attempt_of_a_satisfied_run_is_judged_when_it_ends(watched, limit, ending, wanted):
+    site = watched(db=BY_SERIES | limit)
+    run = site.run("db", attempt=1)
+    site.wait(HOUR)
+    started = attempt(site, run)
+    site.wait(9 * MINUTE)
+    assert seen(site) == ([], "ok", ["met"])
+    site.end(started, ending)
+    assert seen(site) == wanted
+
+
+@pytest.mark.parametrize("limit", [RUN_TIME, {"deadline": "10m"}])
+def test_a_further_attempt_that_exceeds_a_limit_is_a_miss(watched, limit):
+    site = watched(db=BY_SERIES | limit)
+    run = site.run("db", attempt=1)
+    site.wait(HOUR)
+    attempt(site, run)
+    site.wait(11 * MINUTE)
+    assert (site.sent(), site.series("db").status) == (["EXPIRED"], "failing")
+    site.use_receivers()
+    site.run("db")
+    assert seen(site) == (["recovered"], "ok", ["met", "missed"])
+
+
+def test_a_further_attempt_that_has_not_ended_recovers_nothing(watched):
+    site = watched(db=BY_SERIES)
+    good = site.run("db", attempt=1)
+    site.run("db", "FAILED")
+    attempt(site, good)
+    assert seen(site) == (["VIOLATED"], "failing", ["met", "missed"])
+
+
+def test_an_overdue_run_stays_a_miss_in_another_phase_until_a_later_run_succeeds(watched):
+    site = watched(db=BY_SERIES | RUN_TIME)
+    started = site.start("db")
+    site.wait(11 * MINUTE)
+    assert site.sent() == ["EXPIRED"]
+    site.event(started | {"phase": "CANCELLING", "at": str(site.time)})
+    site.wait(MINUTE)
+    assert seen(site) == ([], "late", ["missed"])
+    site.run("db")
+    assert site.sent() == ["recovered"]
+
+
+def test_a_success_does_not_recover_a_miss_whose_later_failure_is_still_unread(watched):
+    site = watched(db=BY_SERIES | RUN_TIME)
+    slow = site.start("db")
+    site.wait(11 * MINUTE)
+    assert site.sent() == ["EXPIRED"]
+    good = site.start("db")
+    for started, phase in ((good, "SUCCEEDED"), (slow, "FAILED")):
+        site.tick(site.time + MINUTE)
+        site.event(started | {"phase": phase, "at": str(site.time), "end": str(site.time)})
+    site.wait(MINUTE)
+    assert "recovered" not in site.sent()
