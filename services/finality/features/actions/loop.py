@@ -36,7 +36,7 @@ from finality.features.actions.http_client import Away, InDoubt
 from finality.features.actions.known_actions import KnownAction, KnownActions
 from finality.features.actions.limits import Limits
 from finality.features.actions.memory import Memory
-from finality.features.actions.need import NeedCheck, Question
+from finality.features.actions.need import WAITING, NeedCheck, Question
 from finality.features.actions.order import Order, read_order
 from finality.features.actions.orders import Approval, Done, State
 from finality.features.actions.targets import Result, may_repeat
@@ -50,6 +50,7 @@ _PAUSES_S = (1, 2, 5, 10, 20, 30)
 _MOST_WAITING = 10_000
 _GRACE_S = 20.0
 _CHECK_VALID_MS = 20_000
+_WAITING_NS = 2 * 10**9  # between two checks of a make-up run that has to wait
 _CALM_S = 300.0  # a target that nobody has asked for so long hinders nobody
 CarryOut = Callable[[Action, Order, bool], Result]
 
@@ -71,6 +72,7 @@ class _Task:
         self.due = 0
         self.published = 0  # when an executor could first read it, if that counts
         self.question: Question | None = None  # set while it has passed the limits and waits for the check
+        self.has_waited = False  # for an open run of its series
         self.tries = 0
         self.is_again = False
         self.is_ours = False
@@ -271,8 +273,13 @@ class Executor:
                 return False
             task.question = Question(task.order, action.spec.rerun, wall_ms)
         reason = "" if task.is_again else self._need.reason(task.question)
+        if reason == WAITING:  # The question is kept, so that waiting does not use up the rate limits.
+            task.has_waited = True
+            task.due = now + _WAITING_NS
+            return False
         if reason is not None:
             task.question = None
+            task.has_waited = False
         if reason:
             self._end(task, "failed", f"withdrawn, because {reason}")
         return reason == ""
@@ -286,7 +293,7 @@ class Executor:
         if known is not None and known.state != "begun":
             return None
         if task.since + int(order.expires_after) <= self._clock.wall_ns():
-            self._end(task, "expired", "nobody waits for it any more")
+            self._end(task, "expired", f"not started: {WAITING}" if task.has_waited else "nobody waits for it any more")
             del self._tasks[order.id]
             return None
         action = self._actions.get((order.tenant, order.action))

@@ -18,10 +18,11 @@ from finality.core.notes import Notes
 from finality.features.actions.order import Order
 from finality.runtime.failures import FAILURES
 
-__all__ = ["BEHIND", "UNMARKED", "Answerer", "NeedCheck", "Question", "ask_validator"]
+__all__ = ["BEHIND", "UNMARKED", "WAITING", "Answerer", "NeedCheck", "Question", "ask_validator"]
 
 UNMARKED = "the reruns of its series come back without the mark of their request, so each would get a new budget"
 BEHIND = "the job index is behind the certified log"  # Not a verdict: the rerun waits, and is checked again.
+WAITING = "the latest run of its series has not ended"  # A make-up run waits for that, until its request expires.
 _PATIENCE_MS = 10_000
 _BLOCKED_S = 86_400
 _RENEW_MS = 120_000
@@ -29,7 +30,7 @@ _EXPIRY = Expiry("5 minutes after the last write", lambda _, now: now + 300 * 10
 
 
 class Question(msgspec.Struct, frozen=True):
-    """asked: ms UTC. answer: why the request must not run, "" if it may, or None until that is known."""
+    """asked: ms UTC. answer: why the request must not run, "" if it may, `WAITING`, or None until that is known."""
 
     order: Order
     is_rerun: bool

@@ -9,6 +9,7 @@ from finality.core.errors import FinalityError
 from finality.core.event import DELAYED, ENDED, MAX_TIME, TRIGGER
 from finality.core.job_key import parse_job_key
 from finality.core.notes import Notes
+from finality.features.actions.make_up import make_up_obstacle
 from finality.features.actions.need import UNMARKED, Question
 from finality.features.actions.order import Order
 from finality.features.actions.orders import ORDERS, Done
@@ -46,7 +47,7 @@ def _switched_off(jobs: IndexReader, registry: Registry, question: Question) -> 
 
 
 def reason_to_withdraw(jobs: IndexReader, question: Question, sent: Callable[[], Iterable[Done]]) -> str | None:
-    """Why a request must not run, "" if it may, or None while the index lacks its job. sent: earlier requests."""
+    """See `Question.answer`. It is None while the index lacks the request's job. sent: earlier requests."""
     order = question.order
     if jobs.catching_up or (row := jobs.job(order.job)) is None:
         return None
@@ -67,7 +68,7 @@ def reason_to_withdraw(jobs: IndexReader, question: Question, sent: Callable[[],
         return "another attempt of the job is running"
     if is_placeholder_key(order.job):
         late = _run_for_slot(jobs, run)
-        return late and f"the missed run has reported since, as {late}"
+        return f"the missed run has reported since, as {late}" if late else make_up_obstacle(jobs, run)
     return UNMARKED if _is_unmarked_rerun(jobs, run, order.action, sent) else ""
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from finality.core.event import DELAYED
 from finality.features.actions.action import read_actions
-from finality.features.actions.need import UNMARKED, Answerer, NeedCheck, Question, ask_validator
+from finality.features.actions.need import UNMARKED, WAITING, Answerer, NeedCheck, Question, ask_validator
 from finality.features.actions.order import Order
 from finality.features.actions.orders import Done, orders_in
 from finality.features.actions.outdated import later_run, reason_to_withdraw
@@ -61,7 +61,7 @@ def test_news_of_the_job_can_make_a_request_needless(tmp_path, entry, wanted):
 def test_a_run_that_reports_late_needs_no_make_up_run(tmp_path, hour, slot, is_needed):
     key = "acme/airflow/expected/run/nightly@2026-03-02T01:00Z"
     missed = run_entry("", 1, "", job=key, series="backup", phase="FAILED", slot=str(T0 + HOUR), start="")
-    assert (reason(tmp_path, missed, run_entry("late", hour, "", series="backup", slot=slot)) == "") == is_needed
+    assert (reason(tmp_path, missed, run_entry("late", hour, "", series="backup", slot=slot)) == WAITING) == is_needed
 
 
 @pytest.mark.parametrize("is_rerun", [True, False])

@@ -1,0 +1,55 @@
+"""Decides when the make-up run for an empty slot may start."""
+
+from __future__ import annotations
+
+from finality.core.event import ENDED, MAX_TIME, TRIGGER
+from finality.features.actions.need import WAITING
+from finality.index.indexed_runs import IndexedRuns
+from finality.index.members import SILENCE, Member, is_placeholder_key
+from finality.index.read_index import IndexReader
+from finality.index.runs import Run
+
+__all__ = ["make_up_obstacle"]
+
+_MOST_RUNS = 100
+_GIVEN_UP = frozenset({"CLOSED", "STALE", "CASCADED"})  # Nobody expects an ending from a run with one of these marks.
+
+
+def make_up_obstacle(jobs: IndexReader, missed: Run) -> str:
+    """Why the request for this slot must be withdrawn, `WAITING` if it must wait, or "" if it may run."""
+    if not missed.group:
+        return ""
+    latest = IndexedRuns(jobs).member_runs(missed.tenant, missed.group, missed.member, (MAX_TIME, 0), _MOST_RUNS)
+    others = [run for run in latest if run.job != missed.job]
+    if success := next((run for run in others if _recovers(run, missed)), None):
+        return f"a later run has succeeded since, {success.job}"
+    return WAITING if _is_latest_open(others) or _is_queued_behind(missed, others) else ""
+
+
+def _recovers(run: Run, missed: Run) -> bool:
+    """A rerun or a backfill for an earlier slot says nothing about this one."""
+    is_for_its_slot = is_placeholder_key(run.job) or run.reruns or run.labels.get(TRIGGER) == "backfill"
+    started = run.slot_ns if is_for_its_slot and run.slot else run.began
+    return run.outcome == "SATISFIED" and 0 < missed.slot_ns < started
+
+
+def _is_latest_open(newest_first: list[Run]) -> bool:
+    """Whether the latest run of any member that still runs has reported no ending."""
+    started = [run for run in newest_first if not _is_empty_slot(run)]
+    latest: list[Run] = []
+    seen: set[Member] = set()
+    for run in started:
+        if run.began > started[0].began - SILENCE and not any(map(run.member.overlaps, seen)):
+            latest.append(run)
+        seen.add(run.member)
+    return any(run.is_repeating or (run.phase not in ENDED and _GIVEN_UP.isdisjoint(run.marks)) for run in latest)
+
+
+def _is_queued_behind(missed: Run, others: list[Run]) -> bool:
+    """The oldest slot goes first. That also covers the time until its make-up run has reported."""
+    slots = (run for run in others if _is_empty_slot(run) and run.contract[0] == missed.contract[0])
+    return any(not run.outcome and (run.slot_ns, run.job) < (missed.slot_ns, missed.job) for run in slots)
+
+
+def _is_empty_slot(run: Run) -> bool:
+    return is_placeholder_key(run.job) and run.phase == "FAILED" and not run.start and not run.reruns
