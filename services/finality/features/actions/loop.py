@@ -75,6 +75,7 @@ class _Task:
         self.has_waited = False  # for an open run of its series
         self.tries = 0
         self.is_again = False
+        self.is_repeat = False  # Its action starts no rerun, and has already been carried out for the job.
         self.is_ours = False
         self.approval: Approval | None = None
         self.running: Future[Result] | None = None
@@ -197,7 +198,13 @@ class Executor:
                 latest[order.job] = task
                 if self._is_wanted(task):
                     self._tasks[order.id] = task
+                    task.is_repeat = self._starts_no_rerun(order) and self._memory.was_done(order)
         return len(records)
+
+    def _starts_no_rerun(self, order: Order) -> bool:
+        """Whether a job waits for this request although no report will follow from it."""
+        action = self._actions.get((order.tenant, order.action))
+        return action is not None and not action.spec.rerun and not order.requested_by
 
     def _predates_restore(self, order: Order) -> bool:
         return order.time.isdecimal() and int(order.time) < self._restored_at
@@ -299,6 +306,9 @@ class Executor:
         action = self._actions.get((order.tenant, order.action))
         if action is None:
             self._end(task, "failed", f"tenant {order.tenant} has no action {order.action!r}")
+        elif task.is_repeat and known is None:
+            self._end(task, "done", "not sent, because an earlier request has carried the action out")
+            return None
         elif action.approval_ns and known is None and not self._is_approved(task, action, asking):
             return None
         return action
@@ -353,6 +363,12 @@ class Executor:
             {ident: done.state == "done" for ident, done in ended.items()},
             {ident: done.job for ident, done in ended.items()},
         )
+        # After "ok", which resets the breaker, the job would wait for a rerun. "failed" ends that as an expiry does.
+        carried_out = [ident for ident, done in ended.items() if done.state == "done"]
+        if final := {
+            ident: ended[ident].job for ident in carried_out if self._starts_no_rerun(self._tasks[ident].order)
+        }:
+            self._answers.tell(dict.fromkeys(final, False), final)
         self._hook.at("order.told", -1)
         self._memory.keep({ident: replace(done, told=True) for ident, done in ended.items()})
         for ident in ended:

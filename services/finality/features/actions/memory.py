@@ -12,6 +12,7 @@ from finality.core.interfaces import Clock
 from finality.core.note_collections import Collection, Expiry
 from finality.core.notes import Followed, Notes
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownActions
+from finality.features.actions.order import Order
 from finality.features.actions.orders import APPROVALS, ORDERS, Approval, Done
 from finality.site.audit.notes import audited_as
 
@@ -61,6 +62,12 @@ class Memory:
     def order(self, ident: str) -> Done | None:
         """What is known of an order."""
         return ORDERS.get(self._notes.notes, ident, self._clock.wall_ns())
+
+    def was_done(self, order: Order) -> bool:
+        """Whether an earlier request of the same compensation was carried out for this job."""
+        earlier = ORDERS.all(self._notes.notes, self._clock.wall_ns()).values() if order.attempt > 1 else ()
+        own = (done for done in earlier if (done.job, done.action) == (order.job, order.action))
+        return any(done.state == "done" and not done.requested_by for done in own)
 
     def decision(self, ident: str) -> Approval | None:
         """A person's decision about an order, if there is one."""
