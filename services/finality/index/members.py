@@ -15,6 +15,9 @@ from urllib.parse import unquote
 
 import msgspec
 
+from finality.core.event import TRIGGER
+from finality.core.jobs.describing.description import MAX_LABELS
+
 __all__ = [
     "DAY",
     "EXPECTED",
@@ -29,6 +32,7 @@ __all__ = [
 ]
 
 EXPECTED = "expected"
+_LOST = "(lost: too many labels)"
 DAY = 86_400 * 10**9
 SILENCE, SILENT_SLOTS = 7 * DAY, 3  # A member stops counting when both have passed while others ran.
 PACE_RUNS = 6  # The intervals between this many runs give a member's usual pace.
@@ -69,12 +73,21 @@ def is_placeholder_key(job: str) -> bool:
     return EXPECTED in job and ((parts := job.split("/"))[2] == EXPECTED or parts[4].startswith(f"{EXPECTED}:"))
 
 
-def member_of(job: str, labels: Mapping[str, str], split_by: Sequence[str]) -> Member:
-    """The member to which a run or the placeholder of a missed slot belongs."""
+def member_of(job: str, labels: Mapping[str, str], split_by: Sequence[str], is_miss: bool = False) -> Member:
+    """The member to which a run or the placeholder of a missed slot belongs.
+
+    A miss that may have lost a label to the limit gets a value that no success has, so that none recovers it.
+    """
     instance = unquote(job.split("/", 3)[2])
     if is_placeholder_key(job):
         instance, split_by = "" if instance == EXPECTED else instance, [name for name in split_by if name in labels]
-    return Member(instance, tuple([(name, labels.get(name, "")) for name in sorted(split_by)]))
+    values = [(name, labels.get(name, _LOST if is_miss and _may_be_lost(name, labels) else "")) for name in split_by]
+    return Member(instance, tuple(sorted(values)))
+
+
+def _may_be_lost(name: str, labels: Mapping[str, str]) -> bool:
+    """Entries keep the trigger, and the labels whose names sort first."""
+    return len(labels) >= MAX_LABELS and all(kept < name for kept in labels if kept != TRIGGER)
 
 
 def counts_until(starts: Sequence[int]) -> int:

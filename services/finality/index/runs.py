@@ -127,7 +127,7 @@ class Run(msgspec.Struct, gc=False):
     @property
     def member(self) -> Member:
         """Its instance, and its values of the labels in its contract's `splitBy`."""
-        return member_of(self.job, self.labels, self.split)
+        return member_of(self.job, self.labels, self.split, bool(self.split and self.miss))
 
     @property
     def due(self) -> bool:

@@ -1,0 +1,15 @@
+"""Entries keep a limited number of labels, which may not include those of `splitBy`."""
+
+import pytest
+
+
+@pytest.mark.parametrize(("prefix", "wanted"), [("a", []), ("z", ["recovered"])])
+def test_a_run_whose_label_was_lost_is_recovered_by_no_other(watched, prefix, wanted):
+    site = watched(db={"splitBy": ["region"], "alerts": {"groupBy": "series"}})
+    many = {f"{prefix}{number}": "x" for number in range(32)}
+    site.run("db", "FAILED", labels=many | {"region": "eu"})
+    assert site.sent() == ["VIOLATED"]
+    site.run("db", labels=many | {"region": "us"})
+    assert (site.sent(), site.series("db").status) == ([], "failing")
+    site.run("db", labels=many | {"region": "eu"})
+    assert site.sent() == wanted
