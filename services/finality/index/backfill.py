@@ -49,6 +49,7 @@ class Backfill:
         self._fetched = []  # If the write fails, they are fetched again.
         changes: dict[str, Change] = {}
         past: list[Change] = []
+        requests: list[Change] = []
         ended: dict[Ended, Achieved] = {}
         tip, offset, count = self._place.tip, self._place.offset, 0
         while records and self._place.tip.index - tip.index < _ENTRIES:
@@ -59,7 +60,10 @@ class Backfill:
                 tip = replace(tip, index=entries[0].number - 1, chain=entries[0].previous)
                 self._oldest = record.timestamp
             for entry in reversed(entries):
-                if (change := change_of(entry, self._partition, record.timestamp)) is not None:
+                change = change_of(entry, self._partition, record.timestamp)
+                if change is not None and change.request:
+                    requests.append(change)
+                elif change is not None:
                     past.append(change)
                     count_ended(ended, change.run)
                     changes.setdefault(change.run.job, change).run.inherit(change.run)
@@ -68,7 +72,7 @@ class Backfill:
         position = {self._partition: encode_checkpoint(place) if count else b""}
         if not count and tip.index:
             self._writer.note_loss(self._oldest or self._first_time())
-        self._writer.write(changes.values(), {}, ended, position, earlier, past)
+        self._writer.write([*changes.values(), *requests], {}, ended, position, earlier, past)
         self._place, self._fetched, self.is_done = place, records, not count
         if self.is_done:
             self._finished(self._oldest)

@@ -19,6 +19,14 @@ __all__ = ["Change", "Ended", "Mark", "change_of", "count_ended", "ended_of", "r
 _encode = msgspec.json.Encoder().encode
 
 
+class _Request(msgspec.Struct, gc=False):
+    id: str = ""
+    requested_by: str = ""
+
+
+_decode_request = msgspec.json.Decoder(_Request).decode
+
+
 class Change(NamedTuple):
     """A new entry of a job. changed: when it was certified, ms UTC. proof: None where the log no longer holds it.
 
@@ -36,6 +44,11 @@ class Change(NamedTuple):
     def run(self) -> Run:
         """The run as this entry describes it. The field keeps its released name."""
         return self.said
+
+    @property
+    def request(self) -> str:
+        """The ID of an operator's request to rerun the job, if the entry is one. It then describes no run."""
+        return _decode_request(self.entry).id if self.said.kind == "command" else ""
 
 
 class Mark(NamedTuple):
@@ -65,9 +78,10 @@ def ended_of(said: Run) -> tuple[Ended, Achieved] | None:
 
 
 def change_of(attested: CertifiedEntry, partition: int, changed: int) -> Change | None:
-    """What an entry says of a job, None where it says nothing."""
+    """What an entry says of a job, or None if the index does not need it. See also `Change.request`."""
     run = decode_run(attested.entry)
-    if run.kind not in RUN_ENTRY_KINDS or not run.job or run.job.startswith(PROBE_PREFIX):
+    is_needed = run.kind in RUN_ENTRY_KINDS or (run.kind == "command" and _decode_request(attested.entry).requested_by)
+    if not is_needed or not run.job or run.job.startswith(PROBE_PREFIX):
         return None
     return Change(partition, attested.number, changed, run, attested.entry, attested)
 

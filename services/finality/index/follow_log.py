@@ -131,9 +131,9 @@ class LogFollower:
         self._unwritten = None
         if marks:
             self._numbers |= {partition: mark.number for partition, mark in marks.items()}
-            last = {change.run.job: change for change in changes}
+            last = {change.run.job: change for change in changes if not change.request}
             self._tell(
-                [change for change in changes if last[change.run.job] is change],
+                [change for change in changes if last.get(change.run.job) is change],
                 {partition: mark.number for partition, mark in marks.items()},
             )
         return count
@@ -147,13 +147,15 @@ class LogFollower:
         count = total = 0
         newest: dict[str, Change] = {}
         superseded: list[Change] = []
+        requests: list[Change] = []
         marks: dict[int, Mark] = {}
         ended: dict[Ended, Achieved] = {}
         for record, entries, tip in self._log.poll(_RECORDS, timeout_s):
             count, total = count + 1, total + len(entries)
             for attested in entries:
                 change = change_of(attested, record.partition, record.timestamp)
-                if change is None:
+                if change is None or change.request:
+                    requests += [change] if change else []
                     self._other(record.partition, attested)
                     continue
                 count_ended(ended, change.run)
@@ -166,7 +168,7 @@ class LogFollower:
             if total >= _ENTRIES:
                 break
         self._block_entries = total / max(count, 1)
-        return _Batch(count, [*superseded, *newest.values()], marks, ended)
+        return _Batch(count, [*superseded, *newest.values(), *requests], marks, ended)
 
     @property
     def is_backfilling(self) -> bool:

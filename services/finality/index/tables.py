@@ -10,7 +10,7 @@
 | `past` | an earlier outcome or miss of a job, or an amendment; see `past_entries.py` |
 | `series` | a recurring job of a tenant, with the run that gives it its status. rank: lower is more urgent |
 | `members` | an instance of a series with one value of each `splitBy` label; see `MemberRow` |
-| `reruns` | the key of a job that counts as an attempt of the job in the row `original` |
+| `reruns` | the key of a job, or an operator's request, that counts as an attempt of the job in the row `original` |
 | `tags` | the token of a label or a parent, to the jobs that have it |
 | `seconds` | a second of log time: how many jobs ended in it that met their contract, and that missed it |
 | `hours` | the number of a tenant's jobs that ended in one hour with one outcome |

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Protocol, runtime_checkable
 
 from finality.core.contracts.contract import Contract
+from finality.core.event import ENDED, ORDER_LABEL
 from finality.core.results.achievement import Achieved
 from finality.index.attempt_timers import drop_timer, due_timers, is_expired, set_timer
 from finality.index.attempts import apply_earlier_result, overdue_time
@@ -15,6 +16,7 @@ from finality.index.job_batch import Entry, Job, JobBatch
 from finality.index.packed_entries import pack, unpack
 from finality.index.past_entries import keep_entry, note_loss, set_fact
 from finality.index.runs import Run, decode_run
+from finality.index.search_text import tag_of
 from finality.index.series_table import adopt_missed, refresh_series
 from finality.index.tables import END, UNCLASSIFIED, changed_ms, place_of
 from finality.index.tallies import recount
@@ -114,7 +116,10 @@ class IndexWriter:
             jobs = _Classifier(base, self._contracts)
             jobs.batch.load(change.run.job for change, _ in entries)
             for change, entry in entries:
-                jobs.put(change, entry, self._split_of)
+                if change.request:
+                    jobs.note_request(change)
+                else:
+                    jobs.put(change, entry, self._split_of)
             for run in earlier:
                 jobs.complete(run)
             jobs.batch.flush()
@@ -245,6 +250,23 @@ class _Classifier:
             batch.keep_as_past(job)
         self._count_reruns(job, run.reruns)
 
+    def note_request(self, change: Change) -> None:
+        """A job lists an operator's rerun only when that has ended. Until then, the request identifies it.
+
+        The rerun of a run that is no miss stays a run of its own, so that it alerts if it exceeds a limit.
+        """
+        key = _request_key(change.run.tenant, change.request)
+        original = self.batch.get(change.run.job)
+        if original is None or not original.run.miss or original.run.is_overdue or self._is_attempt(key):
+            return
+        self._new_reruns.add(key)
+        self.batch.add_rerun(key, original)
+        self.batch.flush()
+        marked = self._base.with_tags([tag_of(f"{ORDER_LABEL}={change.request}")])
+        sql = f"select jobs.key from {marked.tables} where {marked.condition}"
+        for (rerun,) in self._base.execute(sql, marked.values).fetchall():  # Partitions are read in any order.
+            self.classify_again(rerun)
+
     def complete(self, earlier: Run) -> None:
         if (job := self.batch.get(earlier.job)) is not None and job.run.inherit(earlier):
             self._follow_attempts(job, job.run, changed_ms(job.place) * 10**6)
@@ -279,7 +301,8 @@ class _Classifier:
         """The children of a rerun are never attempts themselves, and a saved state does not list attempts."""
         if "RERUN" not in run.marks or run.parent or run.kind == "remembered":
             return False
-        return not self._is_attempt(run.job)
+        request = _request_key(run.tenant, run.labels.get(ORDER_LABEL, ""))
+        return not (self._is_attempt(run.job) or (run.phase not in ENDED and self._is_attempt(request)))
 
     def _is_attempt(self, key: str) -> bool:
         sql = "select 1 from reruns where key = ?"
@@ -291,6 +314,11 @@ class _Classifier:
                 self._new_reruns.add(key)
                 self.batch.add_rerun(key, job)
                 self.classify_again(key)
+
+
+def _request_key(tenant: str, request: str) -> str:
+    """Stands in for the key of a rerun in the table `reruns`. It has too few parts to be the key of a job."""
+    return f"{tenant}/{request}"
 
 
 def _needs_contract(run: Run) -> bool:

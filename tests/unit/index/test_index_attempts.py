@@ -5,6 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from finality.core.event import ORDER_LABEL
 from finality.index import follow_log
 from finality.index.read_index import IndexReader
 from finality.index.tables import open_tables
@@ -77,3 +78,17 @@ def test_timers_fire_only_while_the_index_has_been_current_for_a_while(monkeypat
         follower.fire_timers(now_s, 0)
         fired += [now_s] * writer.mark_overdue.call_count
     assert fired == [*range(130, 171, 5), *range(279, 300, 5)]
+
+
+@pytest.mark.parametrize("is_request_first", [True, False])
+@pytest.mark.parametrize(
+    ("original", "tenant", "is_attempt"), [(FAILED, "acme", True), (FAILED, "other", False), (REPAIRED, "acme", False)]
+)
+def test_an_open_rerun_of_a_miss_is_its_attempt(tmp_path, is_request_first, original, tenant, is_attempt):
+    request = {"kind": "command", "job": original["job"], "id": "1" * 32, "requested_by": "ann"}
+    rerun = run_entry("b", 2, "", tenant, marks=["RERUN"], labels={ORDER_LABEL: "1" * 32})
+    for number, entry in enumerate([original, request, rerun] if is_request_first else [rerun, original, request], 1):
+        index_runs(tmp_path / "i", [entry], number)
+    with closing(IndexReader(tmp_path / "i")) as jobs:
+        assert jobs.job(rerun["job"]).run.is_rerun == is_attempt
+        assert jobs.job(original["job"]).run.outcome == original["outcome"]

@@ -4,6 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from finality.core.event import ORDER_LABEL
+from finality.core.hashing import encode
+from finality.core.records import COMMAND
 from finality.features.objectives.accounting import ContractRuns
 from finality.index.period_jobs import PeriodJobs
 from support.across_runs.dependent_runs import MINUTE, SECOND
@@ -140,3 +143,15 @@ def test_a_success_does_not_recover_a_miss_whose_later_failure_is_still_unread(w
         site.event(started | {"phase": phase, "at": str(site.time), "end": str(site.time)})
     site.wait(MINUTE)
     assert "recovered" not in site.sent()
+
+
+def test_a_rerun_by_hand_that_hangs_is_no_second_miss(watched):
+    site = watched(db=BY_SERIES | RUN_TIME)
+    run = site.run("db", "FAILED")
+    assert site.sent() == ["VIOLATED"]
+    state = site.parts[0].fold.state
+    place = {"epoch": state.control_epoch, "number": state.control_number + 1}
+    site.fold(0, COMMAND, encode(place | {"op": "rerun", "job": run.job, "name": "again\nann", "upto": 900}))
+    site.start("db", labels={ORDER_LABEL: state.requests.last(run.job).id})
+    site.wait(11 * MINUTE)
+    assert seen(site) == ([], "failing", ["missed"])
