@@ -32,7 +32,7 @@ __all__ = [
 ]
 
 EXPECTED = "expected"
-_LOST = "(lost: too many labels)"
+_LOST = "(too many labels in run"
 DAY = 86_400 * 10**9
 SILENCE, SILENT_SLOTS = 7 * DAY, 3  # A member stops counting when both have passed while others ran.
 PACE_RUNS = 6  # The intervals between this many runs give a member's usual pace.
@@ -50,6 +50,11 @@ class Member(NamedTuple):
             return False
         theirs = dict(other.labels)
         return all(theirs.get(name, value) == value for name, value in self.labels)
+
+    @property
+    def has_lost_label(self) -> bool:
+        """Whether it stands for a single miss; see `member_of`."""
+        return any(value.startswith(_LOST) for _, value in self.labels)
 
     @property
     def title(self) -> str:
@@ -76,12 +81,14 @@ def is_placeholder_key(job: str) -> bool:
 def member_of(job: str, labels: Mapping[str, str], split_by: Sequence[str], is_miss: bool = False) -> Member:
     """The member to which a run or the placeholder of a missed slot belongs.
 
-    A miss that may have lost a label to the limit gets a value that no success has, so that none recovers it.
+    A miss that may have lost a label to the limit is a member of its own. No other run then recovers it, and its open
+    alert does not hide the next failure.
     """
     instance = unquote(job.split("/", 3)[2])
     if is_placeholder_key(job):
         instance, split_by = "" if instance == EXPECTED else instance, [name for name in split_by if name in labels]
-    values = [(name, labels.get(name, _LOST if is_miss and _may_be_lost(name, labels) else "")) for name in split_by]
+    lost = f"{_LOST} {job.split('/', 4)[4]})" if is_miss else ""
+    values = [(name, labels.get(name, lost if _may_be_lost(name, labels) else "")) for name in split_by]
     return Member(instance, tuple(sorted(values)))
 
 

@@ -248,11 +248,9 @@ class Problems:
 
     def _miss(self, row: Row, chain: Sequence[Upstream] = ()) -> Miss:
         run = row.run
-        tenant, contract, needed = (
-            parse_job_key(run.job).tenant,
-            self._contract(run),
-            self._rules(run).failure_threshold,
-        )
+        tenant = parse_job_key(run.job).tenant
+        contract = self._contract(run)
+        needed = 1 if run.member.has_lost_label else self._rules(run).failure_threshold
         streak = self._facts.streak(tenant, run, needed) if needed > 1 else 1
         text = _remarks(run, streak, downstream := self._downstream(tenant, run.group))
         miss = miss_of(self._alerting.routed(self.problem(run.miss, row, text)))
