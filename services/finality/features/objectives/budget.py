@@ -9,8 +9,8 @@ from typing import NamedTuple
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import Objective
 from finality.core.contracts.quantity import format_duration, parse_duration
+from finality.features.objectives.budget_slots import budget_slots
 from finality.features.objectives.documents import Burn, ObjectiveStatus
-from finality.features.schedules.slot_counts import count_slots
 from finality.index.count_outcomes import Counted
 from finality.index.period_jobs import PeriodJobs
 from finality.index.read_index import IndexReader
@@ -69,11 +69,13 @@ def status_of(jobs: IndexReader, contract: Contract, now: int, ignored: Sequence
         Tally(met, max(0, missed - sum(time >= start for time in ignored)))
         for start, (met, missed) in zip(starts[1:], recent, strict=True)
     ]
+    expected = _expected_runs(jobs, contract, now, over)
+    budget = (1 - target) * max(sum(whole), expected or 0)
     burns = []
     for (parts, share), length, long, short in zip(_WINDOWS, lengths, recent, recent[len(lengths) :], strict=False):
         threshold = min(share * parts, 1 / (1 - target))  # A lenient objective cannot burn faster than that.
         rate, lately = long.rate(target), short.rate(target)
-        is_much = long.missed >= share * whole.budget(target)  # One miss in a quiet hour is a high rate, but not much.
+        is_much = long.missed >= share * budget  # One miss in a quiet hour is a high rate, but not much.
         firing = rate is not None and rate >= threshold and is_much and (lately is None or lately >= threshold)
         burns.append(
             Burn(
@@ -85,8 +87,6 @@ def status_of(jobs: IndexReader, contract: Contract, now: int, ignored: Sequence
                 firing=firing,
             )
         )
-    expected = _expected_runs(jobs, contract, now, over)
-    budget = (1 - target) * max(sum(whole), expected or 0)
     return ObjectiveStatus(
         tenant=contract.tenant,
         contract=contract.name,
@@ -106,7 +106,8 @@ def _expected_runs(jobs: IndexReader, contract: Contract, now: int, over: int) -
     if contract.expect is None:
         return None
     until = now - now % (3_600 * _SECOND)  # The count can then be reused for an hour.
-    slots, place = count_slots(contract.expect, max(1, until - over), until), (contract.tenant, contract.name)
+    slots = budget_slots(contract.expect, max(1, until - over), until)
+    place = (contract.tenant, contract.name)
     if contract.expect.per != "series":
         return slots
     return slots * max(1, len(jobs.ask(lambda base: PeriodJobs(base, (now - over, now + 1)).series(place))))

@@ -87,7 +87,9 @@ def contract_row(jobs: PeriodJobs, place: Place, inputs: ReportInputs, complete_
     judged = [(part.target, found) for part, found in counts.parts.items() if part.target is not None]
     target, tally = judged[-1][0] if judged else None, Tally(total["met"], total["missed"])
     decided = sum(found["met"] + found["missed"] for _, found in judged)
-    size = max(decided, expected or 0)
+    # Slots that were due but hold no counted run, as in a pause, leave the budget.
+    outstanding = (expected or 0) - terms.due_runs(len(series), inputs.now) + counts.categories["open"]
+    size = max(decided, min(expected or 0, decided + total["undecided"] + outstanding))
     lacks_runs = complete_since > max(jobs.span[0], terms.first_applied)
     return Compliance(
         tenant=place[0],
@@ -100,7 +102,7 @@ def contract_row(jobs: PeriodJobs, place: Place, inputs: ReportInputs, complete_
         attained=tally.attained,
         budget=None if target is None else round(float((1 - target) * size), 4),
         remaining=round(float(1 - _cost(judged, "missed") / size), 4) if decided else None,
-        verdict=_verdict(judged, decided, expected or 0, lacks_runs),
+        verdict=_verdict(judged, decided, size, lacks_runs),
         days=[
             ComplianceDay(day=rfc3339(day)[:10], met=found["met"], missed=found["missed"])
             for day, found in sorted(counts.days.items())
@@ -137,15 +139,18 @@ def _cost(judged: list[tuple[Fraction, Counter[str]]], group: str) -> Fraction:
     return sum((found[group] / (1 - target) for target, found in judged), Fraction(0))
 
 
-def _verdict(judged: list[tuple[Fraction, Counter[str]]], decided: int, expected: int, lacks_runs: bool) -> Verdict:
+def _verdict(judged: list[tuple[Fraction, Counter[str]]], decided: int, size: int, lacks_runs: bool) -> Verdict:
+    """`size` is the number of runs that the budget is sized for. Only real runs can meet the objective."""
     if not judged:
         return "no objective"
     if lacks_runs:
         return "incomplete"
     if not (runs := decided + sum(found["undecided"] for _, found in judged)):
         return "no runs"
-    size, best = max(runs, expected), _cost(judged, "missed")
-    return "missed" if best > size else "incomplete" if best + _cost(judged, "undecided") > size else "met"
+    cost = _cost(judged, "missed")
+    if cost > max(runs, size):
+        return "missed"
+    return "incomplete" if cost + _cost(judged, "undecided") > runs else "met"
 
 
 def _percent(target: Fraction | None) -> float | None:

@@ -12,10 +12,17 @@ __all__ = ["contract_notes", "notified_text", "uncovered_text"]
 
 def contract_notes(row: Compliance) -> Iterator[str]:
     """What a reader must know to understand a contract's verdict."""
-    if row.verdict == "incomplete":
+    is_budget_larger = (row.expected or 0) > row.met + row.missed + row.undecided
+    is_short = row.attained is not None and row.target is not None and row.attained < row.target
+    if row.verdict == "incomplete" and is_budget_larger and is_short:
+        yield "The verdict is incomplete, because the runs so far fall short and do not cover the whole period."
+    elif row.verdict == "incomplete":
         reason = counted(row.undecided, "undecided run") if row.undecided else "runs that retention has removed"
         yield f"The verdict is incomplete, because {reason} could change it."
-    if row.expected and row.expected > row.met + row.missed:
+    is_sized_by_schedule = (
+        row.target is None or abs((row.budget or 0) - (1 - row.target / 100) * (row.expected or 0)) < 0.001
+    )
+    if row.expected and row.expected > row.met + row.missed and is_sized_by_schedule:
         yield f"The budget is sized for the {counted(row.expected, 'run')} that the schedule has in the whole period."
     if len(row.objectives) > 1:
         steps = [f"{'none' if one.target is None else f'{one.target:g}%'} from {one.since}" for one in row.objectives]

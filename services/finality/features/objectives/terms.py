@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from functools import lru_cache
 from typing import NamedTuple
 
 from finality.core.contracts.contract import Contract, ContractError, compile_contract
+from finality.core.contracts.document import Expect
 from finality.features.objectives.budget import target_of
-from finality.features.schedules.slot_counts import count_slots
+from finality.features.objectives.budget_slots import budget_slots, due_slots
 from finality.index.period_jobs import Span
 from finality.site.contract_changes import ContractChange
 
@@ -68,13 +69,22 @@ class Terms:
         return self.parts[max(0, bisect_right(self.parts, time, key=lambda part: part.since) - 1)]
 
     def expected_runs(self, series: int) -> int | None:
-        """The runs that the schedules expect under an objective, or None without a schedule."""
-        counts = [
-            count_slots(contract.expect, *span) * (max(1, series) if contract.expect.per == "series" else 1)
-            for span, contract in self._versions
-            if contract.expect is not None and contract.objective is not None
-        ]
+        """The runs that the schedules have in the whole period under an objective, or None without a schedule."""
+        counts = [runs * budget_slots(expect, *span) for span, expect, runs in self._schedules(series)]
         return sum(counts) if counts else None
+
+    def due_runs(self, series: int, now: int) -> int:
+        """Those of the expected runs that had to start between the contract's first application and now."""
+        return sum(
+            runs * due_slots(expect, max(since, self.first_applied), until, now)
+            for (since, until), expect, runs in self._schedules(series)
+        )
+
+    def _schedules(self, series: int) -> Iterator[tuple[Span, Expect, int]]:
+        """Each schedule under an objective, with its part of the period and the number of runs in a slot."""
+        for span, contract in self._versions:
+            if contract.expect is not None and contract.objective is not None:
+                yield span, contract.expect, max(1, series) if contract.expect.per == "series" else 1
 
     def _extend(self, part: Term) -> None:
         if self.parts and self.parts[-1].target == part.target:

@@ -219,3 +219,18 @@ def test_the_api_serves_proofs_that_hold_and_only_the_callers_tenants(tmp_path):
             assert client.get(f"/api/v1/report?{period}", headers={"x-who": "other"}).json()["contracts"] == []
         assert client.get("/api/v1/report?since=2020-01-01T00:00:00Z").status_code == 400
     case.close()
+
+
+@pytest.mark.parametrize(
+    "expect",
+    [
+        {"cron": "0 * * * *"},
+        {"cron": "0 * * * *", "startAt": "2026-03-31T22:00"},
+        {"every": "1h", "startAt": "2026-03-31T22:00"},
+    ],
+)
+def test_an_early_miss_is_measured_against_the_budget_of_a_whole_window(index, expect):
+    jobs = index([(1.01, "SATISFIED"), (0.01, "VIOLATED")])
+    status = status_of(jobs, objective("90%", expect=expect, selector={"series": "load"}), NOW)
+    assert (status.expected, status.budget) == (720, 72)
+    assert not any(burn.firing for burn in status.burns)

@@ -178,10 +178,29 @@ def test_a_schedule_sizes_the_budget_in_the_first_week(index):
     nightly = contract("96%", **NIGHTLY)
     index.add(*(run_entry(str(day), 24 * day + 2, "SATISFIED" if day > 23 else "VIOLATED") for day in range(23, 30)))
     row = index.row(changes=[(T0 + 23 * 24 * HOUR, nightly)])
-    assert (row.verdict, row.expected, row.budget, row.remaining) == ("met", 30, 1.2, 0.1667)
+    assert (row.verdict, row.expected, row.budget, row.remaining) == ("incomplete", 30, 1.2, 0.1667)
+    assert "the runs so far fall short" in index.files["html"]
     with closing(IndexReader(index.path)) as jobs:
         status = status_of(jobs, nightly, END)
     assert (status.expected, status.budget, status.remaining) == (30, 1.2, 0.1667)
+
+
+@pytest.mark.parametrize(
+    ("applied_day", "start", "phases", "verdict"),
+    [
+        (26, {}, "FFFF", "incomplete"),
+        (0, {"startAt": "2026-03-28T00:00"}, "FFFF", "incomplete"),
+        (26, {}, "SSSF", "met"),
+        (0, {}, "SSFF", "missed"),
+    ],
+)
+def test_runs_that_fall_short_never_meet_the_objective(index, applied_day, start, phases, verdict):
+    nightly = contract("75%", expect=NIGHTLY["expect"] | start, selector=NIGHTLY["selector"])
+    TIMETABLES.put(index.notes, "acme/nightly", Decided("acme", "nightly", END // 10**6), T0)
+    outcomes = {"S": "SATISFIED", "F": "VIOLATED"}
+    index.add(*(run_entry(str(day), 24 * day + 2, outcomes[phase]) for day, phase in enumerate(phases, 26)))
+    row = index.row(changes=[(T0 + applied_day * 24 * HOUR, nightly)])
+    assert (row.verdict, row.remaining < 0) == (verdict, verdict == "missed")
 
 
 def test_slots_in_a_gap_and_slots_that_no_validator_checked_are_not_judged(index):
