@@ -13,7 +13,7 @@ from finality.core.notes import Notes
 from finality.features.alerts.news import iso, news_of
 from finality.features.alerts.outbox.records import CLOSINGS
 from finality.features.alerts.redacted import redacted_alert
-from finality.features.alerts.silences import SILENCES, Silence, silence_over
+from finality.features.alerts.silences import SILENCES, Silence, silence_of_alert
 from finality.features.alerts.standing import ALERTS, BrokenJob, Standing
 from finality.features.alerts.why import MISSES_OF_JOB
 from finality.features.series.profile import Profile
@@ -74,8 +74,7 @@ class Listing:
 
 
 def _silence_of(alert: Standing, silences: Mapping[str, Silence], now: int) -> str:
-    series = alert.series or (alert.affected[0] if alert.affected_count == 1 else "")
-    return silence_over(silences, alert.tenant, alert.contract, now, series, (alert.id, alert.summary), alert.profile)
+    return silence_of_alert(silences, alert, now, (alert.id, alert.summary))
 
 
 def _newest_first(alerts: Mapping[str, Standing]) -> list[Standing]:

@@ -138,6 +138,16 @@ class Alerting:
             cause, lambda alert: (alert.tenant, alert.contract) not in unknown and alert.keep_only(names, now)
         )
 
+    def conditions(self, cause: str) -> dict[tuple[str, str], str]:
+        """One job of each tenant and contract that has this condition according to the open alerts."""
+        alerts = [one for one in self.outbox.alerts.values() if one.cause == cause and not one.is_summary]
+        return {(one.tenant, one.contract): one.worst[0].job for one in alerts if one.worst}
+
+    def set_affected(self, cause: str, job: str, series: Collection[str]) -> None:
+        """These series cause the condition for which the job stands."""
+        name = short_name(job)
+        self.outbox.clear_conditions(cause, lambda alert: name in alert.jobs and alert.set_affected(series))
+
     def met(self, tenant: str, contract: str, at: int) -> None:
         """A run met this contract at `at`, in ns UTC. That recovers the earlier misses that have no series."""
         self.outbox.succeeded((tenant, "", contract), "", at // 10**6 - 1, self.now())

@@ -17,11 +17,12 @@ from finality.core.note_collections import Collection, Expiry, Limit
 from finality.core.notes import Notes
 from finality.features.alerts.news import iso
 from finality.features.alerts.recurrence import Every, every_of
+from finality.features.alerts.standing import Standing
 from finality.features.series.profile import NO_PROFILE, Profile
 from finality.site.audit.notes import audited_as
 from finality.sources.reading.times import zone_of
 
-__all__ = ["SILENCE", "SILENCES", "Silence", "silence_over", "silences_of"]
+__all__ = ["SILENCE", "SILENCES", "Silence", "silence_of_alert", "silence_over", "silences_of"]
 
 SILENCE = "silence"  # kind of note
 
@@ -116,6 +117,17 @@ def silence_over(
         and row.until(now)
     )
     return next(found, "")
+
+
+def silence_of_alert(silences: Mapping[str, Silence], alert: Standing, now: int, ids: tuple[str, ...]) -> str:
+    """The ID of a silence if each series of the alert is covered by one, or "". `ids` are the alert's own IDs."""
+    if not silences:
+        return ""
+    found = [
+        silence_over(silences, alert.tenant, alert.contract, now, series, ids, alert.profile)
+        for series in alert.all_series or ("",)
+    ]
+    return found[0] if all(found) else ""
 
 
 @lru_cache(1_000)

@@ -29,6 +29,7 @@ __all__ = [
     "ALERTS",
     "ANY_CONTRACT",
     "KNOWN",
+    "NAMED_SERIES",
     "UNFINISHED",
     "WORST",
     "BrokenJob",
@@ -44,6 +45,7 @@ __all__ = [
 ALERT = "alert"  # kind of note
 KNOWN = 2_000  # jobs of an alert that are known one by one
 WORST = 5
+NAMED_SERIES = 50
 _MEMORY_MS = 30 * 86_400_000
 _ITEMS = 5  # of a job, in words
 _LONGEST = 60  # characters of one value in words
@@ -174,6 +176,15 @@ class Standing(msgspec.Struct, omit_defaults=True):
         return len(self.jobs) + self.more + len(self.members)
 
     @property
+    def all_series(self) -> tuple[str, ...]:
+        """The series of all of its jobs, or nothing if the record does not name them all."""
+        if self.series:
+            return (self.series,)
+        if self.has_misses or self.cause == "BUDGET":
+            return self.affected if len(self.affected) == self.affected_count else ()
+        return tuple(job.series for job in self.worst) if self.count == len(self.worst) else ()
+
+    @property
     def is_met(self) -> bool:
         """A later job of the contract ended as it should."""
         return self.met > self.since
@@ -224,6 +235,13 @@ class Standing(msgspec.Struct, omit_defaults=True):
         if not self.count:
             self.emptied = now
         return True
+
+    def set_affected(self, series: abc.Collection[str]) -> bool:
+        """Record which series cause the condition, and return whether that changed anything."""
+        before = (self.affected, self.affected_count)
+        self.affected = tuple(sorted(series))[:NAMED_SERIES]
+        self.affected_count = len(series)
+        return before != (self.affected, self.affected_count)
 
     def hold(self) -> bool:
         """Nobody is to be told at present. False where that changes nothing."""

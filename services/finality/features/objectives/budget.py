@@ -22,6 +22,7 @@ __all__ = ["Tally", "status_of", "target_of"]
 _WINDOWS = ((720, Fraction(2, 100)), (120, Fraction(5, 100)), (10, Fraction(10, 100)))
 _SHORT = 12  # The alert ends when the last twelfth of a window has recovered.
 _SECOND = 10**9
+_QUERY_S = 5.0
 
 
 class Tally(NamedTuple):
@@ -74,9 +75,13 @@ def status_of(jobs: IndexReader, contract: Contract, now: int, ignored: Sequence
     burns = []
     for (parts, share), length, long, short in zip(_WINDOWS, lengths, recent, recent[len(lengths) :], strict=False):
         threshold = min(share * parts, 1 / (1 - target))  # A lenient objective cannot burn faster than that.
-        rate, lately = long.rate(target), short.rate(target)
+        rate = long.rate(target)
         is_much = long.missed >= share * budget  # One miss in a quiet hour is a high rate, but not much.
-        firing = rate is not None and rate >= threshold and is_much and (lately is None or lately >= threshold)
+        firing = rate is not None and rate >= threshold and is_much
+        if firing and (lately := short.rate(target)) is not None:
+            firing = lately >= threshold
+        elif firing:  # A rare job's alert must not return when its last success leaves the short window.
+            firing = not _has_met_since_last_miss(jobs, contract, (now - length, now + 1))
         burns.append(
             Burn(
                 window=format_duration(length),
@@ -100,6 +105,14 @@ def status_of(jobs: IndexReader, contract: Contract, now: int, ignored: Sequence
         burns=burns,
         expected=expected,
     )
+
+
+def _has_met_since_last_miss(jobs: IndexReader, contract: Contract, span: tuple[int, int]) -> bool:
+    place = (contract.tenant, contract.name)
+    with jobs.ended(span, _QUERY_S) as runs:
+        latest = [row.run for rows in runs.rows(place, "missed", 1) for row in rows]
+    missed_at = max((run.ended or run.late_since or 0 for run in latest), default=0)
+    return Tally.of(jobs.outcomes_since(place, [max(span[0], missed_at + 1)], span[1])[0]).met > 0
 
 
 def _expected_runs(jobs: IndexReader, contract: Contract, now: int, over: int) -> int | None:

@@ -23,7 +23,8 @@ def merge_budget(
     cause = misses.latest("subject", alert.worst[0].job) if alert.worst else None
     if cause is None:
         return None
-    related = [one for one in misses.find("alert", (cause.alert, cause.turn)) if one.incident == cause.incident]
+    mentioned = misses.find("alert", (cause.alert, cause.turn))
+    related = [one for one in mentioned if one.incident == cause.incident]
     receipts = {name: one for miss in (*related, cause) for name, one in miss.receipts.items() if one.reaches}
     known_as = next((one.detail for one in receipts.values()), "")
     alert.incident, reached = alerts[cause.carrier].id if cause.carrier in alerts else known_as, tuple(receipts)
@@ -36,6 +37,8 @@ def merge_budget(
     alert.covered = tuple(sorted({*alert.covered, *reached, *others}))
     if not reached or cause.alert not in alerts or alerts[cause.alert].turn != cause.turn:
         return None
+    if any(one.cause == "BUDGET" and one.contract == cause.contract for one in mentioned):
+        return None  # An alert mentions each budget once, whichever miss stands for it.
     miss = replace(cause, cause="BUDGET", earlier_cause="", run=alert.worst[0], links=(cause.subject,), route=reached)
     # The record is over from the start, so that it does not hold the incident open.
     return replace(miss, key=alert.id, joined=0, replaced=0, why="repaired", has_dependants=False)

@@ -7,12 +7,10 @@ from typing import NamedTuple
 
 from finality.features.alerts.news import News
 from finality.features.alerts.outbox.records import Miss
-from finality.features.alerts.standing import KNOWN, WORST, BrokenJob, Standing, Told, short_name
+from finality.features.alerts.standing import KNOWN, NAMED_SERIES, WORST, BrokenJob, Standing, Told, short_name
 from finality.features.series.profile import Profile, combined
 
 __all__ = ["describe_alert", "describe_news"]
-
-_NAMED = 50  # series
 
 
 class _Digest(NamedTuple):
@@ -30,7 +28,7 @@ def describe_alert(alert: Standing, misses: Collection[Miss]) -> None:
     digest = _digest(counted, runs, lambda miss: False)
     alert.root, alert.worst = digest.root, digest.jobs
     alert.profile = combined([miss.profile for miss in counted], None if alert.is_summary else digest.lead)
-    alert.affected, alert.affected_count = digest.series[:_NAMED], len(digest.series)
+    alert.affected, alert.affected_count = digest.series[:NAMED_SERIES], len(digest.series)
     if not alert.is_summary:
         alert.jobs = {short_name(miss.run.job): miss.fingerprint for miss in counted[-KNOWN:]}
         alert.more = sum(1 + miss.replaced for miss in counted) - len(alert.jobs)
@@ -58,9 +56,9 @@ def describe_news(news: News, alert: Standing, misses: Collection[Miss], name: s
         number=len(digest.series) if alert.is_summary else sum(1 + miss.replaced for miss in shown),
         jobs=digest.jobs if (message.open or has_news) and alert.cause != "NOT_JUDGED" else (),
         root=digest.root,
-        affected=digest.series[:_NAMED],
+        affected=digest.series[:NAMED_SERIES],
         affected_count=len(digest.series),
-        budgets=tuple(sorted({miss.contract for miss in own if miss.cause == "BUDGET"}))[:_NAMED],
+        budgets=tuple(sorted({miss.contract for miss in own if miss.cause == "BUDGET"}))[:NAMED_SERIES],
         is_update=has_news and message.open and message.reminders > 0,
         is_incident=digest.is_incident,
         profile=combined([miss.profile for miss in runs], None if alert.is_summary else digest.lead),

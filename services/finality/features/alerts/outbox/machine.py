@@ -24,7 +24,7 @@ from finality.features.alerts.outbox.summaries import Bursts, drop_ended_members
 from finality.features.alerts.outbox.tenant_limits import OpenAlerts, limit_series, redundant_record
 from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.alerts.progress import Mark
-from finality.features.alerts.silences import Silence, silence_over
+from finality.features.alerts.silences import Silence, silence_of_alert, silence_over
 from finality.features.alerts.standing import Standing, alert_id, ident_of, short_name
 from finality.features.series.profile import Profile
 
@@ -190,9 +190,7 @@ class Outbox:
 
     def is_silenced(self, alert: Standing, now: int) -> bool:
         """Whether a silence covers an alert about a condition."""
-        return bool(
-            silence_over(self._silences, alert.tenant, alert.contract, now, alert.series, (alert.id,), alert.profile)
-        )
+        return bool(silence_of_alert(self._silences, alert, now, (alert.id,)))
 
     def advance(self, now: int, guard: Callable[[str], AbstractContextManager[object]] = nullcontext) -> None:
         """Bring the alerts up to date. `guard` may contain an error in the alert with the given title."""

@@ -50,6 +50,7 @@ class Budgets:
         self._queue: deque[Contract] = deque()
         self._statuses: dict[tuple[str, str], ObjectiveStatus] = {}
         self._burning: dict[tuple[str, str], str] = {}  # the missed run that stands for each contract in its alert
+        self._counted: dict[tuple[str, str], list[int]] = {}  # the misses in each firing window at the last report
         self._wanted: set[tuple[str, str]] = set()
         self._is_running, self._next_at = False, 0
 
@@ -60,7 +61,8 @@ class Budgets:
         wanted = {(one.tenant, one.name): one for one in contracts if one.objective is not None}
         self._queue, self._wanted, self._is_running = deque(wanted.values()), set(wanted), True
         self._statuses = {place: row for place, row in self._statuses.items() if place in wanted}
-        self._burning = {place: job for place, job in self._burning.items() if place in wanted}
+        self._counted = {place: counts for place, counts in self._counted.items() if place in wanted}
+        self._burning = {place: job for place, job in self._alerting.conditions("BUDGET").items() if place in wanted}
 
     def step(self) -> None:
         """Check as many contracts as the time allows."""
@@ -89,32 +91,47 @@ class Budgets:
         return found
 
     def _check(self, contract: Contract) -> None:
-        place, now = (contract.tenant, contract.name), self._now()
-        status = self._statuses[place] = status_of(self._jobs, contract, now)
-        windows = [parse_duration(burn.window) for burn in status.burns if burn.firing]
-        if not windows or self._is_dismissed(self._burning.get(place, "")):
+        place = (contract.tenant, contract.name)
+        now = self._now()
+        status = status_of(self._jobs, contract, now)
+        self._statuses[place] = status
+        firing = [burn for burn in status.burns if burn.firing]
+        if not firing or self._is_dismissed(self._burning.get(place, "")):
             self._burning.pop(place, None)
-        if windows and place not in self._burning:
-            self._raise(contract, now, max(windows))
+        counts = [burn.missed for burn in firing]
+        if firing and (place not in self._burning or self._counted.get(place) != counts):
+            self._report(contract, now, max(parse_duration(burn.window) for burn in firing))
+            self._counted[place] = counts
 
     def _is_dismissed(self, job: str) -> bool:
         registry = self._alerting.registry
         return bool(job and registry.dismissals and (row := self._jobs.job(job)) and registry.dismissal(row.run))
 
-    def _raise(self, contract: Contract, now: int, window: int) -> None:
-        place, imported = (contract.tenant, contract.name), []
+    def _report(self, contract: Contract, now: int, window: int) -> None:
+        """Raise the alert unless it is open, and record the series whose misses burn the budget."""
+        place = (contract.tenant, contract.name)
+        ignored: list[int] = []
+        series: set[str] = set()
         latest: Row | None = None
         with self._jobs.ended((now - window, now + 1), _QUERY_S) as runs:
             for row in chain.from_iterable(runs.rows(place, "missed", _MOST_MISSES)):
                 if self._is_history(run := row.run) or self._alerting.registry.dismissal(run):
-                    imported.append(run.ended or run.late_since or 0)
+                    ignored.append(run.ended or run.late_since or 0)
                 else:
                     latest = latest or row
-        status = status_of(self._jobs, contract, now, imported) if imported and latest else self._statuses[place]
+                    series.add(run.group)
+        if latest is None:
+            return
+        if place not in self._burning:
+            self._raise(status_of(self._jobs, contract, now, ignored) if ignored else self._statuses[place], latest)
+        if place in self._burning:
+            self._alerting.set_affected("BUDGET", self._burning[place], () if "" in series else series)
+
+    def _raise(self, status: ObjectiveStatus, latest: Row) -> None:
         burn = next((burn for burn in status.burns if burn.firing), None)
-        if burn is None or latest is None:
+        if burn is None:
             return
         left = max(0.0, status.remaining or 0.0)
         text = f"{burn.missed:,} of {burn.met + burn.missed:,} missed in {burn.window}; {left:.0%} of the budget left"
         self._alerting.broken(self._problem("BUDGET", latest, text))
-        self._burning[place] = latest.run.job
+        self._burning[status.tenant, status.contract] = latest.run.job
