@@ -47,6 +47,7 @@ class _Pause(NamedTuple):
     attempts: int = 0
     until: int = 0
     identity: tuple[bool, int, int] | None = None
+    was_answered: bool = False
 
 
 class Line:
@@ -131,6 +132,7 @@ class Line:
             return set()
         if (request := self._most_urgent(alerts, now, backlog, acknowledged)) is None:
             return set()
+        request = self._with_stray_request(request)
         ident, before, message, _ = request
         alert = alerts[ident]
         with self._failed.guard(alert.title):
@@ -141,6 +143,9 @@ class Line:
             self._request = request
             if not is_repeat(before, message):
                 alert.told[self.name] = replace(message, how="doubtful")
+                return {ident}
+            if before is not None and message.open and self._kind.rhythm.is_reopened:
+                alert.told[self.name] = replace(before, has_stray_request=True)  # The response can take this back.
                 return {ident}
         return set()
 
@@ -207,6 +212,19 @@ class Line:
                 )
         return min(due)[1] if due else None
 
+    def _with_stray_request(self, request: _Request) -> _Request:
+        """Remember from message to message that an earlier request may still arrive."""
+        before = request.before
+        if before is None or not self._kind.rhythm.is_reopened:
+            return request
+        pause = self._pauses.get(request.ident, _Pause())
+        is_unanswered = before.open and before.how == "doubtful" and not pause.was_answered
+        if not (is_unanswered or before.has_stray_request):
+            return request
+        return request._replace(
+            before=replace(before, has_stray_request=True), message=replace(request.message, has_stray_request=True)
+        )
+
     def _count(self, request: _Request, answer: Answer, verdict: Verdict, fault: str, now: int) -> None:
         self.sent[verdict.value] += 1
         failing = self.health._replace(failing_since=self.health.failing_since or now, fault=fault)
@@ -219,7 +237,9 @@ class Line:
 
     def _pause(self, request: _Request, answer: Answer) -> None:
         pause = retry_pause_ms(request.attempt, answer)
-        self._pauses[request.ident] = _Pause(request.attempt, self._tick() + pause, request.message.identity)
+        was_answered = bool(answer.status) or not answer.arrived
+        until = self._tick() + pause
+        self._pauses[request.ident] = _Pause(request.attempt, until, request.message.identity, was_answered)
         reason = f"it responded with {answer.status} {answer.text}".rstrip() if answer.status else answer.text
         text = f"receiver {self.name} is not accepting job alerts: {reason}"
         self._log.begins("alerts_not_sent", text, self.name, _CALM_S, receiver=self.name)

@@ -99,6 +99,7 @@ class Told(msgspec.Struct, frozen=True, omit_defaults=True):
     updates: tuple[int, ...] = ()  # The times of the latest updates.
     is_late: bool = False  # The alert was over before the receiver heard of it.
     deferred: tuple[str, ...] = ()  # These email recipients still lack the message.
+    has_stray_request: bool = False  # A request that opens the alert got no response, so it may still arrive.
 
     @property
     def identity(self) -> tuple[bool, int, int]:

@@ -3,6 +3,9 @@
 Before a request leaves, the alert records it as `doubtful`. After a crash or a lost response, the same message is
 therefore sent again under the same ID. It keeps covering the same misses, because the receiver may drop the repeat.
 An ending is not repeated once its alert has returned.
+
+A request without a response can arrive at any later time, for example from a validator that was paused. If that would
+open the alert again, the ending is repeated at doubling intervals.
 """
 
 from __future__ import annotations
@@ -21,6 +24,7 @@ GIVEN_UP_MS = 3 * 86_400_000
 _HOUR_MS = 3_600_000
 _SERIES_MS, _DEPENDANT_MS = 20_000, 60_000  # An update waits this long for further misses.
 _PROMPT_UPDATES = 5
+_FIRST_REPEAT_MS = 60_000
 _LATE_MS = 120_000  # Alertmanager notifies no one of an alert that ends within its `group_wait`.
 
 
@@ -70,7 +74,9 @@ def next_message(
         if told.open and not alert.is_open and (backlog.is_silenced or rhythm.is_human):
             return replace(_ending(alert, told, backlog, now), is_late=not told.reminders)
         is_late = told.is_late or (told.open and not alert.is_open and not told.reminders)
-        return None if told.open and backlog.is_silenced else replace(told, how="taken", at=now, is_late=is_late)
+        covers = max(told.covers, backlog.covers) if rhythm.shows_repeats else told.covers
+        repeat = replace(told, how="taken", at=now, is_late=is_late, covers=covers)
+        return None if told.open and backlog.is_silenced else repeat
     if told is None or not told.open:
         return _opening(alert, backlog, rhythm, now) if is_due else _repeated_ending(alert, told, rhythm, now, renewed)
     if not alert.is_open:
@@ -102,6 +108,8 @@ def _repeated_ending(alert: Standing, told: Told | None, rhythm: Rhythm, now: in
         return None
     if told.how == "refused":
         is_due = told.at < renewed
+    elif told.has_stray_request:
+        is_due = now - told.at >= max(_FIRST_REPEAT_MS, told.at - alert.ended)
     else:
         is_due = bool(told.deferred) or (now - alert.ended < rhythm.keep and abs(now - told.at) >= rhythm.resend)
     return replace(told, how="taken", at=now) if is_due else None

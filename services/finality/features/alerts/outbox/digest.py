@@ -42,6 +42,7 @@ def describe_news(news: News, alert: Standing, misses: Collection[Miss], name: s
     def is_new(miss: Miss) -> bool:
         return miss.receipts[name].is_waiting
 
+    misses = _covered(misses, name, message)
     first_turn = 0 if alert.is_summary else message.turn - (not message.open)
     own = [miss for miss in misses if name in miss.receipts and miss.receipts[name].reaches]
     if not (own := [miss for miss in own if miss.turn >= first_turn or is_new(miss)]):
@@ -64,6 +65,13 @@ def describe_news(news: News, alert: Standing, misses: Collection[Miss], name: s
         profile=combined([miss.profile for miss in runs], None if alert.is_summary else digest.lead),
         dismissal="" if message.open else max(runs, key=lambda miss: miss.ended).dismissal,
     )
+
+
+def _covered(misses: Collection[Miss], name: str, message: Told) -> Collection[Miss]:
+    """A repeated message leaves out what has joined since its first attempt, because an update will bring that."""
+    own = [miss for miss in misses if name in miss.receipts and miss.receipts[name].reaches]
+    later = {miss.key for miss in own if miss.receipts[name].is_waiting and miss.sequence > message.covers}
+    return [miss for miss in misses if miss.key not in later] if len(later) < len(own) else misses
 
 
 def _without_budgets(misses: Collection[Miss]) -> list[Miss]:

@@ -31,6 +31,8 @@ class Rhythm(NamedTuple):
     keep: int = 0
     renew: int = 0
     is_human: bool = False  # People read its messages, so a failure that is already over needs only one.
+    shows_repeats: bool = False  # It shows every message, even one that it already has.
+    is_reopened: bool = False  # A late copy of an opening opens the alert again, and it then stays open.
 
 
 class Kind(Protocol):

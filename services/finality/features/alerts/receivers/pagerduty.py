@@ -21,7 +21,7 @@ _SEVERITY = {"PROBE": "critical", "SYSTEM": "critical", "VIOLATED": "error", "EX
 class PagerDuty:
     """url: "" = the provider's. key: the routing key."""
 
-    rhythm = Rhythm(gap=500, calm=60_000, renew=900_000)
+    rhythm = Rhythm(gap=500, calm=60_000, renew=900_000, is_reopened=True)
 
     def __init__(self, url: str, key: str) -> None:
         self.url = url or PAGERDUTY_URL

@@ -29,7 +29,7 @@ _DETAILS = 12
 class Slack:
     """url: of the webhook; whoever knows it may write there."""
 
-    rhythm = Rhythm(gap=1_000, is_human=True)
+    rhythm = Rhythm(gap=1_000, is_human=True, shows_repeats=True)
 
     def __init__(self, url: str) -> None:
         self.url = url

@@ -24,7 +24,7 @@ _LARGEST = 20_000  # Teams adds markup of its own, which counts towards its limi
 class Teams:
     """url: of the webhook. Whoever knows it can post there."""
 
-    rhythm = Rhythm(gap=500, is_human=True)
+    rhythm = Rhythm(gap=500, is_human=True, shows_repeats=True)
 
     def __init__(self, url: str) -> None:
         self.url = url

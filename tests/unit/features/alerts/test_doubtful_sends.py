@@ -1,0 +1,88 @@
+"""What follows a request that may or may not have reached its receiver."""
+
+from contextlib import closing
+
+import pytest
+
+from support.api.alert_case import HOUR, MINUTE, AlertCase, problem
+from support.web.alert_receivers import Fault
+
+
+def fail_twice_while_the_receiver_is_down(case, server, first):
+    server.faults.extend([first, Fault(503), Fault(503)])
+    for number, series in enumerate(("import", "export")):
+        case.alerting.broken(problem(number, case.now, series=series, what="failed"))
+        case.run(5_000)
+    case.run(3 * MINUTE)
+
+
+@pytest.mark.parametrize("is_taken", [False, True])
+def test_a_repeated_opening_leaves_later_misses_to_the_update(is_taken):
+    with closing(AlertCase("webhook")) as case:
+        server = case.servers["webhook"]
+        fail_twice_while_the_receiver_is_down(case, server, Fault(503, taken=is_taken))
+        named = [sorted(body["data"]["affected"]) for body in server.bodies]
+        assert named == [["import"]] * (1 + is_taken) + [["export", "import"]]
+
+
+@pytest.mark.parametrize("kind", ["slack", "teams"])
+def test_a_chat_that_was_down_gets_everything_in_one_message(kind):
+    with closing(AlertCase(kind)) as case:
+        server = case.servers[kind]
+        fail_twice_while_the_receiver_is_down(case, server, Fault(503))
+        (body,) = server.bodies
+        assert "import" in str(body)
+        assert "export" in str(body)
+
+
+@pytest.mark.parametrize("paused_ms", [2 * MINUTE, 5 * HOUR])
+def test_an_opening_from_a_paused_validator_does_not_stay_open_at_pagerduty(paused_ms):
+    with closing(AlertCase("pagerduty")) as case:
+        server = case.servers["pagerduty"]
+        (paused,) = case.alerting._lines
+        paused.dispatch = lambda: None
+        case.alerting.broken(problem(1, case.now))
+        case.alerting.step()
+        case.restart()
+        case.run(5_000)
+        case.alerting.mended("VIOLATED", problem(1, 0).job)
+        case.run(5_000)
+        case.restart()
+        case.run(paused_ms, paused_ms // 10)
+        del paused.dispatch
+        paused.dispatch()
+        paused.take({}, case.now, 30)
+        assert [word for word, _ in server.told] == ["opened", "resolved", "opened"]
+        case.run(paused_ms + 2 * MINUTE, paused_ms // 10)
+        assert server.open == {}
+        case.run(100 * HOUR, HOUR)
+        assert server.requests < 20
+
+
+def test_a_new_count_from_a_paused_validator_does_not_stay_open_at_pagerduty():
+    with closing(AlertCase("pagerduty")) as case:
+        for number in (1, 2):
+            case.alerting.broken(problem(number, case.now, "DRIFT"))
+            case.run(5_000)
+        (paused,) = case.alerting._lines
+        paused.dispatch = lambda: None
+        case.run(20 * MINUTE, MINUTE)
+        case.restart()
+        case.alerting.only("DRIFT", ())
+        case.run(5_000)
+        del paused.dispatch
+        paused.dispatch()
+        paused.take({}, case.now, 30)
+        case.run(2 * MINUTE, 10_000)
+        assert [word for word, _ in case.servers["pagerduty"].told] == ["opened", "resolved"] * 2
+
+
+def test_an_ending_is_sent_once_if_every_request_was_answered():
+    with closing(AlertCase("pagerduty")) as case:
+        server = case.servers["pagerduty"]
+        server.faults.append(Fault(503))
+        case.alerting.broken(problem(1, case.now))
+        case.run(10_000)
+        case.alerting.mended("VIOLATED", problem(1, 0).job)
+        case.run(HOUR, MINUTE)
+        assert server.requests == 3
