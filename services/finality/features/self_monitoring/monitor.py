@@ -44,6 +44,7 @@ __all__ = ["Monitor"]
 
 _STEP_S = 1.0
 _CHECK_S = 20.0
+_HANDOVER_S = 5.0  # A new sender waits this long for the earlier one to notice, and to record what it has sent.
 _STUCK_S = 60.0  # A validator whose loop has not run for this long is not working.
 
 
@@ -79,6 +80,7 @@ class Monitor:
         )
         self._outbox, self._probe = _Outbox(), Probe()
         self._notifier: Notifier | None = None
+        self._is_chosen = False  # Its last check found it to be the sender.
         self._published: dict[tuple[str, str], Finding] = {}
         self._check_at_s = self._seconds() + _CHECK_S
         self._beat_at, self._beat_fault, self._error = 0, "", ""
@@ -105,8 +107,11 @@ class Monitor:
                 self._notes.follow()
                 if found is not None:
                     self._decide(found)
+                elif self._is_chosen and not self._is_sender():
+                    self._resign()
                 if self._notifier is not None:
                     self._notifier.deliver()
+                self._notes.follow()
             self._beat()
         except Exception as error:
             before, self._error = self._error, describe_error(error)
@@ -174,16 +179,21 @@ class Monitor:
         context, site, now = self._shared.context, self._shared.site, self._now()
         found = [self._without_secrets(row) for row in group_findings(found).values()]
         has_kafka = all(row.name != "KAFKA_UNREACHABLE" for row in found)
+        if has_kafka and not self._presence.is_alive(now):  # Another monitor may have taken over meanwhile.
+            self._resign()
         if has_kafka or not self._presence.at:
             self._announce(replace(self._presence, at=now, is_notifying=self._is_notifying(), findings=tuple(found)))
-        presences = PRESENCES.all(self._notes.notes, now * 10**6)
-        # Without Kafka, every monitor would find itself alone. They keep the choice from their last contact instead.
-        is_sender = sender_of(presences, site, self._presence.at) == self._ident
+        is_sender = self._is_sender()
         if not is_sender or (self._notifier is not None and self._notifier.options != context.alerts):
             self._resign()
         if not is_sender:
             return
+        if not self._is_chosen:
+            self._is_chosen = True
+            self._check_at_s = self._seconds() + _HANDOVER_S
+            return
         if has_kafka:
+            presences = PRESENCES.all(self._notes.notes, now * 10**6)
             found = [
                 one for row in presences.values() if row.site == site and row.is_alive(now) for one in row.findings
             ]
@@ -194,6 +204,11 @@ class Monitor:
             self._notifier = Notifier(site, context.alerts, self._notes.notes, self._clock, senders)
         self._notifier.update(group_findings(found), has_kafka)
         self._publish(list(self._notifier.current.values()))
+
+    def _is_sender(self) -> bool:
+        """Without Kafka, every monitor would find itself alone. They keep the choice from their last contact."""
+        presences = PRESENCES.all(self._notes.notes, self._clock.wall_ns())
+        return sender_of(presences, self._shared.site, self._presence.at) == self._ident
 
     def _announce(self, presence: Presence) -> None:
         """Write this monitor's note, and let those of its predecessors expire."""
@@ -213,6 +228,7 @@ class Monitor:
         self._published = published
 
     def _resign(self) -> None:
+        self._is_chosen = False
         notifier, self._notifier = self._notifier, None
         if notifier is not None:
             notifier.close()
