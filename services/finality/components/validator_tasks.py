@@ -24,6 +24,7 @@ from finality.features.alerts.rules.open_jobs import OpenJobAlerts
 from finality.features.alerts.rules.outages import Outages
 from finality.features.alerts.rules.probes import Probes
 from finality.features.alerts.rules.problems import Problems
+from finality.features.alerts.rules.removals import close_removed, last_version
 from finality.features.alerts.service import Alerting
 from finality.features.collectors.collector_lag import CollectorLag
 from finality.features.contracts.apply import applied_contracts
@@ -68,6 +69,7 @@ class ActiveTasks:
         self._index, self._active, self._clock = shared.index(), shared.active_site(), clock
         site, jobs, options = self._index.opened(), self._index.jobs, shared.context.alerts
         self._site, self._notes, self._context = site, notes, shared.context
+        self._alerting = alerting
         registry = self._registry = alerting.registry
         self._max_age_ms = parse_written_duration(options.max_age) // 10**6
         self._versions: dict[tuple[str, str, str], Contract | None] = {}
@@ -129,6 +131,7 @@ class ActiveTasks:
             Task("drift", partial(self._check_drift, drift, every_s), every_s),
             Task("load-contracts", self._load_contracts, every_s),
             Task("load-schedules", partial(self._with_contracts, self._watch_schedules), every_s),
+            Task("removals", self._close_removed, every_s),
             Task("load-budgets", partial(self._with_contracts, self._budgets.watch), every_s),
             Task("load-probes", partial(self._with_contracts, self._open_jobs.watch_probes), every_s),
             Task("forecast", partial(self._with_contracts, self._check_risks), every_s),
@@ -177,6 +180,9 @@ class ActiveTasks:
             self._cached_contracts.forget()
         self._contracts = self._cached_contracts(_PATIENCE_S)
 
+    def _close_removed(self) -> None:
+        close_removed(contract_history(self._site), self._alerting)
+
     def _with_contracts(self, use: Callable[[list[Contract]], None]) -> None:
         """Before the first read, an empty list would look as if every contract had been removed."""
         if self._contracts is not None:
@@ -224,12 +230,15 @@ class ActiveTasks:
     def _contract_of(self, tenant: str, name: str, version: str) -> Contract | None:
         """The newest version of a job's contract, which is read again whenever a job has a version not seen before."""
         key = (tenant, name, version)
-        if key not in self._versions:
+        versions = self._versions
+        if key not in versions:
             applied = {(row.tenant, row.name, row.version): row for row in self._read_contracts()}
             newest = next((row for row in applied.values() if (row.tenant, row.name) == key[:2]), None)
-            kept = self._versions if len(self._versions) < _MAX_VERSIONS else {}
-            self._versions = {**kept, **applied, key: newest}
-        return self._versions[key]
+            newest = newest or last_version(contract_history(self._site), tenant, name)
+            kept = versions if len(versions) < _MAX_VERSIONS else {}
+            versions = {**kept, **applied, key: newest}
+            self._versions = versions
+        return versions[key]
 
     def _job_of_request(self, request: str) -> str:
         found = ORDERS.get(self._notes.notes, request, self._clock.wall_ns())

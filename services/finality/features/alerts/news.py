@@ -68,7 +68,7 @@ class News(NamedTuple):
     is_late: bool = False  # It was over before the receiver heard of it.
     is_incident: bool = False
     profile: Profile = NO_PROFILE
-    dismissal: str = ""  # The excuse, pause or retirement that has closed it.
+    dismissal: str = ""  # The excuse, pause, retirement or removal that has closed it.
 
     def severity(self, default: str) -> str:
         """The severity of its series, if that is set. A forecast or a notice never becomes more urgent through it."""
@@ -213,6 +213,7 @@ def news_of(alert: Standing, turn: int, is_open: bool, link: str) -> News:
         root=alert.root,
         why=alert.why or "recovered",
         profile=alert.profile,
+        dismissal="" if is_open else alert.dismissal,
     )
 
 

@@ -148,6 +148,10 @@ class Alerting:
         name = short_name(job)
         self.outbox.clear_conditions(cause, lambda alert: name in alert.jobs and alert.set_affected(series))
 
+    def close_contracts(self, until: Mapping[tuple[str, str], int], reason: str) -> None:
+        """Close the problems of each tenant and contract that were known by its time, in ms UTC."""
+        self.outbox.close_contracts(until, reason, self.now())
+
     def met(self, tenant: str, contract: str, at: int) -> None:
         """A run met this contract at `at`, in ns UTC. That recovers the earlier misses that have no series."""
         self.outbox.succeeded((tenant, "", contract), "", at // 10**6 - 1, self.now())

@@ -143,6 +143,7 @@ class Standing(msgspec.Struct, omit_defaults=True):
     members: tuple[str, ...] = ()
     summary: str = ""
     why: str = ""  # How it ended: recovered, aged or closed.
+    dismissal: str = ""  # Why an alert on a condition was closed.
     has_misses: bool = False  # The outbox has a record of each of its misses.
     root: BrokenJob | None = None
     affected: tuple[str, ...] = ()  # The first of its failing series.
@@ -272,8 +273,9 @@ class Standing(msgspec.Struct, omit_defaults=True):
             self.end(now, "aged" if self.count and not self.is_met else "recovered")
         return is_over
 
-    def end(self, now: int, why: str) -> None:
+    def end(self, now: int, why: str, dismissal: str = "") -> None:
         """End an open alert."""
+        self.dismissal = dismissal
         self._forget(self.jobs)
         self.turn, self.ended, self.why = self.turn + 1, now, why
         self.jobs, self.worst, self.more, self.members = {}, (), 0, ()

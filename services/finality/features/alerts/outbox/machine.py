@@ -34,6 +34,7 @@ _SWEEP_MS = 3_600_000
 _MAX_LINKS = 8
 _RETRY_MS = 5_000
 _MANY = 200  # An alert with more misses is brought up to date less often, so that a storm takes linear time.
+_CONTRACT_CONDITIONS = ("BUDGET", "PROBE", "AT_RISK")  # They are checked only while the contract is applied.
 _Why = Literal["recovered", "repaired", "aged", "closed"]
 
 
@@ -146,6 +147,18 @@ class Outbox:
         if misses:
             self._due |= dict.fromkeys(self._held, 0)
             self._held.clear()
+
+    def close_contracts(self, until: Mapping[tuple[str, str], int], reason: str, now: int) -> None:
+        """Close the misses that had joined by their contract's time, and the conditions that only it defines."""
+        for miss in [miss for miss in self.misses.all.values() if not miss.why and miss.cause in ENDINGS]:
+            if miss.joined <= until.get((miss.tenant, miss.contract), -1):
+                miss.dismissal = reason
+                self.end([miss], "closed", now)
+        for ident, alert in self.alerts.items():
+            is_watched = alert.is_open and alert.cause in _CONTRACT_CONDITIONS
+            if is_watched and alert.opened <= until.get((alert.tenant, alert.contract), -1):
+                alert.end(now, "closed", reason)
+                self.delivered([ident])
 
     def reassign(self, miss: Miss, profile: Profile, route: tuple[str, ...]) -> None:
         """The settings of a failing series have changed, so that its miss may now be for other receivers."""

@@ -70,7 +70,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     is_skipped: bool = False
     has_dependants: bool = False
     profile: Profile = NO_PROFILE
-    dismissal: str = ""  # The excuse, pause or retirement that has closed it.
+    dismissal: str = ""  # The excuse, pause, retirement or removal that has closed it.
 
     # The outbox sets the remaining fields.
     key: str = ""

@@ -1,0 +1,31 @@
+"""Closes the alerts of contracts that have been removed, because no later run can recover them."""
+
+from __future__ import annotations
+
+from finality.core.contracts.contract import Contract, compile_contract
+from finality.features.alerts.service import Alerting
+from finality.site.contract_changes import ContractHistory
+
+__all__ = ["close_removed", "last_version"]
+
+
+def close_removed(history: ContractHistory, alerting: Alerting) -> None:
+    """Close what is failing under a contract that is removed, or has been failing since before its last removal.
+
+    An open run keeps its contract, so it can miss after the removal. That miss is still sent, and then closed.
+    """
+    now = alerting.now()
+    removed_until: dict[tuple[str, str], int] = {}
+    for place, changes in history.changes.items():
+        if not changes[-1].document:
+            removed_until[place] = now
+        elif removals := [change.at for change in changes if not change.document]:
+            removed_until[place] = removals[-1] // 10**6
+    if removed_until:
+        alerting.close_contracts(removed_until, "its contract was removed")
+
+
+def last_version(history: ContractHistory, tenant: str, name: str) -> Contract | None:
+    """The version of a contract that was applied last, even if it has been removed since."""
+    documents = [change.document for change in history.changes.get((tenant, name), ()) if change.document]
+    return compile_contract(documents[-1]) if documents else None
