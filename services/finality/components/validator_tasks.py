@@ -25,6 +25,7 @@ from finality.features.alerts.rules.outages import Outages
 from finality.features.alerts.rules.probes import Probes
 from finality.features.alerts.rules.problems import Problems
 from finality.features.alerts.rules.removals import close_removed, last_version
+from finality.features.alerts.rules.settling import release_stalled
 from finality.features.alerts.service import Alerting
 from finality.features.collectors.collector_lag import CollectorLag
 from finality.features.contracts.apply import applied_contracts
@@ -122,6 +123,7 @@ class ActiveTasks:
             Task("evidence-heartbeat", self._beat),
             Task("retirements", partial(end_retirements, jobs, registry), _RETURN_S),
             Task("outcomes", self._problems.step),
+            Task("settling", partial(release_stalled, jobs, self._alerting), _RETURN_S),
             Task("schedules", self.schedules.step),
             Task("budgets", self._budgets.step),
             Task("approvals", self._approvals.step, _SOON_S),

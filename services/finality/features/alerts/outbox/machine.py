@@ -269,16 +269,17 @@ class Outbox:
     def _revise(self, known: Miss, miss: Miss, now: int) -> None:
         """A run stays one miss, in one alert, whatever its later entries say."""
         if miss.entry > known.entry:
+            was_settling = known.is_settling
             with self.misses.editing(known):
                 known.run, known.entry, known.missed = miss.run, miss.entry, max(known.missed, miss.missed)
                 known.links = tuple(dict.fromkeys((*miss.links, *known.links)))[:_MAX_LINKS]
                 known.upstream, known.profile = known.upstream or miss.upstream, miss.profile
                 known.rerun = miss.rerun
+                known.is_settling = False
                 if miss.cause != known.cause:
                     known.earlier_cause, known.cause = known.cause, miss.cause
-            if known.is_settling and miss.why and not known.why:
+            if was_settling and miss.why and not known.why:
                 self.end([known], miss.why, now)
-            known.is_settling = False
             self._touch(known)
 
     def _renumber(self, miss: Miss, now: int) -> None:

@@ -12,7 +12,7 @@ from finality.features.alerts.problem import ENDINGS
 
 __all__ = ["MissTable"]
 
-_By = Literal["subject", "tenant", "owner", "alert", "carrier", "link", "failing", "failing contract"]
+_By = Literal["subject", "tenant", "owner", "alert", "carrier", "link", "failing", "failing contract", "settling"]
 
 
 class MissTable:
@@ -71,6 +71,8 @@ def _groups_of(miss: Miss) -> set[tuple[_By, object]]:
         groups.update([("link", (miss.tenant, link)) for link in (miss.subject, *miss.links)])
     if not miss.why and miss.cause in ENDINGS:
         groups.add(("failing", miss.scope))
+        if miss.is_settling:
+            groups.add(("settling", True))
         if miss.is_recurring and not miss.by_series:
             groups.add(("failing contract", (miss.tenant, miss.contract, miss.route)))
     return groups
