@@ -19,7 +19,7 @@ from finality.features.alerts.changes import ChangeSender
 from finality.features.alerts.rules.approvals import Approvals
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.drift import Drift
-from finality.features.alerts.rules.not_judged import notice_of
+from finality.features.alerts.rules.not_judged import notice_of, withdraw_settled
 from finality.features.alerts.rules.open_jobs import OpenJobAlerts
 from finality.features.alerts.rules.outages import Outages
 from finality.features.alerts.rules.probes import Probes
@@ -125,6 +125,7 @@ class ActiveTasks:
             Task("outcomes", self._problems.step),
             Task("settling", partial(release_stalled, jobs, self._alerting), _RETURN_S),
             Task("schedules", self.schedules.step),
+            Task("notices", partial(withdraw_settled, self._notes.notes, self._alerting), _SOON_S),
             Task("budgets", self._budgets.step),
             Task("approvals", self._approvals.step, _SOON_S),
             Task("changes", self._changes.step),

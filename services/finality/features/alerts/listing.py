@@ -108,6 +108,7 @@ def alert_row(row: Listed) -> dict[str, Any]:
         "closable": row.is_closable,
         "merged_into": alert.summary or alert.incident,
         **alert.profile.fields,
+        **({"severity": news.severity("warning")} if alert.cause == "NOT_JUDGED" and alert.profile.severity else {}),
         **({"labels": alert.profile.labels} if alert.profile.tags else {}),
     }
 

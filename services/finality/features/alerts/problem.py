@@ -24,7 +24,7 @@ class Problem(NamedTuple):
     name, series, message, url: how the job's source describes it. by_series: the alert is that of its series, not of
     its contract. receivers: those of the contract's route, () = all. remind_ms: the time between two reminders.
     is_repeat: the job's outcome is not new; only its evidence has grown. member: the key of its member of
-    the series. what: what happened to the run, such as "failed".
+    the series. what: what happened to the run, such as "failed". slot: of a NOT_JUDGED notice, in ms UTC.
     """
 
     cause: str
@@ -48,3 +48,4 @@ class Problem(NamedTuple):
     member: str = ""
     what: str = ""
     profile: Profile = NO_PROFILE
+    slot: int = 0

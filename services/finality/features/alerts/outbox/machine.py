@@ -148,6 +148,11 @@ class Outbox:
             self._due |= dict.fromkeys(self._held, 0)
             self._held.clear()
 
+    def withdraw(self, miss: Miss, now: int) -> None:
+        """A notice is no longer true, so the receivers that have not heard of it never will."""
+        miss.receipts = {name: receipt for name, receipt in miss.receipts.items() if not receipt.is_waiting}
+        self.end([miss], "repaired", now)
+
     def close_contracts(self, until: Mapping[tuple[str, str], int], reason: str, now: int) -> None:
         """Close the misses that had joined by their contract's time, and the conditions that only it defines."""
         for miss in [miss for miss in self.misses.all.values() if not miss.why and miss.cause in ENDINGS]:

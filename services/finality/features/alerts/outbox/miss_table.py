@@ -12,7 +12,9 @@ from finality.features.alerts.problem import ENDINGS
 
 __all__ = ["MissTable"]
 
-_By = Literal["subject", "tenant", "owner", "alert", "carrier", "link", "failing", "failing contract", "settling"]
+_By = Literal[
+    "subject", "tenant", "owner", "alert", "carrier", "link", "failing", "failing contract", "settling", "unjudged"
+]
 
 
 class MissTable:
@@ -75,4 +77,6 @@ def _groups_of(miss: Miss) -> set[tuple[_By, object]]:
             groups.add(("settling", True))
         if miss.is_recurring and not miss.by_series:
             groups.add(("failing contract", (miss.tenant, miss.contract, miss.route)))
+    if not miss.why and miss.cause == "NOT_JUDGED":
+        groups.add(("unjudged", True))
     return groups

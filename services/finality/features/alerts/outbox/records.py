@@ -110,6 +110,7 @@ def miss_of(problem: Problem) -> Miss:
     miss.series, miss.member, miss.route = problem.series, problem.member, problem.receivers
     miss.by_series, miss.remind, miss.fingerprint = problem.by_series, problem.remind_ms, fingerprint(problem)
     miss.profile = problem.profile
+    miss.slot = problem.slot
     miss.key = sha256(f"{miss.subject} {miss.fingerprint}".encode()).hexdigest()[:24]
     return miss
 

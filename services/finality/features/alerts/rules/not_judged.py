@@ -1,13 +1,21 @@
-"""The notice about a scheduled run whose report may have been lost in an outage."""
+"""The notice about scheduled runs whose reports may have been lost in an outage. Late reports shrink it."""
 
 from __future__ import annotations
 
+from collections import defaultdict
+
+from finality.core.notes import Notes
+from finality.features.alerts.outbox.records import Miss
 from finality.features.alerts.problem import Problem
-from finality.features.schedules.expected_runs import moment
+from finality.features.alerts.service import Alerting
+from finality.features.schedules.expected_runs import TIMETABLES, moment, timetable_id
 from finality.features.schedules.gap_slots import NotJudged
+from finality.features.schedules.unjudged_slots import UNJUDGED
 from finality.features.series.registry import Registry
 
-__all__ = ["notice_of"]
+__all__ = ["notice_of", "withdraw_settled"]
+
+_DAY_MS = 86_400_000
 
 
 def notice_of(slot: NotJudged, registry: Registry) -> Problem:
@@ -25,4 +33,32 @@ def notice_of(slot: NotJudged, registry: Registry) -> Problem:
         message=f"Check whether the run scheduled for {moment(int(event['slot']))} took place. No action was started.",
         receivers=route or (),
         profile=profile,
+        slot=int(event["slot"]) // 10**6,
     )
+
+
+def withdraw_settled(notes: Notes, alerting: Alerting) -> None:
+    """Take the runs that a late report has decided out of their notices."""
+    outbox = alerting.outbox
+    now = alerting.now()
+    by_slot: dict[tuple[str, str, int], list[Miss]] = defaultdict(list)
+    for miss in outbox.misses.find("unjudged", True):
+        by_slot[miss.tenant, miss.contract, miss.slot].append(miss)
+    for (tenant, contract, slot), misses in by_slot.items():
+        for miss in _settled(notes, tenant, contract, slot, misses, now * 10**6):
+            outbox.withdraw(miss, now)
+
+
+def _settled(notes: Notes, tenant: str, contract: str, slot: int, misses: list[Miss], now: int) -> list[Miss]:
+    day = UNJUDGED.get(notes, f"{tenant}/{contract}/{slot // _DAY_MS}", now)
+    if day is None:
+        return []
+    lacking = dict(day.slots).get(slot, 0)
+    if not lacking:
+        return misses
+    # Under `per: series`, the timetable's note says whose runs the slot still lacks.
+    timetable = TIMETABLES.get(notes, timetable_id(tenant, contract), now)
+    owners = {row.owner for row in timetable.gap_slots if row.slot == slot} if timetable else set()
+    if len(owners) != lacking or "" in owners:
+        return []
+    return [miss for miss in misses if miss.run.job.partition("~")[2] not in owners]

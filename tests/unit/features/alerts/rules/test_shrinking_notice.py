@@ -1,0 +1,64 @@
+"""A notice about unjudged runs lists only those that no late report has settled."""
+
+from contextlib import closing
+
+import pytest
+
+from finality.features.alerts.listing import Listing, alert_row
+from finality.features.alerts.rules.not_judged import notice_of, withdraw_settled
+from finality.features.schedules.expected_runs import TIMETABLES, Decided, timetable_id
+from finality.features.schedules.gap_slots import GapSlot, NotJudged
+from finality.features.schedules.unjudged_slots import record_unjudged
+from support.across_runs.dependent_runs import contract
+from support.api.alert_case import AlertCase
+
+SLOT = 1_749_999_960_000
+CONTRACTS = {name: contract(name, {"expect": {"cron": "* * * * *"}, "severity": "critical"}) for name in "ab"}
+
+
+@pytest.fixture
+def case():
+    with closing(AlertCase("webhook")) as made:
+        yield made
+
+
+def leave_unjudged(case, name, series, suffix=""):
+    job = f"default/canonical/expected/run/{name}@15:06Z{suffix}"
+    event = {"job": job, "name": series, "series": series, "labels": {}, "slot": str(SLOT * 10**6)}
+    gap = (SLOT * 10**6, case.wall_ns())
+    case.alerting.broken(notice_of(NotJudged(CONTRACTS[name], event, gap), case.alerting.registry))
+
+
+def listed(case, **lacking):
+    for name, runs in lacking.items():
+        record_unjudged(case.kept.notes, CONTRACTS[name], {SLOT: runs}, case.wall_ns())
+    withdraw_settled(case.kept.notes, case.alerting)
+    case.run(5_000)
+    listing = Listing()
+    listing.take(case.kept.notes, case.wall_ns())
+    return [(sorted(row["affected"]), row["severity"]) for row in map(alert_row, listing.alerts(case.now))]
+
+
+def test_the_notice_shrinks_and_ends_also_after_a_restart(case):
+    for name in CONTRACTS:
+        leave_unjudged(case, name, name)
+    assert listed(case, a=1, b=1) == [(["a", "b"], "warning")]
+    case.restart()
+    assert listed(case, a=0) == [(["b"], "warning")]
+    assert listed(case, b=0) == []
+    assert [word for word, _ in case.servers["webhook"].told] == ["opened", "resolved"]
+
+
+def test_a_slot_that_is_settled_before_the_notice_leaves_is_not_sent(case):
+    leave_unjudged(case, "a", "a")
+    assert listed(case, a=0) == []
+    assert case.servers["webhook"].requests == 0
+
+
+def test_each_series_of_one_slot_leaves_by_itself(case):
+    for series in ("eu", "us"):
+        leave_unjudged(case, "a", series, f"~{series}")
+    assert listed(case, a=2) == [(["eu", "us"], "warning")]
+    note = Decided("default", "a", SLOT, gap_slots=(GapSlot(SLOT, "us"),))
+    TIMETABLES.put(case.kept.notes, timetable_id("default", "a"), note, case.wall_ns())
+    assert listed(case, a=1) == [(["us"], "warning")]
