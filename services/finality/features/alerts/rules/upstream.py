@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import After
 from finality.core.contracts.quantity import parse_duration
+from finality.core.event import ENDED
 from finality.features.across_runs.neighbours import after_finding
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns
@@ -18,6 +19,7 @@ from finality.index.runs import LATEST, Run
 
 __all__ = ["Upstream", "upstream_of"]
 
+_MAX_SETTLING = 5  # upstream runs that wait for their outcomes
 _MAX_SERIES = 200  # One search visits at most this many upstream series.
 
 
@@ -43,7 +45,7 @@ def upstream_of(subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Co
                 certified = run.evidence.items.get(item) if run.evidence and contract.name == run.contract[0] else None
                 finding = certified if certified and certified.job else after_finding(run, term, zone, history, LATEST)
                 if isinstance(finding, int):  # The upstream run has ended, and waits for its outcome.
-                    chains.append(through(latest(run, term.series), term.series))
+                    chains.append(through_settling(run, term.series))
                 elif finding.job:
                     chains.append(through(jobs.job(finding.job), term.series, finding.verdict == "UNMET"))
                 elif finding.verdict == "UNMET":
@@ -64,6 +66,14 @@ def upstream_of(subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Co
 
     def latest(run: Run, series: str) -> Row | None:
         return next(iter(jobs.runs(RunQuery(run.tenant, 1, series, until=run.began, newest_first=True))), None)
+
+    def through_settling(run: Run, series: str) -> list[Upstream]:
+        """A run that waits for its outcome may not show its times yet, so any such run can be the upstream one."""
+        rows = jobs.runs(RunQuery(run.tenant, _MAX_SETTLING, series, until=run.began, newest_first=True))
+        for row in (*rows[:1], *(row for row in rows[1:] if row.run.phase in ENDED and not row.run.outcome)):
+            if found := through(row, series):
+                return found
+        return []
 
     def through(row: Row | None, series: str, is_unmet: bool = False) -> list[Upstream]:
         if row is None or ((other := row.run).outcome == "SATISFIED" and not is_unmet):
