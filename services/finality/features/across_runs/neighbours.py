@@ -7,7 +7,7 @@ to wait for instead of a finding, or 0 if only a change of the other run can dec
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from datetime import datetime
+from datetime import datetime, timedelta
 from zoneinfo import ZoneInfo
 
 from finality.core.cel import Facts, Predicate
@@ -41,7 +41,7 @@ def after_finding(
     if not (run.start or run.created):
         return Finding("the start of this run is unknown", "", "UNKNOWN")
     try:
-        upstream = _upstream(run, term.series, _same_period(run, term, zone), history)
+        upstream = _upstream(run, term.series, _same_period(run, term, zone), _period_start(run, term, zone), history)
     except (KeyError, OSError, ValueError):
         return Finding("the time zone is unknown to the validator", "", "UNKNOWN")
     has_ended = upstream is not None and upstream.phase in ENDED
@@ -116,7 +116,8 @@ def _may_be_lost(upstream: Run | None, run: Run, term: After, has_gap: HasGap) -
     return upstream.outcome == "UNPROVEN" and GAP_IN_REPORTS in upstream.marks
 
 
-def _upstream(run: Run, series: str, is_in_period: Callable[[Run], bool], history: History) -> Run | None:
+def _upstream(run: Run, series: str, is_in_period: Callable[[Run], bool], since: int, history: History) -> Run | None:
+    """The search ends a few runs before `since`, because a long run can begin before the period and end in it."""
     start, own = run.began, preferred_member(run, series, history)
 
     def runs(span: tuple[int, int], limit: int) -> Sequence[Run]:
@@ -124,14 +125,14 @@ def _upstream(run: Run, series: str, is_in_period: Callable[[Run], bool], histor
             return history.runs(run.tenant, series, span, limit)
         return history.member_runs(run.tenant, series, own, span, limit)
 
+    def candidates(*others: Run) -> list[Run]:
+        return [one for one in others if one.job != run.job and one.appeared <= start and is_in_period(one)]
+
     retried = runs((start + 1, LATEST), _FEW)  # They may have appeared before this run.
-    for limit in (_FEW, _MANY):
-        before = runs((start, 0), limit)
-        found = [
-            one for one in (*retried, *before) if one.job != run.job and one.appeared <= start and is_in_period(one)
-        ]
-        if found or len(before) < limit:
-            break
+    latest = runs((start, 0), _FEW)
+    found = candidates(*retried, *latest)
+    if not found and len(latest) == _FEW and latest[-1].began >= since:
+        found = candidates(*runs((start, since), _MANY), *runs((since, 0), _FEW))
     due = max([int(one.slot) for one in found if one.slot and int(one.slot) <= int(run.slot or start)], default=0)
     found = [one for one in found if not one.slot or int(one.slot) >= due]  # The others make up for an earlier slot.
     return max(found, key=lambda one: (one.appeared, one.job), default=None)
@@ -140,6 +141,18 @@ def _upstream(run: Run, series: str, is_in_period: Callable[[Run], bool], histor
 def _is_backfill(run: Run) -> bool:
     """Schedulers do not label the runs with which they catch up, so a slot more than a day ago counts too."""
     return run.labels.get(TRIGGER) == "backfill" or (bool(run.slot) and run.appeared - run.slot_ns > DAY)
+
+
+def _period_start(run: Run, term: After, default_zone: str) -> int:
+    """When the period begins in which the upstream run has to be."""
+    if term.within:
+        return max(1, run.began - parse_duration(term.within))
+    earliest = min(run.began, run.slot_ns or run.began)
+    moment = datetime.fromtimestamp(earliest // 10**9, ZoneInfo(term.zone or default_zone)).replace(minute=0, second=0)
+    if term.period != "hour":
+        days = {"week": moment.weekday(), "month": moment.day - 1}.get(term.period or "day", 0)
+        moment = moment.replace(hour=0, fold=0) - timedelta(days)
+    return max(1, int(moment.timestamp()) * 10**9)
 
 
 def _same_period(run: Run, term: After, default_zone: str) -> Callable[[Run], bool]:

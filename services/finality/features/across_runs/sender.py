@@ -29,6 +29,8 @@ from finality.index.read_index import IndexReader
 from finality.index.runs import Run
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.set_aside import SetAside
+from finality.runtime.tasks import STEP_BUDGET_NS
+from finality.runtime.tenant_queue import TenantQueue
 
 __all__ = ["EvidenceSender", "Link"]
 
@@ -87,7 +89,7 @@ class EvidenceSender:
         self._contracts: dict[tuple[str, str, str], Contract] = {}
         self._changes, self._read, self._read_at, self._needs_scan = 1, 0, 0, False
         self._changed: deque[Run] = deque()
-        self._due: OrderedDict[str, None] = OrderedDict()
+        self._due = TenantQueue()
         self._scan: Iterator[str] = iter(())
         self._failed = SetAside("the evidence of job", clock)
         self._held: dict[str, int] = {}
@@ -119,7 +121,7 @@ class EvidenceSender:
         """Evaluate some jobs and return their number. is_caught_up: the index is at the end of the certified log."""
         self._follow_contracts()
         changed = [self._changed[number] for number in range(min(len(self._changed), _AT_ONCE))]
-        self._due |= dict.fromkeys([*(run.job for run in changed if run.basis), *self._dependents.of(changed)])
+        self._due.extend([*(run.job for run in changed if run.basis), *self._dependents.of(changed)])
         for _ in changed:  # Only now, because a query can fail.
             self._changed.popleft()
         self._follow_time(is_caught_up)
@@ -127,14 +129,9 @@ class EvidenceSender:
         if self._clock.monotonic_ns() < self._resume_at:
             return 0
         if len(self._due) < _AT_ONCE // 5:
-            self._due |= dict.fromkeys(islice(self._scan, _AT_ONCE // 5))
-        self._due |= dict.fromkeys(self._failed.due())
-        keys = list(islice(self._due, _AT_ONCE))
-        for key in keys:
-            with self._failed.guard(key):
-                self._evaluate(key)
-            del self._due[key]
-        return len(keys)
+            self._due.extend(islice(self._scan, _AT_ONCE // 5))
+        self._due.extend(self._failed.due())
+        return self._evaluate_due()
 
     def figures(self) -> list[Figure]:
         """The metrics of the sender."""
@@ -147,6 +144,17 @@ class EvidenceSender:
     def close(self) -> None:
         """Release the connections."""
         self._link.close()
+
+    def _evaluate_due(self) -> int:
+        end = self._clock.monotonic_ns() + STEP_BUDGET_NS
+        count = 0
+        while self._due and count < _AT_ONCE and self._clock.monotonic_ns() < end:
+            key = self._due.peek()
+            with self._failed.guard(key):
+                self._evaluate(key)
+            self._due.advance()  # Only now, because a query can fail.
+            count += 1
+        return count
 
     def _follow_contracts(self) -> None:
         changes, now = self._changes, self._clock.monotonic_ns()
@@ -186,7 +194,7 @@ class EvidenceSender:
             time, key = heappop(self._times)
             if self._held.get(key) == time:
                 del self._held[key]
-                self._due[key] = None
+                self._due.extend([key])
 
     def _take_failures(self) -> None:
         if failures := self._link.failures():
@@ -194,7 +202,7 @@ class EvidenceSender:
             self._resume_at = self._clock.monotonic_ns() + _PAUSE
             for key in failures:
                 self._sent.pop(key, None)
-                self._due[key] = None
+            self._due.extend(failures)
             text = (
                 f"cannot write evidence to the input topic ({next(iter(failures.values()))}); retrying. Check that the "
                 "validator has the permissions of 'finality setup plan'"

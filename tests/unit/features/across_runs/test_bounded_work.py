@@ -1,0 +1,77 @@
+"""One tenant's dependants cost little each, and take turns with those of other tenants."""
+
+from contextlib import closing
+
+import pytest
+
+from finality.core.contracts.document import After
+from finality.features.across_runs import sender
+from finality.features.across_runs.neighbours import after_finding
+from finality.index.runs import LATEST, Run
+from support.across_runs.dependent_runs import MINUTE, SECOND, contract, run
+from support.across_runs.indexed_site import IndexedSite
+
+DAY = 24 * 60 * MINUTE
+MIDNIGHT = 20_000 * DAY
+NOON = MIDNIGHT + DAY // 2
+DEPENDANT = Run(job="t/s/i/run/down", phase="SUCCEEDED", start=str(NOON))
+
+
+class CountedHistory:
+    def __init__(self, runs):
+        self._runs = sorted(runs, key=lambda one: one.began)
+        self.read = 0
+
+    def runs(self, tenant, series, span, limit):
+        found = [one for one in self._runs if min(span) <= one.began <= max(span)]
+        found = (found[::-1] if span[0] > span[1] else found)[:limit]
+        self.read += len(found)
+        return found
+
+    def member_runs(self, tenant, series, member, span, limit):
+        return self.runs(tenant, series, span, limit)
+
+
+def upstream(start, end, **fields):
+    times = {"start": str(start), "end": str(end)}
+    return Run(job=f"t/s/i/run/{start}", phase="SUCCEEDED", outcome="SATISFIED", **times, **fields)
+
+
+@pytest.mark.parametrize("period", [{"within": "1h"}, *({"period": name} for name in ("hour", "day", "week", "month"))])
+def test_the_search_ends_at_the_period_of_the_term(period):
+    last = MIDNIGHT - SECOND * 10 - 40 * DAY * (period.get("period") in ("week", "month"))
+    history = CountedHistory([upstream(last - number * SECOND, last) for number in range(1_000)])
+    assert after_finding(DEPENDANT, After(series="up", **period), "UTC", history, LATEST).verdict == "UNMET"
+    assert history.read <= 60
+
+
+@pytest.mark.parametrize("period", [{"within": "1h"}, {"period": "day"}])
+@pytest.mark.parametrize("start", [NOON - 50 * MINUTE, MIDNIGHT - MINUTE])
+def test_the_upstream_run_is_found_behind_backfills_even_if_it_began_before_the_period(period, start):
+    wanted = upstream(start, NOON - 45 * MINUTE)
+    backfills = [upstream(NOON - number * SECOND, NOON, labels={"trigger": "backfill"}) for number in range(1, 99)]
+    history = CountedHistory([wanted, *backfills])
+    assert after_finding(DEPENDANT, After(series="up", **period), "UTC", history, LATEST).job == wanted.job
+
+
+def test_a_step_ends_with_its_time_budget_and_serves_every_tenant(tmp_path, monkeypatch):
+    report = contract("report", {"after": [{"series": "import"}]})
+    with closing(IndexedSite(tmp_path / "index", [report], 1, fold=4)) as site:
+        site.start_validator()
+        site.tick(NOON)
+        site.validate()
+        for number in range(50):
+            for event in run("report", number, NOON - MINUTE, NOON):
+                site.event(event)
+        site.sender.notice([Run(job="other/s/i/run/1", basis="b")])
+        evaluated = []
+
+        def slowly(self, key):
+            evaluated.append(key.partition("/")[0])
+            site.time += SECOND // 10
+
+        monkeypatch.setattr(sender.EvidenceSender, "_evaluate", slowly)
+        assert site.sender.step() <= 3
+        assert "other" in evaluated
+        site.validate(30)
+        assert len(evaluated) == 51
