@@ -69,9 +69,12 @@ class ValidatorService(Validator):
         shared = shared or Shared(context, site, options.file)
         super().__init__(shared, alerting, notes, clock, options.look_s)
         self._closed = options.closed
-        self._stream = _stream_class()(
-            shared.index(), access, options.listen, options.cert, options.key, options.redacted
-        )
+        with ExitStack() as on_failure:
+            on_failure.callback(self._stop_threads)
+            self._stream = _stream_class()(
+                shared.index(), access, options.listen, options.cert, options.key, options.redacted
+            )
+            on_failure.pop_all()
         self.address = self._stream.address
 
     def step(self) -> int:
@@ -96,7 +99,9 @@ def check(context: Context) -> None:
         kind_of(name, row)
 
 
-def _alerting(shared: Shared, notes: Followed, clock: Clock) -> Alerting:
+def _alerting(shared: Shared, clock: Clock, on_failure: ExitStack) -> Alerting:
+    notes = shared.notes()
+    on_failure.callback(notes.close)
     top_causes = TopCauses(lambda: shared.index().jobs)
     alerting = Alerting(shared.context.alerts, notes, clock, top_causes, shared.singleton(Senders))
     alerting.retry_refused(shared.renewed)
@@ -111,7 +116,7 @@ def build(launch: Launch) -> Validator:
     with ExitStack() as on_failure:
         notes = shared.notes()
         on_failure.callback(notes.close)
-        validator = Validator(shared, _alerting(shared, notes, clock), notes, clock)
+        validator = Validator(shared, _alerting(shared, clock, on_failure), notes, clock)
         on_failure.pop_all()
     validator.monitor = Monitor(shared, "validator", clock)
     return validator
@@ -127,7 +132,7 @@ def _with_stream(launch: Launch, look_s: float) -> ValidatorService:
         on_failure.callback(gate.close)
         notes = shared.notes()
         on_failure.callback(notes.close)
-        alerting = _alerting(shared, notes, clock)
+        alerting = _alerting(shared, clock, on_failure)
         options = ValidatorOptions(address, launch.cert, launch.key, None, look_s, gate.close, gate.notes.redacted)
         service = ValidatorService(shared.context, shared.site, gate, alerting, notes, options, clock, shared)
         on_failure.pop_all()

@@ -1,4 +1,7 @@
-"""The validator: its loop follows the job index, delivers job alerts, and runs the tasks in `validator_tasks.py`.
+"""The validator: its loop follows the job index, and runs the tasks in `validator_tasks.py`.
+
+No task can hold up a notification. One thread delivers the job alerts. Another follows the index and reads the new
+outcomes in place of the loop while that is stuck in a task.
 
 One validator of each site holds that site's lease. Only the holder at the active site sends job alerts, and the others
 learn from the notes what was sent.
@@ -7,12 +10,13 @@ learn from the notes what was sent.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager, suppress
 
 from finality.components.site_upkeep import SiteUpkeep
 from finality.components.validator_tasks import CAUGHT_UP, ActiveTasks
+from finality.core.errors import DependencyError
 from finality.core.figures import Figure
 from finality.core.interfaces import Clock
 from finality.core.log.read_entries import CertifiedEntry
@@ -30,12 +34,17 @@ from finality.index.write_index import Change
 from finality.kafka.client.connection import KafkaSettings
 from finality.kafka.lease import open_lease
 from finality.runtime.service_log import SERVICE_LOG
+from finality.runtime.task_thread import TaskThread
 from finality.runtime.tasks import Task, TaskTable
 from finality.site.open_site import OpenSite
 
 __all__ = ["Validator"]
 
 LOOK_S = 30.0
+_DELIVERY_S = 0.2
+_RELIEF_S = 0.25
+_STUCK_NS = 10**9
+_SETTLE_S = 1.0
 _CONTROL = b'"kind":"control"'
 _CONTRACT = b'"op":"contract"'
 _IDLE_GAUGES = ("finality_drifting_jobs", "finality_at_risk_jobs", "finality_failing_probes")
@@ -66,7 +75,10 @@ class _Inbox(Subscriber):
 
 
 class Validator:
-    """A `Loop`. It checks open jobs every `look_s` seconds. `pool` runs probes and slow reads."""
+    """A `Loop`. It checks open jobs every `look_s` seconds. `pool` runs probes and slow reads.
+
+    `notes` must not be those of `alerting`, because another thread writes to those. Both are closed along with this.
+    """
 
     def __init__(
         self,
@@ -95,9 +107,17 @@ class Validator:
         self._upkeep = SiteUpkeep(shared, notes.notes, clock, self._pool)
         self._tasks: ActiveTasks | None = None
         self._requests = Answerer(IndexCheck(self._index, notes.notes, clock).answer, notes.notes, clock)
-        before_index = [Task("delivery", self._deliver), Task("request-checks", self._check_requests)]
+        before_index = [Task("notes", notes.follow), Task("request-checks", self._check_requests)]
         self._before_index = TaskTable("validator", before_index, clock)  # These also run while the index fails.
         self._unjudged = 0  # slots from earlier periods as the active site
+        self._busy_since: int | None = None  # when the loop entered its tasks, in monotonic ns
+        self._threads = [
+            TaskThread(TaskTable("validator", [task], clock), every_s, f"validator {task.name}")
+            for task, every_s in (
+                (Task("delivery", self._deliver), _DELIVERY_S),
+                (Task("relief", self._relieve_loop), _RELIEF_S),
+            )
+        ]
 
     @property
     def tells(self) -> bool:
@@ -116,11 +136,15 @@ class Validator:
 
     def step(self) -> int:
         """Raises `DependencyError` while the index cannot advance. Alerts that are open are still delivered then."""
+        for thread in self._threads:
+            thread.require_alive()
         if self._check_lease():
-            self._upkeep.step()
+            with self._busy():
+                self._upkeep.step()
         if not self._active.is_here():
             self._stand_by()
-        self._before_index.step()
+        with self._busy():
+            self._before_index.step()
         if self.monitor is not None:
             self.monitor.observe(self._alerting, self.tells)
         count = self._index.step()
@@ -131,7 +155,8 @@ class Validator:
             self._stand_by()
         elif self._tasks is None and 0 <= self._index.behind() <= CAUGHT_UP and not self._upkeep.awaits_contracts():
             self._activate()
-        return count + (self._tasks.step() if self._tasks is not None else 0)
+        with self._busy():
+            return count + (self._tasks.step() if self._tasks is not None else 0)
 
     def figures(self) -> list[Figure]:
         """See `Loop`."""
@@ -141,12 +166,14 @@ class Validator:
             *self._index.figures(),
             *self._alerting.figures(),
             *self._before_index.figures(),
+            *(figure for thread in self._threads for figure in thread.table.figures()),
             *(self.monitor.figures() if self.monitor else ()),
             *(tasks.figures() if tasks else [Figure(name, 0) for name in _IDLE_GAUGES]),
         ]
 
     def close(self) -> None:
         """Save the state of the alerts and release files and connections, even if one of these steps fails."""
+        self._stop_threads()
         self._index.unsubscribe(self._inbox)
         self._before_index.close()
         with ExitStack() as closing:
@@ -154,9 +181,20 @@ class Validator:
             closing.callback(self._pool.shutdown, wait=False, cancel_futures=True)
             closing.callback(self._shared.release)
             closing.callback(self._alerting.close)
+            closing.callback(self._close_notes)
             if self.monitor is not None:
                 closing.callback(self.monitor.close)
             self._stand_by()
+
+    def _close_notes(self) -> None:
+        with suppress(DependencyError):
+            self.notes.settle(_SETTLE_S)
+        self.notes.close()
+
+    def _stop_threads(self) -> None:
+        self._busy_since = None
+        for thread in self._threads:
+            thread.close()
 
     def _check_lease(self) -> bool:
         """While the lease is only in doubt, the tasks rest and keep their state."""
@@ -169,9 +207,33 @@ class Validator:
         self._was_waiting = self._lease.is_waiting
         return is_held
 
+    @contextmanager
+    def _busy(self) -> Iterator[None]:
+        self._busy_since = self._clock.monotonic_ns()
+        try:
+            yield
+        finally:
+            self._busy_since = None
+
     def _deliver(self) -> None:
-        if not self.tells or self.holds_lease:
-            self._alerting.step(self.tells)
+        with self._alerting.lock:
+            if not self.tells or (self.holds_lease and self._active.is_here()):
+                self._alerting.step(self.tells)
+
+    def _relieve_loop(self) -> None:
+        since = self._busy_since
+        if since is None or self._clock.monotonic_ns() - since < _STUCK_NS:
+            return
+        with suppress(DependencyError):  # The loop reports that when it continues.
+            while self._busy_since == since and self._index.step() + self._read_outcomes():
+                pass
+
+    def _read_outcomes(self) -> int:
+        with self._alerting.lock:
+            is_current = self._starts == self._inbox.starts and self._index.leads()
+            if self._tasks is None or not (is_current and self.holds_lease and self._active.is_here()):
+                return 0
+            return self._tasks.read_outcomes()
 
     def _check_requests(self) -> None:
         if self.holds_lease and self._active.is_here():
@@ -184,19 +246,25 @@ class Validator:
             if _CONTROL in entry and self._tasks is not None:
                 self._tasks.commands_changed()
         if self._starts != self._inbox.starts:  # The index started over, so alerts resume from the saved position.
-            self._starts = self._inbox.starts
             self._stand_by()
+            self._starts = self._inbox.starts
 
     def _activate(self) -> None:
         shared = self._shared
-        self._alerting.step(False)  # Read what the previous holder saved last.
-        tasks = ActiveTasks(shared, self._alerting, self.notes, self._drift, self._clock, self._pool, self._look_s)
-        self._tasks, self._inbox.evidence = tasks, tasks.evidence
+        self.notes.follow()
+        with self._alerting.lock:
+            self._alerting.step(False)  # Read what the previous holder saved last.
+            tasks = ActiveTasks(shared, self._alerting, self.notes, self._drift, self._clock, self._pool, self._look_s)
+            self._tasks = tasks
+            self._inbox.evidence = tasks.evidence
         text = f"{shared.site} is active: job alerts are sent from this site"
         SERVICE_LOG.event("alerts_begin", text, site=shared.site)
 
     def _stand_by(self) -> None:
-        tasks, self._tasks, self._inbox.evidence = self._tasks, None, None
+        with self._alerting.lock:
+            tasks = self._tasks
+            self._tasks = None
+            self._inbox.evidence = None
         if tasks is not None:
             self._unjudged += tasks.schedules.unjudged
             tasks.close()

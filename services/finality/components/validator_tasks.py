@@ -38,6 +38,7 @@ from finality.features.schedules.checker import ScheduleChecker
 from finality.features.schedules.known_runs import known_runs
 from finality.features.schedules.series_slots import SeriesSlots
 from finality.features.self_monitoring.presence import PRESENCES
+from finality.features.series.registry import Registry
 from finality.features.series.upkeep import end_retirements, expire_excuses
 from finality.host.shared import Shared
 from finality.runtime.kept_answers import KeptAnswer
@@ -55,7 +56,7 @@ _PATIENCE_S = 5.0  # for the first read of the contracts
 
 
 class ActiveTasks:
-    """The tasks share the state of the alerts, so one thread runs them all. Periodic ones run every `every_s`."""
+    """One thread runs them all, and periodic ones run every `every_s`. `notes` must not be those of `alerting`."""
 
     def __init__(
         self,
@@ -71,7 +72,7 @@ class ActiveTasks:
         site, jobs, options = self._index.opened(), self._index.jobs, shared.context.alerts
         self._site, self._notes, self._context = site, notes, shared.context
         self._alerting = alerting
-        registry = self._registry = alerting.registry
+        registry = self._registry = Registry(notes.notes, clock.wall_ns)
         self._max_age_ms = parse_written_duration(options.max_age) // 10**6
         self._versions: dict[tuple[str, str, str], Contract | None] = {}
         self._cached_contracts = KeptAnswer("contracts", self._read_with_history, pool, _FRESH_S, clock)
@@ -122,10 +123,10 @@ class ActiveTasks:
             Task("evidence", lambda: self.evidence.step(0 <= self._index.behind() <= CAUGHT_UP // 10)),
             Task("evidence-heartbeat", self._beat),
             Task("retirements", partial(end_retirements, jobs, registry), _RETURN_S),
-            Task("outcomes", self._problems.step),
-            Task("settling", partial(release_stalled, jobs, self._alerting), _RETURN_S),
+            Task("outcomes", self.read_outcomes),
+            Task("settling", self._release_stalled, _RETURN_S),
             Task("schedules", self.schedules.step),
-            Task("notices", partial(withdraw_settled, self._notes.notes, self._alerting), _SOON_S),
+            Task("notices", self._withdraw_settled, _SOON_S),
             Task("budgets", self._budgets.step),
             Task("approvals", self._approvals.step, _SOON_S),
             Task("changes", self._changes.step),
@@ -147,6 +148,11 @@ class ActiveTasks:
         """Run the tasks that are due, and return the number of jobs that they processed."""
         return self._table.step()
 
+    def read_outcomes(self) -> int:
+        """Pass the next entries to the outbox, and return their number. Any thread may call this."""
+        with self._alerting.lock:
+            return self._problems.step()
+
     def commands_changed(self) -> None:
         """Read the contracts again soon, because new runs may be waiting for what their schedule says."""
         self._is_outdated = True
@@ -164,6 +170,14 @@ class ActiveTasks:
         with ExitStack() as closing:
             for part in (self._table, self.schedules, self._changes, self.evidence):
                 closing.callback(part.close)
+
+    def _release_stalled(self) -> None:
+        with self._alerting.lock:
+            release_stalled(self._index.jobs, self._alerting)
+
+    def _withdraw_settled(self) -> None:
+        with self._alerting.lock:
+            withdraw_settled(self._notes.notes, self._alerting)
 
     def _record_uptime(self) -> None:
         if self._clock.monotonic_ns() / 1e9 - self._index.heard_s() < _FRESH_S:
@@ -244,7 +258,7 @@ class ActiveTasks:
         return versions[key]
 
     def _job_of_request(self, request: str) -> str:
-        found = ORDERS.get(self._notes.notes, request, self._clock.wall_ns())
+        found = ORDERS.get(self._alerting.registry.notes, request, self._clock.wall_ns())
         return found.job if found is not None else ""
 
     def _is_history(self, ended: int, arrived: int) -> bool:

@@ -205,24 +205,25 @@ class ProcessLog(ServiceLog):
         """Send the calling thread's events, states and questions to this log from now on."""
         self._local.log = log
 
-    def _routed(self) -> ServiceLog:
+    def routed(self) -> ServiceLog:
+        """The log of the calling thread."""
         return getattr(self._local, "log", self)
 
     def event(self, *args: Any, **values: Any) -> None:
         """See `Log.event`."""
-        ServiceLog.event(self._routed(), *args, **values)
+        ServiceLog.event(self.routed(), *args, **values)
 
     def begins(self, *args: Any, **values: Any) -> None:
         """See `Log.begins`."""
-        ServiceLog.begins(self._routed(), *args, **values)
+        ServiceLog.begins(self.routed(), *args, **values)
 
     def ends(self, *args: Any, **values: Any) -> None:
         """See `Log.ends`."""
-        ServiceLog.ends(self._routed(), *args, **values)
+        ServiceLog.ends(self.routed(), *args, **values)
 
     def asks(self, *args: Any, **values: Any) -> None:
         """See `ServiceLog.asks`."""
-        ServiceLog.asks(self._routed(), *args, **values)
+        ServiceLog.asks(self.routed(), *args, **values)
 
 
 SERVICE_LOG = ProcessLog(plain_lines(note))

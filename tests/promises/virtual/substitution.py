@@ -153,7 +153,7 @@ def _threads(installation):
         "api.analysis.pool:WorkerPool": lambda *_: InProcess(),
         "api.access.keeper:repeat": repeat,
         "features.scripts.background:keep_trying": lambda *given: installation.spawn(retries(*given)),
-        "features.self_monitoring.monitor:repeat": repeat,
+        "runtime.task_thread:repeat": repeat,
         "features.scripts.background:Background": background,
         "features.alerts.postman:Postman": _Postman,
         "features.topics.registry.watch:SchemaWatch": lambda *_: None,  # It only warns about changed schemas.

@@ -9,7 +9,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
+from functools import wraps
+from threading import RLock
 from time import monotonic
+from typing import Concatenate, ParamSpec, TypeVar
 
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.errors import DependencyError
@@ -45,10 +48,24 @@ _CLOSE_S = 5.0
 _HANDOVER_S = 2.0
 _CALM_S = 30.0
 _NOTHING = Backlog()
+_P = ParamSpec("_P")
+_T = TypeVar("_T")
+
+
+def _locked(method: Callable[Concatenate[Alerting, _P], _T]) -> Callable[Concatenate[Alerting, _P], _T]:
+    @wraps(method)
+    def call(self: Alerting, /, *arguments: _P.args, **options: _P.kwargs) -> _T:
+        with self.lock:
+            return method(self, *arguments, **options)
+
+    return call
 
 
 class Alerting:
-    """One thread calls it. Each receiver has a thread for its requests, so a slow one delays nothing."""
+    """Any thread may call its methods, but must hold `lock` while it uses `outbox` or the cursors.
+
+    Each receiver has a thread for its requests, so a slow one delays nothing.
+    """
 
     def __init__(
         self,
@@ -58,7 +75,8 @@ class Alerting:
         top_cause: Callable[[Standing], str] = lambda alert: "",
         senders: Senders | None = None,
     ) -> None:
-        """The notes are closed along with this. Raises `UsageError` for an unusable receiver key or CA file."""
+        """Only this may write to the notes, and it closes them. Raises `UsageError` for an unusable key or CA file."""
+        self.lock = RLock()
         self._options = options
         self._followed = notes
         self._notes = notes.notes
@@ -101,6 +119,7 @@ class Alerting:
         for line in self._lines:
             line.renewed = renewed.get(line.name, 0)
 
+    @_locked
     def routed(self, problem: Problem) -> Problem:
         """Keep the receivers of its route that exist. If none does, the alert goes to all, so that it is not lost."""
         unknown = set(problem.receivers).difference(self._options.receivers, self._unknown)
@@ -110,6 +129,7 @@ class Alerting:
         self._unknown |= unknown
         return problem._replace(receivers=tuple(sorted(set(problem.receivers).intersection(self._options.receivers))))
 
+    @_locked
     def broken(self, problem: Problem) -> None:
         """Report a problem. Repeating it for the same job and cause changes nothing."""
         if problem.cause in (*ENDINGS, "NOT_JUDGED"):
@@ -123,6 +143,7 @@ class Alerting:
             route = route_for(own, self.routed(problem).receivers, problem.profile)
             self.outbox.raise_condition(problem._replace(receivers=route), self.now())
 
+    @_locked
     def mended(self, cause: str, job: str) -> None:
         """A job no longer has this problem, if it ever had it."""
         if cause not in ENDINGS:
@@ -130,6 +151,7 @@ class Alerting:
         elif any(miss.cause == cause for miss in self.outbox.misses.find("subject", job)):
             self.outbox.repaired(job, 0, self.now())
 
+    @_locked
     def only(self, cause: str, jobs: Collection[str], unknown: Collection[tuple[str, str]] = ()) -> None:
         """Only these jobs still have this condition. The alerts of the contracts in `unknown` stay as they are."""
         names = {short_name(job) for job in jobs}
@@ -138,24 +160,29 @@ class Alerting:
             cause, lambda alert: (alert.tenant, alert.contract) not in unknown and alert.keep_only(names, now)
         )
 
+    @_locked
     def conditions(self, cause: str) -> dict[tuple[str, str], str]:
         """One job of each tenant and contract that has this condition according to the open alerts."""
         alerts = [one for one in self.outbox.alerts.values() if one.cause == cause and not one.is_summary]
         return {(one.tenant, one.contract): one.worst[0].job for one in alerts if one.worst}
 
+    @_locked
     def set_affected(self, cause: str, job: str, series: Collection[str]) -> None:
         """These series cause the condition for which the job stands."""
         name = short_name(job)
         self.outbox.clear_conditions(cause, lambda alert: name in alert.jobs and alert.set_affected(series))
 
+    @_locked
     def close_contracts(self, until: Mapping[tuple[str, str], int], reason: str) -> None:
         """Close the problems of each tenant and contract that were known by its time, in ms UTC."""
         self.outbox.close_contracts(until, reason, self.now())
 
+    @_locked
     def met(self, tenant: str, contract: str, at: int) -> None:
         """A run met this contract at `at`, in ns UTC. That recovers the earlier misses that have no series."""
         self.outbox.succeeded((tenant, "", contract), "", at // 10**6 - 1, self.now())
 
+    @_locked
     def step(self, tells: bool = True) -> None:
         """Call this a few times a second. With `tells` false, another validator sends and this one only follows."""
         self._followed.follow()
@@ -191,6 +218,7 @@ class Alerting:
         """How the delivery to each receiver is going."""
         return [line.health._replace(is_disabled=line.is_gone) for line in self._lines]
 
+    @_locked
     def cursors(self) -> dict[int, Mark]:
         """The last job entry of each partition that the outbox has processed."""
         return self._stored_cursors() | self._cursors
@@ -221,6 +249,7 @@ class Alerting:
             found += [Figure("finality_alert_requests_total", times, (line.name, result)) for result, times in results]
         return found
 
+    @_locked
     def close(self) -> None:
         """Wait some seconds for outstanding responses, store the state, and release the connections."""
         end = monotonic() + _CLOSE_S

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from math import inf
 from secrets import token_hex
@@ -35,6 +35,7 @@ from finality.host.shared import Shared
 from finality.kafka.client.read_to_end import end_offsets
 from finality.runtime.failures import FAILURES, describe_error
 from finality.runtime.service_log import SERVICE_LOG
+from finality.runtime.task_thread import repeat
 from finality.settings.flat import has_actions
 from finality.settings.scrubbing import scrub, secrets_of
 from finality.site.collector_positions import POSITIONS
@@ -54,18 +55,6 @@ class _Outbox(NamedTuple):
     at_s: float = -inf
     receivers: Sequence[ReceiverHealth] = ()
     cursors: Mapping[int, Place] = {}
-
-
-def repeat(work: Callable[[], None], every_s: float, name: str) -> threading.Event:
-    """Run `work` regularly on a new thread, until the returned event is set."""
-    end = threading.Event()
-
-    def run() -> None:
-        while not end.wait(every_s):
-            work()
-
-    threading.Thread(target=run, name=name, daemon=True).start()
-    return end
 
 
 class Monitor:

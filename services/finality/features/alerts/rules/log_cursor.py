@@ -7,7 +7,7 @@ Reading then resumes before the point where the two can have diverged.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection
 
 from msgspec.structs import replace
 
@@ -15,11 +15,13 @@ from finality.features.alerts.progress import Mark, position_of
 from finality.features.alerts.service import Alerting
 from finality.index.read_index import IndexReader, Row
 from finality.index.tables import changed_ms
+from finality.runtime.tasks import STEP_BUDGET_NS
 
 __all__ = ["LogCursor"]
 
 _SKEW_MS = 300_000  # The clocks of two sites may differ by this much.
 _AT_ONCE = 1_000
+_AT_LEAST = 50
 _MAX_RETRIES = 100
 
 
@@ -41,12 +43,15 @@ class LogCursor:
                     first = journal.first_after(partition, mark.epoch, mark.at and mark.at - _SKEW_MS)
                     self._after[partition] = min(mark.index, index if first is None else first - 1)
         self._marks = dict(self._resumed)
+        self._batch = _AT_ONCE
+        self._read_at = 0
         self.retries = {job: partition for partition, mark in self._marks.items() for job in mark.retries}
 
     def read(self) -> list[Row]:
         """The next entries. Each partition gets its share, so that a storm in one does not delay the others."""
+        self._read_at = self._alerting.now()
         with self._jobs.journal() as journal:
-            limit = max(1, _AT_ONCE // max(1, len(self._after)))
+            limit = max(1, self._batch // max(1, len(self._after)))
             return [row for partition, index in self._after.items() for row in journal.after(partition, index, limit)]
 
     def is_new(self, row: Row) -> bool:
@@ -56,8 +61,11 @@ class LogCursor:
         is_unread = row.number > self._after[row.partition]
         return is_unread and (row.number > mark.index or (row.epoch or 0) > mark.epoch or is_recent)
 
-    def passed(self, rows: Iterable[Row]) -> None:
+    def passed(self, rows: Collection[Row]) -> None:
         """The outbox has these entries, except for those of the jobs in `retries`."""
+        if rows:  # Delivery waits while a batch is processed, so the next one should fit into a step's time budget.
+            took_ns = max(1, (self._alerting.now() - self._read_at) * 10**6)
+            self._batch = max(_AT_LEAST, min(_AT_ONCE, len(rows) * STEP_BUDGET_NS // took_ns))
         for partition, row in {row.partition: row for row in rows}.items():
             if self.is_new(row):
                 position = position_of(row.epoch or self._marks[partition].epoch, row.number)
