@@ -14,6 +14,7 @@ from finality.core.interfaces import Clock
 from finality.core.notes import Followed
 from finality.features.across_runs.input_link import InputLink
 from finality.features.across_runs.sender import EvidenceSender
+from finality.features.across_runs.silent_runs import SilentRuns
 from finality.features.actions.orders import ORDERS
 from finality.features.alerts.changes import ChangeSender
 from finality.features.alerts.rules.approvals import Approvals
@@ -85,7 +86,13 @@ class ActiveTasks:
         known_until = self._collectors.known_until
         link = self._link = InputLink(site)
         self.evidence = EvidenceSender(
-            jobs, link, clock, lambda row, at: link.known_until(row, known_until(row, at)), link.gap_within, registry
+            jobs,
+            link,
+            clock,
+            lambda row, at: link.known_until(row, known_until(row, at)),
+            link.gap_within,
+            registry,
+            SilentRuns(link.read_since, clock),
         )
         history = self._is_history, self._collectors.delayed_until
         self._problems = Problems(

@@ -8,7 +8,14 @@ from typing import NamedTuple
 from finality.core.contracts.contract import Contract
 from finality.core.log.evidence import MAX_ACTUAL, MAY_BE_LOST, EvidenceRecord, Finding, Findings
 from finality.features.across_runs.baselines import relative_finding
-from finality.features.across_runs.neighbours import HasGap, after_finding, follow_up_finding, no_gap
+from finality.features.across_runs.neighbours import (
+    STILL_OPEN,
+    HasGap,
+    WasOpen,
+    after_finding,
+    follow_up_finding,
+    no_gap,
+)
 from finality.features.across_runs.shared import NOT_EVALUATED, NOT_SHARED, shared_finding
 from finality.index.runs import History, Run
 
@@ -32,6 +39,7 @@ def decide(
     sent: Findings | None = None,
     has_gap: HasGap = no_gap,
     permitted: Container[str] | None = None,
+    was_open: WasOpen | None = None,
 ) -> Decision:
     """Evaluate all terms of an ended run. known: all events before this time have arrived.
 
@@ -55,7 +63,7 @@ def decide(
     for item, relative in terms.relative.items():
         results[item] = relative_finding(run, item.partition(".")[2], relative, target, history)
     for item, after in terms.after.items():
-        results[item] = after_finding(run, after, zone, history, known, gaps_for(item))
+        results[item] = after_finding(run, after, zone, history, known, gaps_for(item), was_open)
     for item, after in terms.shared.items():
         if permitted is not None and item in permitted:
             results[item] = shared_finding(run, after, zone, history, known, gaps_for(item), before.get(item))
@@ -80,6 +88,8 @@ def _kept(item: str, result: Finding | int, before: Finding | None, history: His
         return before
     if before is not None and before != NOT_SHARED:
         is_same = before.verdict == result.verdict and (before.job == result.job or item.startswith("relative."))
-        if is_same or (before.job and not history.has(before.job)):
+        # The report that proved the upstream run open is not in the index, so a new validator does not know it.
+        is_proven = (before.actual, before.job, result.actual) == (STILL_OPEN, result.job, MAY_BE_LOST)
+        if is_same or is_proven or (before.job and not history.has(before.job)):
             return before
     return Finding(result.actual[:MAX_ACTUAL], result.job, result.verdict)

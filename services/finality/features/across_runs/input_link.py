@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from contextlib import suppress
 from time import monotonic
 
@@ -13,7 +14,7 @@ from finality.core.log.evidence import EvidenceRecord
 from finality.core.log.ticks import Completeness
 from finality.core.records import EVIDENCE, KIND, TICK
 from finality.kafka.client.appender import KafkaAppender
-from finality.kafka.client.read_to_end import end_offsets
+from finality.kafka.client.read_to_end import end_offsets, offsets_at
 from finality.kafka.client.reader import KafkaReader
 from finality.kafka.intake_beats import EVIDENCE_BEAT, IntakeBeat
 from finality.kafka.send_command import read_control
@@ -78,6 +79,10 @@ class InputLink:
         if monotonic() >= self._trusted_at:
             self._log_time = self._ticks.log_time
         return self._log_time
+
+    def read_since(self, partitions: Collection[int], since: int) -> KafkaReader:
+        """A new reader of these partitions of the input log, from a time in ns. The caller closes it."""
+        return self._site.reader("input", offsets_at(self._site.kafka, self._topic, sorted(partitions), since // 10**6))
 
     def known_until(self, contract: Contract, time: int) -> int:
         """Limit a time while any source of the contract's tenant is behind, because the other run may come from it."""

@@ -20,13 +20,15 @@ from finality.features.across_runs.instances import preferred_member
 from finality.index.members import DAY
 from finality.index.runs import LATEST, History, Run
 
-__all__ = ["HasGap", "after_finding", "follow_up_finding", "no_gap"]
+__all__ = ["STILL_OPEN", "HasGap", "WasOpen", "after_finding", "follow_up_finding", "no_gap"]
 
 _FEW, _MANY = 20, 1_000  # runs
 _ARRIVAL_SPREAD = 60 * 10**9
 _PERIODS = {"hour": "%Y%j%H%z", "day": "%Y%j", "week": "%G%V", "month": "%Y%m"}
 _LONGEST = {"hour": "1h", "day": "1d", "week": "7d", "month": "31d"}
 HasGap = Callable[[int, int], object]  # whether reports could not arrive at some time in a period
+WasOpen = Callable[[Run, Run], bool]  # whether an upstream run reported an open phase after its dependant's start
+STILL_OPEN = "was still open after this run started"
 
 
 def no_gap(since: int, until: int) -> bool:
@@ -35,7 +37,13 @@ def no_gap(since: int, until: int) -> bool:
 
 
 def after_finding(
-    run: Run, term: After, zone: str, history: History, known: int, has_gap: HasGap = no_gap
+    run: Run,
+    term: After,
+    zone: str,
+    history: History,
+    known: int,
+    has_gap: HasGap = no_gap,
+    was_open: WasOpen | None = None,
 ) -> Finding | int:
     """The finding on the newest upstream run of the period. known: all events before this time have arrived."""
     if not (run.start or run.created):
@@ -51,6 +59,8 @@ def after_finding(
     if known < LATEST and (_is_undated(upstream) if upstream else _is_settling_undated(run, term.series, history)):
         return known + 1
     if _may_be_lost(upstream, run, term, has_gap):
+        if upstream is not None and not has_ended and was_open is not None and was_open(upstream, run):
+            return Finding(STILL_OPEN, upstream.job, "UNMET")
         return Finding(MAY_BE_LOST, upstream.job if upstream else "", "UNKNOWN")
     if upstream is None:
         period = f"in the {term.within} before" if term.within else f"earlier in the same {term.period or 'day'}"

@@ -14,6 +14,7 @@ from itertools import islice
 from typing import Protocol
 
 from finality.core.contracts.contract import Contract, default_contract
+from finality.core.event import ENDED
 from finality.core.figures import Figure
 from finality.core.interfaces import Clock
 from finality.core.log.evidence import EvidenceRecord, Findings
@@ -21,6 +22,7 @@ from finality.core.notes import Notes
 from finality.features.across_runs.dependents import Dependents
 from finality.features.across_runs.findings import decide
 from finality.features.across_runs.neighbours import HasGap, no_gap
+from finality.features.across_runs.silent_runs import SilentRuns
 from finality.features.series.records import SHARES
 from finality.features.series.registry import Registry
 from finality.index.find_runs import RunQuery
@@ -81,7 +83,9 @@ class EvidenceSender:
         known_until: Callable[[Contract, int], int] = lambda contract, log_time: log_time,
         has_gap: HasGap = no_gap,
         registry: Registry | None = None,
+        silent: SilentRuns | None = None,
     ) -> None:
+        self._silent = silent
         self._registry, self._shares = registry or Registry(Notes(), int), 0
         self._has_gap = has_gap
         self._jobs, self._link, self._clock, self._known_until = jobs, link, clock, known_until
@@ -124,6 +128,7 @@ class EvidenceSender:
         self._due.extend([*(run.job for run in changed if run.basis), *self._dependents.of(changed)])
         for _ in changed:  # Only now, because a query can fail.
             self._changed.popleft()
+        self._follow_silent(changed)
         self._follow_time(is_caught_up)
         self._take_failures()
         if self._clock.monotonic_ns() < self._resume_at:
@@ -144,6 +149,8 @@ class EvidenceSender:
     def close(self) -> None:
         """Release the connections."""
         self._link.close()
+        if self._silent is not None:
+            self._silent.close()
 
     def _evaluate_due(self) -> int:
         end = self._clock.monotonic_ns() + STEP_BUDGET_NS
@@ -180,6 +187,18 @@ class EvidenceSender:
         except Exception:
             self._needs_scan = True
             raise
+
+    def _follow_silent(self, changed: Sequence[Run]) -> None:
+        if self._silent is not None:
+            for run in changed:
+                if run.phase in ENDED:
+                    self._silent.forget(run.job)
+            self._due.extend(self._silent.step())
+
+    def _was_open(self, upstream: Run, dependant: Run) -> bool:
+        if self._silent is None or (row := self._jobs.job(upstream.job)) is None:
+            return False
+        return self._silent.was_open_after(upstream.job, row.partition, dependant.job, dependant.began)
 
     def _follow_time(self, is_caught_up: bool) -> None:
         now = self._clock.monotonic_ns()
@@ -223,7 +242,9 @@ class EvidenceSender:
             if term.tenant and contract.tenant in self._registry.shared_with(term.tenant, term.series):
                 permitted.append(item)
                 known = min(known, self._known_until(_any_job_of(term.tenant, 0), self._known))
-        record, _, again = decide(run, contract, self._history, known, self._sent.get(key), self._has_gap, permitted)
+        record, _, again = decide(
+            run, contract, self._history, known, self._sent.get(key), self._has_gap, permitted, self._was_open
+        )
         if record is not None:
             self._link.send(row.partition, record)
             self._count += 1

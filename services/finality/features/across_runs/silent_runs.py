@@ -1,0 +1,132 @@
+"""Internal. Looks for later reports of upstream runs that have been silent since a gap.
+
+A report that a run is still open proves that its ending was not lost. Such a report usually changes nothing in the
+run's state and gets no certified entry, so it has to be found in the input log.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, field
+
+import msgspec
+
+from finality.core.errors import IntegrityFault
+from finality.core.event import ENDED, is_time
+from finality.core.interfaces import Clock, RecordReader
+from finality.core.log.packs import single_records
+from finality.core.portion import Portion
+from finality.core.records import EVENT, KIND, Record
+
+__all__ = ["OpenInput", "SilentRuns"]
+
+OpenInput = Callable[[Collection[int], int], RecordReader]  # reads these partitions from a time in ns
+_BATCH = 2_000
+_WATCH_NS = 86_400 * 10**9  # from the start of a dependant
+_SKEW_NS = 300 * 10**9
+_REWIND_NS = 20 * 10**9  # between two new starts of the reader
+_NOT_OPEN = frozenset(("", "UNKNOWN", *ENDED))
+
+
+class _Report(msgspec.Struct, gc=False):
+    job: str = ""
+    phase: str = ""
+    at: str = ""
+
+
+_decode = msgspec.json.Decoder(_Report).decode
+
+
+@dataclass
+class _Watch:
+    partition: int
+    open_at: int = 0  # the time of its latest report of an open phase
+    dependants: dict[str, int] = field(default_factory=dict)  # the start of each that is not decided yet
+
+
+class SilentRuns:
+    """It reads only while a dependant is waiting, and stores nothing."""
+
+    def __init__(self, open_input: OpenInput, clock: Clock) -> None:
+        self._open_input = open_input
+        self._clock = clock
+        self._watches: dict[str, _Watch] = {}
+        self._reader: RecordReader | None = None
+        self._portion = Portion(_BATCH)
+        self._needs_rewind = False
+        self._rewind_at = 0
+        self._expire_at = 0
+
+    def was_open_after(self, job: str, partition: int, dependant: str, start: int) -> bool:
+        """Whether the job is known to have been open after the dependant's start. If not, it is watched."""
+        if start + _WATCH_NS < self._clock.wall_ns():
+            return False
+        watch = self._watches.setdefault(job, _Watch(partition))
+        if watch.open_at > start:
+            return True
+        self._needs_rewind |= start < min(watch.dependants.values(), default=start + 1)
+        watch.dependants[dependant] = start
+        return False
+
+    def forget(self, job: str) -> None:
+        """The job has ended, so its entries decide its dependants."""
+        self._watches.pop(job, None)
+
+    def step(self) -> list[str]:
+        """Read a little, without waiting. Return the dependants that the reports decide."""
+        self._expire()
+        if self._needs_rewind and self._clock.monotonic_ns() >= self._rewind_at:
+            self._rewind()
+        if self._reader is None:
+            return []
+        try:
+            records = self._reader.poll(self._portion.count, 0)
+        except IntegrityFault:  # Retention has overtaken the reader.
+            self.close()
+            self._needs_rewind = True
+            return []
+        self._portion.learn(records)
+        return [key for record in single_records(records) for key in self._decided_by(record)]
+
+    def close(self) -> None:
+        """Release the connection."""
+        if self._reader is not None:
+            self._reader.close()
+        self._reader = None
+
+    def _expire(self) -> None:
+        if self._clock.monotonic_ns() < self._expire_at:
+            return
+        self._expire_at = self._clock.monotonic_ns() + _REWIND_NS
+        oldest = self._clock.wall_ns() - _WATCH_NS
+        for job, watch in list(self._watches.items()):
+            watch.dependants = {key: start for key, start in watch.dependants.items() if start > oldest}
+            if not watch.dependants and watch.open_at < oldest:
+                del self._watches[job]
+        if not any(watch.dependants for watch in self._watches.values()):
+            self.close()
+
+    def _rewind(self) -> None:
+        self.close()
+        waiting = [watch for watch in self._watches.values() if watch.dependants]
+        if waiting:
+            since = min(min(watch.dependants.values()) for watch in waiting) - _SKEW_NS
+            self._reader = self._open_input({watch.partition for watch in waiting}, max(0, since))
+        self._needs_rewind = False
+        self._rewind_at = self._clock.monotonic_ns() + _REWIND_NS
+
+    def _decided_by(self, record: Record) -> list[str]:
+        if (KIND, EVENT) not in record.headers:
+            return []
+        try:
+            report = _decode(record.value or b"")
+        except (msgspec.MsgspecError, UnicodeDecodeError):
+            return []
+        watch = self._watches.get(report.job)
+        if watch is None or report.phase in _NOT_OPEN or not report.at or not is_time(report.at):
+            return []
+        watch.open_at = max(watch.open_at, int(report.at))
+        decided = [key for key, start in watch.dependants.items() if start < watch.open_at]
+        for key in decided:
+            del watch.dependants[key]
+        return decided
