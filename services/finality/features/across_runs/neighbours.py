@@ -20,7 +20,7 @@ from finality.features.across_runs.instances import preferred_member
 from finality.index.members import DAY
 from finality.index.runs import LATEST, History, Run
 
-__all__ = ["STILL_OPEN", "HasGap", "WasOpen", "after_finding", "follow_up_finding", "no_gap"]
+__all__ = ["STILL_OPEN", "HasGap", "WasOpen", "after_finding", "follow_up_finding", "no_gap", "period_start"]
 
 _FEW, _MANY = 20, 1_000  # runs
 _ARRIVAL_SPREAD = 60 * 10**9
@@ -49,7 +49,7 @@ def after_finding(
     if not (run.start or run.created):
         return Finding("the start of this run is unknown", "", "UNKNOWN")
     try:
-        upstream = _upstream(run, term.series, _same_period(run, term, zone), _period_start(run, term, zone), history)
+        upstream = _upstream(run, term.series, _same_period(run, term, zone), period_start(run, term, zone), history)
     except (KeyError, OSError, ValueError):
         return Finding("the time zone is unknown to the validator", "", "UNKNOWN")
     has_ended = upstream is not None and upstream.phase in ENDED
@@ -153,7 +153,7 @@ def _is_backfill(run: Run) -> bool:
     return run.labels.get(TRIGGER) == "backfill" or (bool(run.slot) and run.appeared - run.slot_ns > DAY)
 
 
-def _period_start(run: Run, term: After, default_zone: str) -> int:
+def period_start(run: Run, term: After, default_zone: str) -> int:
     """When the period begins in which the upstream run has to be."""
     if term.within:
         return max(1, run.began - parse_duration(term.within))

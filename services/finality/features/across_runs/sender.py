@@ -23,6 +23,7 @@ from finality.features.across_runs.dependents import Dependents
 from finality.features.across_runs.findings import decide
 from finality.features.across_runs.neighbours import HasGap, no_gap
 from finality.features.across_runs.silent_runs import SilentRuns
+from finality.features.across_runs.step_history import StepHistory
 from finality.features.series.records import SHARES
 from finality.features.series.registry import Registry
 from finality.index.find_runs import RunQuery
@@ -89,7 +90,8 @@ class EvidenceSender:
         self._registry, self._shares = registry or Registry(Notes(), int), 0
         self._has_gap = has_gap
         self._jobs, self._link, self._clock, self._known_until = jobs, link, clock, known_until
-        self._history, self._dependents = IndexedRuns(jobs), Dependents(jobs, ())
+        self._history = StepHistory(IndexedRuns(jobs))
+        self._dependents = Dependents(jobs, ())
         self._contracts: dict[tuple[str, str, str], Contract] = {}
         self._changes, self._read, self._read_at, self._needs_scan = 1, 0, 0, False
         self._changed: deque[Run] = deque()
@@ -154,6 +156,7 @@ class EvidenceSender:
 
     def _evaluate_due(self) -> int:
         end = self._clock.monotonic_ns() + STEP_BUDGET_NS
+        self._history = StepHistory(IndexedRuns(self._jobs))
         count = 0
         while self._due and count < _AT_ONCE and self._clock.monotonic_ns() < end:
             key = self._due.peek()

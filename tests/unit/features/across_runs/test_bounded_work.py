@@ -7,6 +7,7 @@ import pytest
 from finality.core.contracts.document import After
 from finality.features.across_runs import sender
 from finality.features.across_runs.neighbours import after_finding
+from finality.features.across_runs.step_history import StepHistory
 from finality.index.runs import LATEST, Run
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract, run
 from support.across_runs.indexed_site import IndexedSite
@@ -52,6 +53,21 @@ def test_the_upstream_run_is_found_behind_backfills_even_if_it_began_before_the_
     backfills = [upstream(NOON - number * SECOND, NOON, labels={"trigger": "backfill"}) for number in range(1, 99)]
     history = CountedHistory([wanted, *backfills])
     assert after_finding(DEPENDANT, After(series="up", **period), "UTC", history, LATEST).job == wanted.job
+
+
+def test_the_dependants_of_one_step_share_their_search():
+    history = CountedHistory([upstream(MIDNIGHT - number * SECOND, MIDNIGHT) for number in range(1, 99)])
+    shared = StepHistory(history)
+    for number in range(100):
+        dependant = Run(job=DEPENDANT.job, phase="SUCCEEDED", start=str(NOON + number))
+        assert after_finding(dependant, After(series="up", within="1h"), "UTC", shared, LATEST).verdict == "UNMET"
+    assert history.read <= 60
+
+
+@pytest.mark.parametrize("span", [(0, 9), (9, 0), (5, 0), (4, 0), (5, 9), (6, 9), (9, 3), (LATEST, 0), (0, 0)])
+def test_a_shared_search_gives_the_same_runs(span):
+    history = CountedHistory([upstream(start, 9) for start in (1, 3, 5)])
+    assert StepHistory(history).runs("t", "up", span, 2) == history.runs("t", "up", span, 2)
 
 
 def test_a_step_ends_with_its_time_budget_and_serves_every_tenant(tmp_path, monkeypatch):

@@ -11,7 +11,8 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import After
 from finality.core.contracts.quantity import parse_duration
 from finality.core.event import ENDED
-from finality.features.across_runs.neighbours import after_finding
+from finality.core.log.evidence import Finding
+from finality.features.across_runs.neighbours import after_finding, period_start
 from finality.index.find_runs import RunQuery
 from finality.index.indexed_runs import IndexedRuns
 from finality.index.read_index import IndexReader, Row
@@ -43,7 +44,8 @@ def upstream_of(subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Co
             if term.series not in visited and len(visited) < _MAX_SERIES:
                 visited.add(term.series)
                 certified = run.evidence.items.get(item) if run.evidence and contract.name == run.contract[0] else None
-                finding = certified if certified and certified.job else after_finding(run, term, zone, history, LATEST)
+                is_valid = certified is not None and (certified.job or is_still_absent(certified, run, term, zone))
+                finding = certified if certified and is_valid else after_finding(run, term, zone, history, LATEST)
                 if isinstance(finding, int):  # The upstream run has ended, and waits for its outcome.
                     chains.append(through_settling(run, term.series))
                 elif finding.job:
@@ -51,6 +53,12 @@ def upstream_of(subject: Run, jobs: IndexReader, contract_of: Callable[[Run], Co
                 elif finding.verdict == "UNMET":
                     chains.append([*behind_absent(run, term), Upstream(term.series, None)])
         return min(filter(None, chains), key=_earliest_miss, default=[])
+
+    def is_still_absent(certified: Finding, run: Run, term: After, zone: str) -> bool:
+        """Whether the series has begun no run since the period began, so that a new search would find none either."""
+        if certified.verdict != "UNMET":
+            return False
+        return not jobs.run_keys(RunQuery(run.tenant, 1, term.series, since=period_start(run, term, zone)))
 
     def behind_absent(run: Run, term: After) -> list[Upstream]:
         """The chain of an upstream run that does not exist. It could have started at any time within the term."""
