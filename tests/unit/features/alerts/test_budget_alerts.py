@@ -45,6 +45,14 @@ def test_a_budget_that_burns_again_in_one_incident_is_no_news(watched):
     assert sent_during(site, 2) == []
 
 
+def test_the_budget_of_a_miss_below_the_threshold_joins_the_alert_of_its_dependant(watched):
+    site = watched(ledger=LEDGER | {"alerts": {"failureThreshold": 3}}, report={"after": [{"series": "ledger"}]})
+    site.run("ledger", "FAILED")
+    site.run("report", "FAILED")
+    assert sent_during(site, 2) == ["VIOLATED"]
+    assert site.case.alerting.outbox.misses.latest("tenant", "default").receipts["webhook"].state in ("sent", "merged")
+
+
 def test_a_recovered_budget_stays_resolved_between_rare_runs(watched):
     site = watched(ledger=LEDGER)
     site.case.restart(causes=("BUDGET",))

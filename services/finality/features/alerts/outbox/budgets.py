@@ -23,11 +23,13 @@ def merge_budget(
     cause = misses.latest("subject", alert.worst[0].job) if alert.worst else None
     if cause is None:
         return None
-    mentioned = misses.find("alert", (cause.alert, cause.turn))
-    related = [one for one in mentioned if one.incident == cause.incident]
+    anchor = _anchor(cause, alerts, misses)
+    mentioned = misses.find("alert", (anchor.alert, anchor.turn))
+    related = [one for one in mentioned if one.incident == anchor.incident]
     receipts = {name: one for miss in (*related, cause) for name, one in miss.receipts.items() if one.reaches}
     known_as = next((one.detail for one in receipts.values()), "")
-    alert.incident, reached = alerts[cause.carrier].id if cause.carrier in alerts else known_as, tuple(receipts)
+    alert.incident = alerts[anchor.carrier].id if anchor.carrier in alerts else known_as
+    reached = tuple(receipts)
     others = {
         name
         for ident, other in _siblings(alert, alerts).items()
@@ -35,18 +37,28 @@ def merge_budget(
         if name not in other.covered
     }
     alert.covered = tuple(sorted({*alert.covered, *reached, *others}))
-    if not reached or cause.alert not in alerts or alerts[cause.alert].turn != cause.turn:
+    if not reached or not _is_in_open_alert(anchor, alerts):
         return None
     if any(one.cause == "BUDGET" and one.contract == cause.contract for one in mentioned):
         return None  # An alert mentions each budget once, whichever miss stands for it.
     miss = replace(cause, cause="BUDGET", earlier_cause="", run=alert.worst[0], links=(cause.subject,), route=reached)
     # The record is over from the start, so that it does not hold the incident open.
-    return replace(miss, key=alert.id, joined=0, replaced=0, why="repaired", has_dependants=False)
+    return replace(miss, key=alert.id, joined=0, replaced=0, below=0, why="repaired", has_dependants=False)
 
 
 def stands_for_others(alert: Standing, alerts: Mapping[str, Standing]) -> bool:
     """Whether a budget that is still burning was left out for one of this alert's receivers."""
     return any(other.count and alert.told.keys() & other.covered for other in _siblings(alert, alerts).values())
+
+
+def _anchor(cause: Miss, alerts: Mapping[str, Standing], misses: MissTable) -> Miss:
+    """A miss below its threshold has no alert, but a miss that follows from it may have opened one."""
+    followers = misses.find("link", (cause.tenant, cause.subject)) if cause.below else ()
+    return next((one for one in followers if _is_in_open_alert(one, alerts)), cause)
+
+
+def _is_in_open_alert(miss: Miss, alerts: Mapping[str, Standing]) -> bool:
+    return miss.alert in alerts and alerts[miss.alert].turn == miss.turn
 
 
 def _siblings(alert: Standing, alerts: Mapping[str, Standing]) -> dict[str, Standing]:
