@@ -157,5 +157,6 @@ def _is_run_of(missed: Run, run: Run) -> bool:
 
 def _repairs(late: CountedRun, missed: CountedRun) -> bool:
     """A success repairs its slot if only its report was late. A start after the grace period remains a miss."""
-    was_punctual = late.run.began <= (missed.entries[0][1].ended or 0)
+    first_start = late.run.appeared if (late.run.attempts or 1) > 1 else late.run.began  # A retry moves `began`.
+    was_punctual = first_start <= (missed.entries[0][1].ended or 0)
     return late.category == "repaired" or (late.category == "met" and was_punctual)
