@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import takewhile
 
-from finality.core.event import TRIGGER
+from finality.core.event import TRIGGER, UNSCHEDULED
 from finality.index.find_runs import RunQuery
 from finality.index.members import Activity, is_placeholder_key
 from finality.index.read_index import IndexReader, Row
@@ -58,7 +58,8 @@ class SeriesFacts:
         for _, run in self._runs(_peers(tenant, subject, _MORE_RUNS)) if subject.group else ():
             if run.reason == "NEVER_BEGAN" and run.job != subject.job and run.slot:
                 is_within = run.slot_ns <= subject.began <= (run.ended or 0)
-                if run.slot == subject.slot or (is_within and not subject.slot):
+                is_scheduled = subject.labels.get(TRIGGER) not in UNSCHEDULED
+                if run.slot == subject.slot or (is_within and is_scheduled and not subject.slot):
                     return run.job
         return ""
 
