@@ -41,7 +41,7 @@ class NotedFacts:
 
     def excuse(self, run: Run) -> ExcusedRun | None:
         """The excuse that covers a run's latest attempt."""
-        if (found := self._registry.excuse(run.job, run.attempts)) is None:
+        if (found := self._registry.excuse_of(run)) is None:
             return None
         return ExcusedRun(job=run.job, by=found.by, at=rfc3339(found.at * 10**6), reason=found.reason)
 

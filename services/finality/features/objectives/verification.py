@@ -18,6 +18,7 @@ from finality.features.objectives.inputs import NotedFacts, Notice, ReportInputs
 from finality.features.objectives.recompute import RESTORE_ADVICE, index_up_to
 from finality.features.objectives.terms import Terms
 from finality.features.series.records import EXCUSES
+from finality.features.series.registry import had_begun
 from finality.index.period_jobs import PeriodJobs, Place
 from finality.index.runs import Run
 from finality.site.contract_commands import contract_history
@@ -64,7 +65,8 @@ class _StatedFacts(NotedFacts):
 
     def excuse(self, run: Run) -> ExcusedRun | None:
         """See `NotedFacts`."""
-        return self._excuses.get(run.job)
+        found = self._excuses.get(run.job)
+        return found if found is not None and had_begun(run, moment_of(found.at, 0) // 10**6) else None
 
     def unjudged(self, place: Place, terms: Terms, jobs: PeriodJobs) -> dict[int, int]:
         """See `NotedFacts`."""

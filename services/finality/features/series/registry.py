@@ -14,7 +14,7 @@ from finality.index.read_index import IndexReader
 from finality.index.runs import Run
 from finality.index.series_facts import first_runs_after
 
-__all__ = ["Registry"]
+__all__ = ["Registry", "had_begun"]
 
 _SKEW_MS = 3_600_000  # The clock of a job may be this far ahead. A key is remembered for much longer.
 
@@ -98,6 +98,11 @@ class Registry:
             if period.kind == "retired" and began <= period.since and period.outlasts(missed):
                 return period.text
         return ""
+
+
+def had_begun(run: Run, excused_ms: int) -> bool:
+    """Whether an excuse from this time can be about this run, and not about an earlier one with the same key."""
+    return _began_ms(run) <= excused_ms + _SKEW_MS
 
 
 def _began_ms(run: Run) -> int:

@@ -78,7 +78,7 @@ def test_every_run_is_in_one_category(index):
     index.add(GOOD, BAD, LOST, run_entry("open", 4, ""), run_entry("stopped", 5, "CANCELLED"))
     index.add(run_entry("fixed", 6, "VIOLATED"), amendment("fixed", 7, "SATISFIED", sender="<ci>", arrived=str(END)))
     index.add(excused := run_entry("excused", 8, "EXPIRED"), run_entry("stray", 9, contract=[BUILT_IN, ""]))
-    EXCUSES.put(index.notes, excused["job"], Excuse("acme", "", "", 0, 1, "operator", "=<b>holiday", 5), T0)
+    EXCUSES.put(index.notes, excused["job"], Excuse("acme", "", "", 0, 1, "operator", "=<b>holiday", END // 10**6), T0)
     row = index.row(notices={BAD["job"]: Notice("notified", 12.0), excused["job"]: Notice("silenced")})
     assert set(asdict(row.runs).values()) == {1}
     assert (row.met, row.missed, [one.runs for one in index.report.without_contract]) == (2, 2, [1])
@@ -122,6 +122,13 @@ def test_a_miss_cannot_escape_into_another_period(index, entries):
 def test_a_key_that_is_used_again_is_a_new_run(index):
     index.add(run_entry("a", 1, slot=str(T0)), run_entry("a", 900, "VIOLATED"))
     assert (categories(index.row()), categories(index.row(NEXT))) == ({"met": 1}, {"missed": 1})
+
+
+def test_an_excuse_does_not_cover_a_later_run_with_the_same_key(index):
+    first = run_entry("a", 1, "VIOLATED", slot=str(T0))
+    EXCUSES.put(index.notes, first["job"], Excuse("acme", "", "", 0, 1, "ops", "holiday", (T0 + 2 * HOUR) // 10**6), T0)
+    index.add(first, run_entry("a", 900, "VIOLATED"))
+    assert (categories(index.row()), categories(index.row(NEXT))) == ({"excused": 1}, {"missed": 1})
 
 
 @pytest.mark.parametrize(
