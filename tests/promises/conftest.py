@@ -10,7 +10,9 @@ from promises.processes import play
 # In seed 12, a run reports its ending after its slot was missed. In seed 53, a run starts during an outage and hangs.
 # In the last three, an upstream run hangs through an outage, a dependant's wait for evidence ends in an outage, and a
 # failover loses the job of a missed slot.
-DAYS = (*range(1, 6), 12, 53, 770_034, 100_000_040, 100_000_125, 100_000_176)
+# The seeds from 770,000 have a rerun that fails late, a root that is cancelled in a gap, and a miss during a failover.
+DAYS = (*range(1, 6), 12, 53, 770_016, 770_018, 770_034, 100_000_040, 100_000_125, 100_000_176)
+STORIES = ("6.10", "6.15", "7.1")  # These have a cancelled rerun, a failure threshold, and a restart in a budget.
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")
 
@@ -23,8 +25,9 @@ def days(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def stories(tmp_path_factory):
-    """The first stories, those in which the rarer known bugs appear, and the saved ones."""
+    """The first stories, those in which rarer bugs appear or have appeared, and the saved ones."""
     folder = tmp_path_factory.mktemp("stories")
     results = play(folder, "--only", "stories", "--seeds", STORY_SEEDS)
-    further = {bug.seed for bug in BUGS if "." in str(bug.seed)} - {result["seed"] for result in results}
+    seeds = {*STORIES, *(bug.seed for bug in BUGS if "." in str(bug.seed))}
+    further = seeds - {result["seed"] for result in results}
     return results + play(folder, "--story", *sorted(further), *sorted(SAVED.glob("*.json")))
