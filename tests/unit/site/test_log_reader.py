@@ -19,6 +19,7 @@ from finality.features.drills.followed_log import Followed
 from finality.index import follow_log
 from finality.lab.tally import Tally
 from finality.site import await_command, jobs, log_reader
+from finality.site.audit.control_tail import ControlTail
 from finality.site.log_reader import LogReader, PartitionScan, open_log, view_of
 from support.api.api_case import CONTRACT, model_events
 from support.histories.borg_history import HOME
@@ -114,6 +115,7 @@ def test_a_reader_survives_an_outage_and_claims_no_lag_without_an_end(
 def test_the_index_resumes_from_its_file(site: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(follow_log, "end_offsets", lambda *_: {0: len(site.log)})
     monkeypatch.setattr(follow_log, "describe", lambda *_: ("a-topic-id", 1))
+    monkeypatch.setattr(ControlTail, "read", lambda *_: [])
     counts = []
     for _ in range(2):
         follower = follow_log.follow_site(site, tmp_path / "index.sqlite", lambda changes, numbers: None)

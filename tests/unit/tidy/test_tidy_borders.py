@@ -56,6 +56,7 @@ THREADS = {
     "kafka/lease.py": "a lock: any thread may ask who holds the lease",
     "features/drills/witness.py": "the receiver responds while the drill waits for a server",
     "components/site_upkeep.py": "its work waits for other sites, and alerts must not",
+    "kafka/client/reader.py": "closing a client that has stopped fetching may never return",
     "kafka/client/topic_ids.py": "the admin client answers with futures",
     "kafka/retention/margin.py": "its questions block, and the reconciler's loop must not",
     "kafka/client/transaction.py": "commits of the transaction sink block, with the GIL released",

@@ -1,3 +1,5 @@
+"""Connects the schedule checker to a simulated input log."""
+
 from types import SimpleNamespace
 
 import pytest
