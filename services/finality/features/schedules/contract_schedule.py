@@ -190,7 +190,7 @@ class ContractSchedule:
         if row is None:
             return None if ends_earlier_slot(timetable, waiting, run) else timetable.began(run)
         slot = row.slot * _MS
-        timetable.began(run._replace(slot=slot))  # With that slot, it cannot fill a later one as well.
+        timetable.fill_late(run, slot)
         self._record.remove_gap_slot(row)
         self._count_unjudged({row.slot: self._record.runs_lacking(slot)})
         return None if timetable.schedule.is_rolling else slot

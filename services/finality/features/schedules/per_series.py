@@ -100,6 +100,12 @@ class PerSeries(Timetable):
         for timetable in (self._whole, *(owed.timetable for owed in self._owed.values())):
             timetable.use(contract)
 
+    def fill_late(self, run: Run, slot: int) -> None:
+        """See `Timetable`."""
+        self.began(run._replace(slot=slot))
+        owed = self._owed.get(run.owner.key)
+        (self._whole if owed is None else owed.timetable).fill_late(run, slot)
+
     def filled_by(self, run: Run) -> int | None:
         """See `Timetable`."""
         owed = self._owed.get(run.owner.key)

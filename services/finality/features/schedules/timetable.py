@@ -153,6 +153,12 @@ class Timetable:
             found = slot
         return found
 
+    def fill_late(self, run: Run, slot: int) -> None:
+        """Give a run a slot that has been decided as not judged, so that it fills no later one."""
+        self.began(run._replace(slot=slot))
+        if not self.schedule.is_rolling:
+            self._runs[run.job] = slot
+
     def filled_by(self, run: Run) -> int | None:
         """The slot that `began` has given to a run."""
         return self._runs.get(run.job)

@@ -203,6 +203,17 @@ def test_slots_in_a_gap_are_not_judged_until_a_late_report_fills_them(site):
     assert decided_in(site.notes.notes, site.now)["default/hourly"].unjudged == ((second, second, 1),)
 
 
+def test_a_run_that_fills_a_gap_slot_late_gets_that_slot_when_it_is_cancelled(site):
+    running = site.validator(expecting())
+    jump(site, 45, is_gap=True)
+    running.step()
+    job = {"job": "default/s/i/run/late", "name": "hourly", "start": str(START + HOUR)}
+    site.append(EVENT, job | {"phase": "RUNNING"})
+    site.append(EVENT, job | {"phase": "CANCELLED"})
+    running.step()
+    assert site.sent == [{"job": job["job"], "slot": str(START + HOUR)}]
+
+
 def test_a_gap_early_in_a_long_interval_is_remembered_after_a_restart(site):
     running = site.validator(daily := contract({"selector": {"job": "x"}, "expect": {"successEvery": "12h"}}, "daily"))
     jump(site, 5, is_gap=True)
