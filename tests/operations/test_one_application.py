@@ -44,6 +44,7 @@ SHARED_FUNCTIONS = {
 }
 _TIME = re.compile(r"\d{4}-\d\d-\d\d(.)\d\d:\d\d(:\d\d(?:\.\d+)?)?|\b17\d{11}(\d{6})?\b")
 _DEPEND_ON_TICKS = ("position", "block_offset")
+_CHAIN = re.compile(r"(?<=chain )[0-9a-f]{16}")  # It covers the ticks too.
 
 
 @pytest.fixture(scope="module")
@@ -72,7 +73,8 @@ def differences(pinned, answer, path=""):
 
 
 def _without_times(value):
-    return _TIME.sub(lambda time: f"TIME{time[1]}{bool(time[2])}{bool(time[3])}", json.dumps(value))
+    text = _CHAIN.sub("HASH", json.dumps(value))
+    return _TIME.sub(lambda time: f"TIME{time[1]}{bool(time[2])}{bool(time[3])}", text)
 
 
 def test_both_routes_of_twenty_operations_keep_their_released_answers(seen):
