@@ -22,6 +22,7 @@ _FAULTS = {
 }
 _ABOUT_AN_ALERT = ("no recovery", "no ending", "late ending", "heard")
 _MOST_LABELS = 32
+_STALE_S = 30 * 86_400
 
 
 def kind_of(judge, violation):
@@ -83,9 +84,11 @@ def _of_the_site(judge, violation):
     for fault in reversed(judge.faults(since, violation.at + 90 * (violation.promise == 8))):
         if fault.stops_site or fault.kind == "source" or violation.promise in (3, 4, 6):
             yield _FAULTS.get(fault.kind, "outage")
-    if run is not None and run.attempts and run.attempts[-1].ending == "hung":
-        outages = [fault for fault in judge.faults(run.due, violation.at) if fault.stops_site]
-        yield from ["time limit across several outages"] if len(outages) > 1 else []
+    if run is not None and run.attempts and run.attempts[-1].ending == "hung" and violation.at > run.due + _STALE_S:
+        yield "overdue run that is closed after 30 days"
+    if run is not None and run.started_by("action") and not is_punctual(run):
+        faults = judge.faults(run.due, run.due + run.terms.grace) if run.has_slot else ()
+        yield from ["make-up run of a lost slot"] if any(fault.kind == "failover" for fault in faults) else []
     if run is not None and not is_punctual(run):
         yield "late reports"
     yield from (f"after a {fault.kind}" for fault in judge.faults(0, violation.at) if fault.kind in TAKEOVERS)

@@ -36,6 +36,18 @@ BUGS = (
         seed="4.14",
     ),
     Bug(
+        "make-up run of a lost slot",
+        "If a failover loses a missed slot, its make-up run counts beside the run that reports late for that slot.",
+        ("8 counted twice",),
+        seed=100_000_176,
+    ),
+    Bug(
+        "overdue run that is closed after 30 days",
+        "If the alert of an overdue run has ended a week before the run is closed as stale, that opens another one.",
+        ("4 second opening for one run",),
+        seed="5.9",
+    ),
+    Bug(
         "output of a script",
         "A script's alert shows the line above its error.",
         ("4 wrong error",),
@@ -52,12 +64,6 @@ BUGS = (
         "A reminder says that 0 jobs are likely to be late.",
         ("4 message about no run",),
         seed="3.18",
-    ),
-    Bug(
-        "time limit across several outages",
-        "Each outage starts the wait of an overdue run again, so it expires more than a minute late.",
-        ("2 shown late", "3 heard late"),
-        seed="several-outages",
     ),
 )
 KNOWN = {f"{symptom}: {bug.circumstance}": bug for bug in BUGS for symptom in bug.symptoms}

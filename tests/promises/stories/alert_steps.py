@@ -64,7 +64,11 @@ def acknowledge(player, contract, is_withdrawn=False):
     if (alert := (yield from _open_alert(player, contract))) is None:
         return False
     path = f"job-alerts/{alert['id']}/acknowledgement"
-    if not player.try_request("PUT", path, {}):
+    if is_withdrawn:
+        is_acknowledged = player.try_request("PUT", path, {})
+    else:
+        is_acknowledged = player.try_request("POST", "operations/alerts/acknowledge", {"alert": alert["id"]})
+    if not is_acknowledged:
         return False
     player.company.handlings.append(Handling(player.now, "acknowledge", alert["id"]))
     if is_withdrawn:
