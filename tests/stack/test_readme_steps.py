@@ -88,7 +88,10 @@ def test_listing_shows_every_job(shell: Shell) -> None:
     people = ask(shell, "jobs", "list", "*/training/*", "--since", "2026-03-10", "--tenant", "acme")
     assert people.code == 0
     ended = [(job["key"], job["outcome"]) for job in jobs if "/training/" in job["key"] and job["ended"] >= MARCH_10]
-    assert [(line.split()[0], line.split()[5]) for line in people.out.splitlines()[1:]] == ended
+    rows = [(line.split()[0], line.split()[5]) for line in people.out.splitlines()[1:]]
+    assert sorted(rows) == ended
+    end_of = {job["key"]: int(job["ended"] or 0) for job in jobs}
+    assert [end_of[key] for key, _ in rows] == sorted((end_of[key] for key, _ in ended), reverse=True)
 
 
 def test_a_job_shows_its_proof(shell: Shell) -> None:

@@ -9,11 +9,13 @@ from pathlib import Path
 
 import pytest
 
+from finality.components import validator_tasks
 from finality.components.validator import validator_of
 from finality.core.notes import note_key
 from finality.features.schedules.expected_runs import TIMETABLE, moment, timetable_id
 from finality.lab.stack import Stack
 from finality.settings import load_context
+from finality.site.contract_commands import contract_history
 from support.api.served_site import ServedSite
 from support.command import finality
 from support.waiting import until
@@ -38,7 +40,17 @@ def site(stack1: Stack, tmp_path: Path) -> Iterator[ServedSite]:
     made.close()
 
 
-def test_a_slot_without_a_run_gets_an_outcome_and_a_run_gets_its_slot(site: ServedSite) -> None:
+def history_an_hour_earlier(site):
+    """A contract owes no run from before it was applied, and the test cannot wait for three slots."""
+    history = contract_history(site)
+    changes = {
+        place: [change._replace(at=change.at - 60 * MINUTE) for change in own] for place, own in history.changes.items()
+    }
+    return history._replace(changes=changes)
+
+
+def test_a_slot_without_a_run_gets_an_outcome_and_a_run_gets_its_slot(site: ServedSite, monkeypatch) -> None:
+    monkeypatch.setattr(validator_tasks, "contract_history", history_an_hour_earlier)
     (site.folder / "nightly.yaml").write_text(CONTRACT)
     site.command("contracts", "apply", str(site.folder / "nightly.yaml"))
     last = time.time_ns() // MINUTE * MINUTE - MINUTE
