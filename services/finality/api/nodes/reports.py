@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
+from finality.api.backend.freshness import Freshness
 from finality.api.backend.served import ServedBackend
 from finality.api.intake.records import Sent
 from finality.api.nodes.matching import find_job
@@ -44,11 +45,12 @@ def take_report(
         _store_node(backend, sender, replace(report.state, node=report.node, at=now // 10**6), now)
     if not report.jobs:
         return [], []
-    contracts = {(row.contract.tenant, row.contract.name): row.contract for row in backend.contracts.applied()}
+    runs = [find_job(backend.runs.index, sender, job, report.instance) for job in report.jobs]
+    contracts = _contracts_of(backend, [run for run in runs if run is not None])
     answers = []
     records = []
-    for job in report.jobs:
-        if (run := find_job(backend.runs.index, sender, job, report.instance)) is None:
+    for job, run in zip(report.jobs, runs, strict=True):
+        if run is None:
             answers.append(JobAnswer())
             continue
         tenant, source = run.job.split("/")[:2]
@@ -92,6 +94,18 @@ def summary_events(run: Run, report: JobReport) -> Iterator[Event]:
                 revision=revision,
                 revision_epoch=epoch,
             )
+
+
+def _contracts_of(backend: ServedBackend, runs: list[Run]) -> dict[tuple[str, str], Contract]:
+    """The applied contracts. They are read again if one of these runs has a contract that is newer than the cache."""
+
+    def read(freshness: Freshness) -> dict[tuple[str, str], Contract]:
+        applied = backend.contracts.applied(freshness)
+        return {(row.contract.tenant, row.contract.name): row.contract for row in applied}
+
+    recent = read(Freshness.RECENT)
+    needed = {(run.tenant, run.contract[0]) for run in runs if run.contract[1]}
+    return recent if needed <= recent.keys() else read(Freshness.LATEST)
 
 
 def _policy_of(contract: Contract | None) -> JobPolicy:
