@@ -27,7 +27,13 @@ app = typer.Typer(no_args_is_help=True, help="List, explain, acknowledge, silenc
 
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 _Id = Annotated[str, typer.Argument(metavar="ID", help="ID of the job alert.")]
-_OPTIONAL_COLUMNS = ("acknowledged by", "owner", "runbook")  # These are left out if no alert has a value.
+_OPTIONAL_COLUMNS = (
+    "recovered",
+    "closes",
+    "acknowledged by",
+    "owner",
+    "runbook",
+)  # These are left out if no alert has a value.
 _COLUMNS = (
     "id",
     "cause",
@@ -56,7 +62,7 @@ def show(target: Target, as_json: AsJson = False) -> None:
     if as_json:
         show_json({"alerts": msgspec.to_builtins(rows)})
         return
-    cells = list(map(_alert_cells, rows))
+    cells = [_alert_cells(row) for row in sorted(rows, key=lambda row: "recovered" in row)]
     columns = [name for name in _COLUMNS if name not in _OPTIONAL_COLUMNS or any(row[name] for row in cells)]
     show_table(columns, [[row[name] for name in columns] for row in cells])
 
@@ -68,7 +74,7 @@ def _alert_cells(alert: operations.ListedAlert) -> dict[str, object]:
         **alert,
         "notified": ", ".join(alert["told"]),
         "acknowledged by": ": ".join(filter(None, (acknowledged.owner, acknowledged.comment))) if acknowledged else "",
-        "latest error": alert["error"],
+        "latest error": alert["error"] or (alert["root"] or {}).get("what", ""),
     }
 
 

@@ -245,9 +245,8 @@ def _print_job(answer: Mapping[str, Any]) -> None:
     for item, other in answer.get("judged_by", {}).items():
         typer.echo(f"{item}: judged by {other}{' and the runs after it' * item.startswith('relative.')}")
     for order in answer.get("orders", ()):
-        typer.echo(
-            plain(f"{order['begun']}  {order['action']}: {order['state']}; {order['request']}; {order['answer']}")
-        )
+        details = "; ".join(filter(None, (order["state"], order["request"], order["answer"])))
+        typer.echo(plain(f"{order['begun']}  {order['action']}: {details}".strip()))
     proof = answer["proof"]
     if not proof["chain"]:
         typer.echo("no proof: this job's entries have expired from the certified log, so this is its saved state")

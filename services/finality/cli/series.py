@@ -210,6 +210,9 @@ def _show(series: SeriesSettings, as_json: bool) -> None:
         show_json(msgspec.to_builtins(series))
     else:
         typer.echo("\n".join(f"{name:12} {plain(text)}" for name, text in rows.items() if text))
+    if series.successor and period is None:
+        missing = f"this series is missing, and the new series {series.successor!r} runs in its slots"
+        note(plain(f"{missing}; if the job was renamed, change the contract's selector and retire this series"))
     if period is not None and (series.downstream or series.shared_with):
         note("runs that require this series in 'after' miss their contracts without it; pause their series too")
 

@@ -50,6 +50,8 @@ class ListedAlert(TypedDict):
     severity: NotRequired[str]
     labels: NotRequired[dict[str, str]]
     acknowledged: NotRequired[Acknowledged]
+    recovered: NotRequired[str]
+    closes: NotRequired[str]
 
 
 class StoredSilence(msgspec.Struct):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Literal
 
 import msgspec
 
@@ -56,11 +56,14 @@ class SilenceAsked(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
 
 
 class JobAlert(msgspec.Struct, kw_only=True):
-    """An open alert on jobs: one for each contract and cause (docs/monitor/ALERTS.md). jobs: how many.
+    """An alert on jobs: one for each contract and cause (docs/monitor/ALERTS.md). jobs: how many.
     silence: the id of the one that covers it now, "". series: set if the alert is grouped by series.
     summary: it stands for many series that failed together. root: the run from which its misses follow.
     affected: the first 50 of its failing series. merged_into: the ID of the alert that is sent in its place.
-    owner, description, runbook: those of its first series. labels: those that all of its runs have."""
+    owner, description, runbook: those of its first series. labels: those that all of its runs have.
+    recovered: when its jobs recovered, if it stays open only so that it cannot flap. closes: when it then ends, unless
+    a job fails again. ended, why: when and how it ended, if it has. dismissal: the excuse, pause, retirement or
+    removal that closed it."""
 
     id: str
     cause: str
@@ -86,6 +89,11 @@ class JobAlert(msgspec.Struct, kw_only=True):
     runbook: str = ""
     severity: str = ""
     labels: dict[str, str] = {}
+    recovered: str = ""
+    closes: str = ""
+    ended: str = ""
+    why: Literal["", "recovered", "aged", "closed"] = ""
+    dismissal: str = ""
 
 
 class SilenceRow(msgspec.Struct, kw_only=True):

@@ -121,7 +121,7 @@ class SeriesAction(msgspec.Struct, kw_only=True):
 
 class SeriesDetail(msgspec.Struct, kw_only=True):
     """A series with twelve weeks of days in the time zone `zone`, the limits of its latest run's contract, and the
-    action requests for its last 30 runs. members: the 100 most urgent ones."""
+    action requests for its last 30 runs. members: the 100 most urgent ones. successor: as in `SeriesSettings`."""
 
     series: Series
     zone: str
@@ -129,3 +129,4 @@ class SeriesDetail(msgspec.Struct, kw_only=True):
     limits: list[Limit]
     actions: list[SeriesAction]
     members: list[SeriesMember] = []
+    successor: str = ""

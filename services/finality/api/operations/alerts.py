@@ -17,6 +17,7 @@ from finality.api.documents import Acknowledged
 from finality.api.http.moments import time_of_ms
 from finality.api.operations.caller import Caller, implements, requires
 from finality.api.operations.jobs import find_run
+from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.contracts.glob import Glob
 from finality.core.errors import Forbidden, NotFound, UsageError
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS, Acknowledgement
@@ -35,6 +36,7 @@ __all__ = [
     "close_job_alert",
     "create_silence",
     "explain_notifications",
+    "list_ended_alerts",
     "list_job_alerts",
     "list_silences",
     "open_alert",
@@ -56,12 +58,15 @@ def open_alert(caller: Caller, backend: Backend, ident: str) -> Listed:
 
 
 def alert_document(backend: Backend, row: Listed) -> ListedAlert:
-    """Return an open alert with its acknowledgement, if it has one."""
+    """Return an alert with its acknowledgement and its recovery, if it has them."""
     fields = alert_row(row)
     document = cast(ListedAlert, {**fields, "told": fields["notified"]})
     acknowledgement = backend.notes.acknowledgements.get(row.alert.id)
     if acknowledgement is not None and acknowledgement.covers(row.alert.opened):
         document["acknowledged"] = _acknowledged(acknowledgement)
+    if (recovery := backend.notes.listing.recovery(row, _quiet_ms(backend))) is not None:
+        document["recovered"] = time_of_ms(recovery.at)
+        document["closes"] = time_of_ms(recovery.closes)
     return document
 
 
@@ -70,6 +75,13 @@ def list_job_alerts(caller: Caller, backend: Backend) -> list[ListedAlert]:
     """Return the caller's open job alerts, newest first."""
     rows = backend.notes.listing.alerts(backend.now_ms())
     return [alert_document(backend, row) for row in rows if caller.sees(row.alert.tenant)]
+
+
+@requires("reader")
+def list_ended_alerts(caller: Caller, backend: Backend, ident: str = "") -> list[ListedAlert]:
+    """Return the caller's job alerts that ended in the last seven days, or those with one ID, newest first."""
+    rows = backend.notes.listing.ended(backend.now_ms(), _quiet_ms(backend), caller.sees, ident)
+    return [alert_document(backend, row) for row in rows]
 
 
 @implements(declared.explain_notifications)
@@ -160,6 +172,10 @@ def send_test_alerts(caller: Caller, backend: Backend, receiver: str) -> list[Tr
     """Send a test alert to one receiver or to all. The responses can quote secrets, so a route must not return them."""
     caller.require_all_tenants("testing any receiver")
     return list(try_receivers(backend.settings.alerts, receiver))
+
+
+def _quiet_ms(backend: Backend) -> int:
+    return parse_written_duration(backend.settings.alerts.quiet) // 10**6
 
 
 def _acknowledged(stored: Acknowledgement) -> Acknowledged:

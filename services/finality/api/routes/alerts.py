@@ -22,6 +22,7 @@ from finality.api.routes.jobs import Word
 from finality.api.visitor import Access
 from finality.core.errors import UsageError
 from finality.features.alerts.administer import exactly
+from finality.features.alerts.history import MAX_ENDED
 from finality.features.alerts.listing import Listing, silence_row
 from finality.features.alerts.silences import Silence
 
@@ -30,15 +31,20 @@ __all__ = ["job_alert_routes"]
 _MS_PER_MINUTE = 60_000
 Ask = Request[Any, Any, Any]
 Id = Annotated[str, Parameter(max_length=200)]
+_Ended = Annotated[bool, Parameter(description=f"List the latest {MAX_ENDED} alerts that ended in the last 7 days.")]
+_OnlyId = Annotated[str, Parameter(description="Only the alert with this ID.", max_length=200)]
 
 
 def job_alert_routes(backend: Backend, access: Access, *, is_read_only: bool = False) -> Router:
     """Return the routes below `/api/v1/job-alerts` and `/api/v1/silences`."""
 
-    @get("/job-alerts", summary="List job alerts", responses=may_answer(), sync_to_thread=False)
-    def job_alerts(request: Ask) -> list[JobAlert]:
-        """Lists open job alerts, newest first."""
-        return list(map(_job_alert, operations.list_job_alerts(caller_of(request), backend)))
+    @get("/job-alerts", summary="List job alerts", responses=may_answer(), sync_to_thread=True)
+    def job_alerts(request: Ask, ended: _Ended = False, alert: _OnlyId = "") -> list[JobAlert]:
+        """Lists open job alerts, or those that have ended, newest first."""
+        caller = caller_of(request)
+        if ended:
+            return list(map(_job_alert, operations.list_ended_alerts(caller, backend, alert)))
+        return [_job_alert(one) for one in operations.list_job_alerts(caller, backend) if alert in ("", one["id"])]
 
     @get("/silences", summary="List silences", responses=may_answer(), sync_to_thread=False)
     def silences(request: Ask, tenant: Word = "", contract: Word = "", series: Word = "") -> list[SilenceRow]:

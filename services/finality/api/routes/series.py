@@ -26,6 +26,7 @@ from finality.api.routes.jobs import Word
 from finality.core.contracts.profile_fields import MAX_OWNER
 from finality.features.series.documents import SharedSeries
 from finality.features.series.profile import parse_labels
+from finality.features.series.successor import successor_of
 from finality.index.read_index import SeriesRuns
 
 __all__ = ["Name", "series_routes"]
@@ -96,6 +97,7 @@ def series_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
             days=_days(backend, row, place, time.time_ns()),
             limits=limits_of(latest.expected, overview.contracts.get((tenant, latest.contract[0]))),
             members=[member_of_row(member, overview) for member in backend.runs.index.members(tenant, name, _MEMBERS)],
+            successor=successor_of(overview.jobs, tenant, name),
             actions=[
                 SeriesAction(job=run.key, order=order_of(*found))
                 for run in row.runs

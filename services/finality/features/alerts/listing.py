@@ -1,8 +1,8 @@
-"""Open alerts and silences as commands and the API list them, from the notes as they were read last."""
+"""Alerts and silences as commands and the API list them, from the notes as they were read last."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 import msgspec
@@ -10,8 +10,10 @@ import msgspec
 from finality.core.contracts.quantity import format_duration
 from finality.core.note_collections import Index
 from finality.core.notes import Notes
+from finality.features.alerts.history import ended_alerts
 from finality.features.alerts.news import iso, news_of
 from finality.features.alerts.outbox.records import CLOSINGS
+from finality.features.alerts.recovery import Recoveries, Recovery
 from finality.features.alerts.redacted import redacted_alert
 from finality.features.alerts.silences import SILENCES, Silence, silence_of_alert
 from finality.features.alerts.standing import ALERTS, BrokenJob, Standing
@@ -28,10 +30,11 @@ _PROBES = Index(
 
 
 class Listed(NamedTuple):
-    """An open alert. silence: the id of the one that covers it now, ""."""
+    """An alert. silence: the ID of the one that covers it now, or "". key: that of its note, if it is open."""
 
     alert: Standing
     silence: str
+    key: str = ""
 
     @property
     def is_closable(self) -> bool:
@@ -43,6 +46,7 @@ class Listing:
     """What the notes said last. One thread takes them in, and others may ask meanwhile."""
 
     def __init__(self) -> None:
+        self._recoveries = Recoveries()
         self.take(Notes(), 0)
 
     def take(self, notes: Notes, now: int) -> None:
@@ -50,7 +54,9 @@ class Listing:
         _OPEN.attach(notes)
         _PROBES.attach(notes)
         MISSES_OF_JOB.attach(notes)
-        self._notes, self._now = notes, now
+        self._recoveries.attach(notes)
+        self._notes = notes
+        self._now = now
         self.silences = SILENCES.view(notes, now)
 
     def probe(self, tenant: str, contract: str) -> str:
@@ -70,7 +76,21 @@ class Listing:
         requests = {(ident, one.opened) for ident, one in CLOSINGS.all(self._notes, self._now).items()}
         closed = {row.id for row in found.values() if (row.id, row.opened) in requests}
         rows = [row for row in _newest_first(found) if row.id not in closed and row.summary not in closed]
-        return [Listed(redacted_alert(row, self._notes, now), _silence_of(row, silences, now)) for row in rows]
+        keys = {row.id: key for key, row in found.items()}
+        return [
+            Listed(redacted_alert(row, self._notes, now), _silence_of(row, silences, now), keys[row.id]) for row in rows
+        ]
+
+    def recovery(self, row: Listed, quiet_ms: int) -> Recovery | None:
+        """Set if an alert is open although its jobs have recovered."""
+        if not row.alert.is_open:
+            return None
+        return self._recoveries.find(self._notes, row.key, row.alert, quiet_ms, self._now)
+
+    def ended(self, now: int, quiet_ms: int, sees: Callable[[str], bool], ident: str = "") -> list[Listed]:
+        """The alerts that ended in the last seven days, as `ended_alerts` selects them. now: ms UTC."""
+        found = ended_alerts(self._notes, now, quiet_ms, sees, ident)
+        return [Listed(redacted_alert(alert, self._notes, now), "") for alert in found]
 
 
 def _silence_of(alert: Standing, silences: Mapping[str, Silence], now: int) -> str:
@@ -107,6 +127,8 @@ def alert_row(row: Listed) -> dict[str, Any]:
         ),
         "closable": row.is_closable,
         "merged_into": alert.summary or alert.incident,
+        **({} if alert.is_open else {"ended": iso(alert.ended), "why": alert.why or "recovered"}),
+        **({"dismissal": alert.dismissal} if alert.dismissal and not alert.is_open else {}),
         **alert.profile.fields,
         **({"severity": news.severity("warning")} if alert.cause == "NOT_JUDGED" and alert.profile.severity else {}),
         **({"labels": alert.profile.labels} if alert.profile.tags else {}),

@@ -28,7 +28,7 @@ from finality.features.alerts.outbox.delivery import Backlog
 from finality.features.alerts.outbox.digest import describe_news
 from finality.features.alerts.outbox.machine import Outbox
 from finality.features.alerts.outbox.receipts import Receiver
-from finality.features.alerts.outbox.records import CLOSINGS, MISSES, miss_of
+from finality.features.alerts.outbox.records import CLOSINGS, MISSES, RETENTION_MS, miss_of
 from finality.features.alerts.problem import CAUSES, ENDINGS, Problem
 from finality.features.alerts.progress import MARKS, Mark
 from finality.features.alerts.receivers.chosen import kind_of
@@ -329,9 +329,9 @@ class Alerting:
             MISSES.put(self._notes, key, miss, now)
         for ident in sorted(outbox.changed):
             alert = outbox.alerts[ident]
-            ALERTS.put(
-                self._notes, ident, alert, now, ends=0 if alert.is_open else (alert.ended + outbox.kept_ms) * 10**6
-            )
+            # The history of a week comes from the records of misses, which an alert on a condition does not have.
+            kept_ms = outbox.kept_ms if alert.has_misses else max(outbox.kept_ms, RETENTION_MS)
+            ALERTS.put(self._notes, ident, alert, now, ends=0 if alert.is_open else (alert.ended + kept_ms) * 10**6)
         outbox.misses.changed.clear()
         outbox.changed.clear()
         return True

@@ -302,7 +302,7 @@ ALERTS = Collection(
     Standing,
     key="HASH",
     about="A job alert, and what each receiver was sent",
-    expiry=Expiry("While it is open, then for 3 days or `alerts.quiet`, whichever is longer"),
+    expiry=Expiry("While it is open, then for 3 days (7 for a condition) or `alerts.quiet`, whichever is longer"),
 )
 
 

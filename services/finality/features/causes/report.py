@@ -168,9 +168,29 @@ def _summary(table: RunTable, causes: list[Cause]) -> str:
     head = f"{len(table.misses):,} of {counted(len(table), 'run', grouped=True)} missed their contract"
     if not table.misses:
         return f"{head}."
-    if not causes:
-        return f"{head}, with no common cause."
-    return f"{head}. The top cause is {causes[0].text}, which {causes[0].share:.0%} of the misses have in common."
+    sentences = [f"{head}.", _top_cause(causes[0])] if causes else [f"{head}, with no common cause."]
+    errors = _groups(table, (miss.message for miss in table.misses.values()))
+    if errors and errors[0].missed > 1 and not (causes and "message" in causes[0].when):
+        sentences.append(f'The most frequent error is "{errors[0].text}" ({errors[0].missed:,} misses).')
+    return " ".join(sentences)
+
+
+def _top_cause(cause: Cause) -> str:
+    """A time window says when the runs missed, so it is never called their cause."""
+    what = _text_of({name: value for name, value in cause.when.items() if name not in ("since", "until")}, False)
+    period = _period(cause.when["since"], cause.when["until"]) if "since" in cause.when else ""
+    if not what:
+        return f"{cause.share:.0%} of the misses happened {period}."
+    return f"The top cause is {f'{what} {period}'.rstrip()}, which {cause.share:.0%} of the misses have in common."
+
+
+def _period(since: str, until: str) -> str:
+    """Two ISO times to the minute. The date is not repeated."""
+    first = since[:16].replace("T", " ")
+    last = until[:16].replace("T", " ")
+    if first == last:
+        return f"at {first} UTC"
+    return f"between {first} and {last.removeprefix(first[:11])} UTC"
 
 
 def _groups(table: RunTable, texts: Iterable[str]) -> list[MissGroup]:

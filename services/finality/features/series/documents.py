@@ -24,7 +24,8 @@ class SeriesBreak(msgspec.Struct, kw_only=True):
 class SeriesSettings(msgspec.Struct, kw_only=True):
     """How a series is managed. `overridden` names the fields that do not come from its contract or its runs.
 
-    `downstream` names the tenant's contracts that require the series in `after`.
+    `downstream` names the tenant's contracts that require the series in `after`. `successor` is a new series that runs
+    in the slots which this one is missing, as happens when a job is renamed.
     """
 
     tenant: str
@@ -39,6 +40,7 @@ class SeriesSettings(msgspec.Struct, kw_only=True):
     retired: SeriesBreak | None = None
     shared_with: list[str] = []
     downstream: list[str] = []
+    successor: str = ""
 
 
 class SharedSeries(msgspec.Struct, kw_only=True):

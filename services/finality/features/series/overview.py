@@ -12,6 +12,7 @@ from finality.core.contracts.contract_set import ContractSet
 from finality.features.series.documents import SeriesSettings, SharedSeries, break_document
 from finality.features.series.records import BREAKS, EXCUSES, SETTINGS, SHARES
 from finality.features.series.registry import Registry
+from finality.features.series.successor import successor_of
 from finality.index.find_series import SeriesQuery
 from finality.index.member_table import MOST_MEMBERS
 from finality.index.members import is_placeholder_key
@@ -96,7 +97,8 @@ class Overview:
         own = [self.contracts[place] for place in self.contracts if place[0] == tenant]
         later = [one.name for one in own if one.terms and any(row.series == name for row in one.terms.after.values())]
         fields = self.managed_fields(tenant, name, self.find(tenant, name))
-        return SeriesSettings(tenant=tenant, name=name, downstream=sorted(later), **fields)
+        successor = successor_of(self.jobs, tenant, name)
+        return SeriesSettings(tenant=tenant, name=name, downstream=sorted(later), successor=successor, **fields)
 
     def tenants_of(self, name: str) -> set[str]:
         """The tenants in which a series has runs, is named by a contract, or is still described in the notes."""

@@ -114,3 +114,12 @@ def test_an_incident_is_silenced_and_closed_as_a_whole_by_its_own_tenant(desk: D
     desk.ask("DELETE", f"silences/{silence['id']}")
     assert desk.ask("POST", "job-alerts/incident/close", {"comment": "retired"}).status_code == 202
     assert desk.ask("GET", "job-alerts").json() == []
+
+
+def test_only_its_tenant_sees_an_alert_that_has_ended(desk: Desk) -> None:
+    alert = desk.open_alert(turn=2, ended=desk.gate.now // 10**6, why="closed")
+    assert desk.ask("GET", "job-alerts").json() == []
+    (row,) = desk.ask("GET", "job-alerts?ended=true").json()
+    assert (row["id"], row["why"], bool(row["ended"])) == (alert.id, "closed", True)
+    assert desk.ask("GET", "job-alerts?ended=true&alert=another").json() == []
+    assert desk.ask("GET", f"job-alerts?ended=true&alert={alert.id}", tenant="other").json() == []

@@ -9,7 +9,8 @@ from msgspec.structs import replace
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.event import Event
 from finality.features.causes.from_files import Recording
-from finality.features.causes.report import report_of
+from finality.features.causes.report import report_of, report_of_table
+from finality.features.causes.table import Miss, Observation, RunTable
 from support.histories.planted_causes import SECOND, START, planted_runs
 
 
@@ -69,3 +70,16 @@ def test_an_imported_failure_is_not_late_delivery(stored_s, pattern):
     times = {"end": str(START), "time": str(START + 9_000 * SECOND), "stored": str(START + stored_s * SECOND)}
     said = failed(next(planted_runs("none", 0)), kind="amendment", class_="outcome", **times)
     assert [row.pattern for row in report_of([said]).patterns] == [pattern]
+
+
+def test_the_summary_names_the_error_and_does_not_call_a_time_window_a_cause():
+    def observed(minute):
+        miss = Miss(f"job-{minute}", message="disk full") if 120 <= minute < 150 else None
+        return Observation(minute * 60 * SECOND, "load (acme)", {}, miss)
+
+    report = report_of_table(RunTable(map(observed, range(320)), 1_000))
+    assert report.causes[0].when.keys() == {"since", "until"}
+    assert report.summary == (
+        "30 of 320 runs missed their contract. 100% of the misses happened between 1970-01-01 02:00 and 02:30 UTC. "
+        'The most frequent error is "disk full" (30 misses).'
+    )

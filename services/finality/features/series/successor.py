@@ -1,0 +1,50 @@
+"""Finds the new series that runs in the slots of a missing one, which usually means that the job was renamed."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from difflib import SequenceMatcher
+from itertools import pairwise, takewhile
+
+from finality.index.find_series import RecentRun, SeriesQuery
+from finality.index.job_query import Cursor, JobQuery
+from finality.index.read_index import IndexReader
+from finality.index.runs import LATEST
+from finality.index.series_facts import latest_real_runs
+
+__all__ = ["successor_of"]
+
+_MAX_DISTANCE_NS = 5 * 60 * 10**9  # between a slot and the start of a run in it
+_MAX_RUNS = 200  # that started near the latest slot
+_MAX_CANDIDATES = 20
+
+
+def successor_of(jobs: IndexReader, tenant: str, name: str) -> str:
+    """The name of such a series of the same tenant, or "". If several fit, the one with the most similar name."""
+    runs = _recent_runs(jobs, tenant, name)
+    slots = [run.began for run in takewhile(lambda run: run.state == "missed", runs)]
+    keys = jobs.ask(latest_real_runs, tenant, name, LATEST, {}, 1) if slots else []
+    if not keys or (last := jobs.job(keys[0])) is None:
+        return ""
+    gap = min((later.began - earlier.began for later, earlier in pairwise(runs[: len(slots) + 1])), default=0)
+    distance = min(_MAX_DISTANCE_NS, gap // 3)
+    rows, _ = jobs.page(JobQuery(tenant=tenant, order="time"), _MAX_RUNS, Cursor(slots[0] + distance + 1, 0))
+    near = {row.run.group for row in rows if row.run.began >= slots[0] - distance and row.run.state != "missed"}
+    candidates = sorted(near - {"", name}, key=lambda other: (-SequenceMatcher(None, name, other).ratio(), other))
+    for other in candidates[:_MAX_CANDIDATES]:
+        is_new = not jobs.ask(latest_real_runs, tenant, other, last.run.began + distance, {}, 1)
+        if is_new and _keeps_slots(_recent_runs(jobs, tenant, other), slots, gap, distance):
+            return other
+    return ""
+
+
+def _recent_runs(jobs: IndexReader, tenant: str, name: str) -> list[RecentRun]:
+    rows, _ = jobs.series(SeriesQuery(None, tenant, name), 1)
+    return rows[0].runs if rows else []
+
+
+def _keeps_slots(runs: Sequence[RecentRun], slots: Sequence[int], gap: int, distance: int) -> bool:
+    """Whether a series has this schedule. One run elsewhere is allowed, because people try a new job by hand."""
+    starts = [run.began for run in runs if run.began < slots[0] + gap - distance]
+    filled = {slot for slot in slots for start in starts if abs(start - slot) <= distance}
+    return bool(filled) and len(starts) - len(filled) <= 1

@@ -1,0 +1,18 @@
+"""The commands that show a miss leave no field blank or dangling."""
+
+from finality.cli.alerts import _alert_cells
+from finality.cli.jobs import _print_job
+from finality.core.jobs.describing.in_entries import NAMING
+
+
+def test_the_alert_of_a_missed_run_says_what_happened():
+    alert = {"told": [], "error": "", "root": {"what": "did not start by 02:05 UTC"}}
+    assert _alert_cells(alert)["latest error"] == "did not start by 02:05 UTC"
+
+
+def test_an_action_without_a_response_has_no_trailing_separator(capsys):
+    order = {"begun": "", "action": "rerun", "state": "awaiting approval", "request": "", "answer": ""}
+    job = {"key": "k", "phase": "FAILED", "outcome": "VIOLATED", "contract": ["c"], "proof": {"chain": ""}}
+    empty = {name: {} for name in ("labels", "expected", "actual", "delta", "history")}
+    _print_job(dict.fromkeys(NAMING, "") | job | empty | {"orders": [order]})
+    assert "rerun: awaiting approval" in capsys.readouterr().out.splitlines()
