@@ -53,8 +53,6 @@ def _without_a_run(violation):
 def _of_the_message(judge, violation):
     run = violation.run
     company = judge.company
-    if run.series.channel in ("exec", "ping") and any("\n" in attempt.output for attempt in run.attempts):
-        yield "output of a script"
     if violation.symptom == "wrong owner" and any(run.series.name in one.terms.upstream for one in company.runs):
         yield "incident"
 

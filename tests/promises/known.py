@@ -48,12 +48,6 @@ BUGS = (
         seed="5.9",
     ),
     Bug(
-        "output of a script",
-        "A script's alert shows the line above its error.",
-        ("4 wrong error",),
-        seed="2.2",
-    ),
-    Bug(
         "incident",
         "A message about an incident has the owner of a dependant.",
         ("4 wrong owner",),

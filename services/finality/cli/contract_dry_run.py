@@ -15,7 +15,7 @@ from finality.cli.dry_run_gate import Findings, allowed_gaps, failures
 from finality.cli.namespaces import tenants_of
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.progress import Bar
-from finality.cli.recorded_jobs import first_line, rules_of, show_filled
+from finality.cli.recorded_jobs import rules_of, short_error, show_filled
 from finality.cli.source_documents import MappingFile, declared_source, show_mapping_notes
 from finality.cli.sources import Zone, source_names
 from finality.cli.target import Target, with_target
@@ -233,7 +233,7 @@ def _print_results(
     short = [row for row in results if row["outcome"] not in ("SATISFIED", OPEN)]
     for row in short[: limit or None]:
         typer.echo(plain(f"{row['outcome']:9}  {row['job']}: {unmet_text(row)}"))
-        if about := ": ".join(filter(None, (row["name"] or row["series"], first_line(row["message"])))):
+        if about := ": ".join(filter(None, (row["name"] or row["series"], short_error(row["message"])))):
             typer.echo(plain(f"{'':9}  {about}"))
         if advice := what_to_send(row["outcome"], row["delta"], row["actual"]):
             typer.echo(plain(f"{'':9}  {advice}"))

@@ -21,12 +21,13 @@ from finality.cli.explain import explain
 from finality.cli.open_jobs import close as close_jobs
 from finality.cli.open_jobs import limit as limit_jobs
 from finality.cli.output import plain, show_json, show_notes, show_table
-from finality.cli.recorded_jobs import first_line, show_filled
+from finality.cli.recorded_jobs import short_error, show_filled
 from finality.cli.redact import redact
 from finality.cli.target import Target, with_target
 from finality.client import Refused
 from finality.clock import SystemClock, moment_of, rfc3339, show_moment
 from finality.core.contracts.quantity import format_duration, parse_duration
+from finality.core.error_line import in_original_order
 from finality.core.errors import UsageError
 from finality.core.jobs.describing.in_entries import NAMING
 from finality.core.jobs.outcome import OUTCOMES
@@ -129,7 +130,7 @@ def _row(job: ListedJob) -> tuple[str, str, str, str, str]:
 
 def _line(job: ListedJob) -> str:
     key, ended, _, outcome, unmet = _row(job)
-    details = "  ".join(filter(None, (unmet, job["name"] or job["series"], first_line(job["message"]))))
+    details = "  ".join(filter(None, (unmet, job["name"] or job["series"], short_error(job["message"]))))
     return plain(f"{ended:<16}  {outcome:<9}  {key}  {details}")
 
 
@@ -219,7 +220,7 @@ def rebuild(
 
 def _print_job(answer: Mapping[str, Any]) -> None:
     for field in NAMING:
-        for number, line in enumerate(answer[field].strip().splitlines()):
+        for number, line in enumerate(in_original_order(answer[field]).strip().splitlines()):
             typer.echo(plain(f"{'' if number else field:8} {line}"))
     typer.echo(f"{answer['key']}\n  {answer['phase']}, {_standing(answer)}, contract {answer['contract'][0]}")
     if excused := answer.get("excuse"):

@@ -9,12 +9,13 @@ import typer
 
 from finality.cli.context import with_plugins
 from finality.cli.output import note, plain, show_table
+from finality.core.error_line import error_line
 from finality.core.errors import DependencyError, UsageError
 from finality.settings import load_context, local_context
 from finality.settings.scrubbing import secrets_of
 from finality.sources.event_rules import RuleSettings
 
-__all__ = ["first_line", "rules_of", "show_filled"]
+__all__ = ["rules_of", "short_error", "show_filled"]
 
 _NO_SITE = '[sites.none.kafka]\n"bootstrap.servers" = ""'
 _LINE = 100  # characters of a message in a table
@@ -36,9 +37,9 @@ def rules_of(ctx: typer.Context) -> RuleSettings:
     return RuleSettings(with_plugins(context).redact, context.sources, secrets_of(context))
 
 
-def first_line(message: str) -> str:
-    """The start of a message, safe to print on one line."""
-    line = message.strip().partition("\n")[0].rstrip()
+def short_error(message: str) -> str:
+    """The error in a message, short enough for a table."""
+    line = error_line(message)
     return plain(line if len(line) <= _LINE else line[: _LINE - 1] + "…")
 
 
@@ -46,4 +47,4 @@ def show_filled(columns: Sequence[str], rows: Sequence[Mapping[str, Any]]) -> No
     """Print a table, without those of the columns name, series and message that no row has a value for."""
     optional = ("name", "series", "message")
     kept = [column for column in columns if column not in optional or any(row[column] for row in rows)]
-    show_table(kept, [[first_line(row[name]) if name == "message" else row[name] for name in kept] for row in rows])
+    show_table(kept, [[short_error(row[name]) if name == "message" else row[name] for name in kept] for row in rows])

@@ -16,6 +16,7 @@ from finality.cli.target import Target, routed, with_target
 from finality.client import Finality
 from finality.core.contracts.profile_fields import PROFILE_FIELDS
 from finality.core.contracts.quantity import format_duration
+from finality.core.error_line import error_line
 from finality.core.errors import UsageError
 from finality.features.series.documents import SeriesSettings, SharedSeries
 from finality.features.series.profile import parse_labels
@@ -233,7 +234,7 @@ def _row(series: Series) -> tuple[str, ...]:
         "-" if rate is None else f"{rate:.0%}",
         "-" if typical is None else format_duration(round(typical * 1e9 / unit) * unit),
         ("~" if series.next_basis == "estimate" else "") + _minute(series.next_expected),
-        "" if run.state == "succeeded" else run.message.partition("\n")[0],
+        "" if run.state == "succeeded" else error_line(run.message),
     )
 
 

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
+from finality.core.error_excerpt import start_with_error
 from finality.core.job_key import job_key
 from finality.core.results.job_filter import FoundJob, JobFilter
 from finality.core.results.read_model import MAX_ROW_MESSAGE, LatestEntry
@@ -119,5 +120,5 @@ def _job_of(row: Row) -> FoundJob:
         run = row.run
     ended, url = (run.end or run.time, run.url) if run.outcome else ("", "")
     standing = (row.number, run.phase, run.outcome, run.contract[0], run.delta, run.marks, ended)
-    entry = LatestEntry(*standing, run.name, run.series, run.message[:MAX_ROW_MESSAGE], url)
+    entry = LatestEntry(*standing, run.name, run.series, start_with_error(run.message, MAX_ROW_MESSAGE), url)
     return FoundJob(run.job, row.partition, entry)

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from finality.core.cel import compiled_pattern
 from finality.core.contracts.glob import Glob
+from finality.core.error_excerpt import start_with_error
 from finality.core.errors import UsageError
 from finality.core.event import MAX_MESSAGE, MAX_SERIES, MAX_URL, MAX_WORD, ORDER_LABEL, TRIGGER, UNSCHEDULED, Event
 from finality.core.job_key import is_job_key, parse_job_key
@@ -126,7 +127,7 @@ class EventRules:
         if event.ends_children:
             return event
         labels = self._labels(event.labels) if self._drop or self._mask else event.labels
-        message = "" if self._drops_messages else event.message[:MAX_MESSAGE]
+        message = "" if self._drops_messages else start_with_error(event.message, MAX_MESSAGE)
         url = event.url if is_link(event.url) else self._filled(event, labels) if self._template else ""
         if (labels, message, url) == (event.labels, event.message, event.url) and len(event.series) <= MAX_SERIES:
             return event

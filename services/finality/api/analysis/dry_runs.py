@@ -13,6 +13,7 @@ from finality.api.visitor import Visitor
 from finality.core.contracts.contract import Contract, Fault
 from finality.core.contracts.read_yaml import load_contracts
 from finality.core.contracts.resource_form import TenantOf
+from finality.core.error_line import error_line
 from finality.core.errors import Forbidden, UsageError
 from finality.features.contracts.admission import faults_alone
 from finality.features.contracts.coverage import left_out_of_files, objectives_of
@@ -110,6 +111,11 @@ def _listing_order(row: Mapping[str, Any]) -> tuple[bool, bool]:
 
 def _rows(results: Sequence[Mapping[str, Any]]) -> list[RehearsedJob]:
     return [
-        RehearsedJob(key=row["job"], marks=list(row["marks"]), **{field: row[field] for field in _FIELDS})
+        RehearsedJob(
+            key=row["job"],
+            marks=list(row["marks"]),
+            error=error_line(row["message"]),
+            **{field: row[field] for field in _FIELDS},
+        )
         for row in results[:REHEARSED]
     ]

@@ -26,6 +26,7 @@ class AlertedJob(msgspec.Struct, kw_only=True):
     message: str = ""
     url: str = ""
     what: str = ""
+    error: str = ""
 
 
 class Acknowledged(msgspec.Struct, kw_only=True):

@@ -118,6 +118,7 @@ class RehearsedJob(msgspec.Struct, kw_only=True):
     name: str = ""
     series: str = ""
     message: str = ""
+    error: str = ""
     url: str = ""
     marks: list[str] = []
 

@@ -37,7 +37,7 @@ class Job(msgspec.Struct, kw_only=True):
     its source's error text and link; treat both as untrusted. time: the event time that orders runs, normally its
     start. Jobs from before fold version 3 have no series, labels, message, url, metrics or parent.
     advice: what to send so that an UNPROVEN run can be judged. excuse: set if somebody has excused the run,
-    except in streams and exports.
+    except in streams and exports. error: the line of `message` that says what went wrong.
     """
 
     key: str
@@ -61,6 +61,7 @@ class Job(msgspec.Struct, kw_only=True):
     series: str = ""
     labels: dict[str, str] = {}
     message: str = ""
+    error: str = ""
     url: str = ""
     group: str = ""
     state: RunState = ""
@@ -130,6 +131,7 @@ class ContractState(msgspec.Struct, kw_only=True):
     series: str = ""
     labels: dict[str, str] = {}
     message: str = ""
+    error: str = ""
     url: str = ""
     group: str = ""
     state: RunState = ""
@@ -192,12 +194,14 @@ class OrderRow(msgspec.Struct, kw_only=True):
 
 
 class HistoryEntry(msgspec.Struct, kw_only=True):
-    """One certified entry on a job. entry: as it stands in the log (docs/internals/FOLD.md)."""
+    """One certified entry on a job. entry: as it stands in the log (docs/internals/FOLD.md).
+    error: the line of its message that says what went wrong."""
 
     index: int
     kind: str
     time: str
     entry: dict[str, Any]
+    error: str = ""
 
 
 class Verdict(msgspec.Struct, kw_only=True):

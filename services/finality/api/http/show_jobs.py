@@ -9,6 +9,7 @@ import msgspec
 
 from finality.api.documents import ApprovalRow, ContractState, HistoryEntry, Job, OrderRow, Proof
 from finality.api.http.moments import time_of, time_of_ms
+from finality.core.error_line import error_line, in_original_order
 from finality.core.job_key import parse_job_key
 from finality.core.log.read_entries import CertifiedEntry
 from finality.features.actions.orders import Approval, Done
@@ -94,9 +95,10 @@ def seconds_of(nanoseconds: float | None) -> float | None:
 
 
 def _described(run: Run) -> dict[str, Any]:
-    names = ("display_name", "series", "labels", "message", "url", "group", "state", "metrics", "parent")
+    names = ("display_name", "series", "labels", "url", "group", "state", "metrics", "parent")
     advice = what_to_send(run.outcome, run.delta, run.actual) if run.actual else ""
-    return {name: getattr(run, name) for name in names} | {"advice": advice}
+    texts = {"message": in_original_order(run.message), "error": error_line(run.message), "advice": advice}
+    return {name: getattr(run, name) for name in names} | texts
 
 
 def _of(items: Mapping[str, str], delta: Mapping[str, str]) -> dict[str, str]:
@@ -198,5 +200,9 @@ def history_entry(one: CertifiedEntry) -> HistoryEntry:
     """One entry of a job's history. time: of the log, when it was said."""
     document = one.decoded()
     return HistoryEntry(
-        index=one.number, kind=str(document["kind"]), time=time_of(str(document.get("time", ""))), entry=document
+        index=one.number,
+        kind=str(document["kind"]),
+        time=time_of(str(document.get("time", ""))),
+        entry=document,
+        error=error_line(document.get("message", "")),
     )

@@ -31,10 +31,11 @@ from finality.api.intake.open_runs import OpenRuns, Started
 from finality.api.intake.routes import Accepted, body_of
 from finality.api.intake.script_runs import RUN_ID, ScriptReport, record_of
 from finality.api.visitor import Visitor
+from finality.core.error_excerpt import end_with_error, tail_of
+from finality.core.event import MAX_MESSAGE
 from finality.core.job_key import tenant_fault
 from finality.core.scrubber import Scrubber
 from finality.features.scripts.run import check_name
-from finality.features.scripts.tails import tail_of
 from finality.sources.event_rules import EventRules, RuleSettings
 
 __all__ = ["script_routes"]
@@ -42,6 +43,7 @@ __all__ = ["script_routes"]
 _REPORTS_BODY = 2_000_000
 _Reports = Annotated[list[ScriptReport], msgspec.Meta(max_length=1_000)]
 _TAIL = 16_384  # characters of output that are scrubbed before a message is made of them
+_BODY_TAIL = 131_072  # bytes at the end of a ping's body in which the error is looked for
 _RETRY_NS = 10 * 10**9  # A second start within this time repeats the first.
 _EMPTY_CODE = "The ping URL ended with a slash where earlier runs sent an exit code; check the variable in that URL."
 _TOKENS = SENDERS[:2]
@@ -121,7 +123,13 @@ def _reports_in(body: bytes, scrub: Scrubber) -> list[ScriptReport]:
         reports = msgspec.json.decode(body, type=_Reports)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise ClientException(f"the request body is not an array of reports: {str(error)[:200]}") from None
-    return [msgspec.structs.replace(one, message=scrub(tail_of(one.message, _TAIL))) for one in reports]
+    return [msgspec.structs.replace(one, message=_message_of(one.message, scrub)) for one in reports]
+
+
+def _message_of(output: str, scrub: Scrubber) -> str:
+    """The part of the output that is stored. It is scrubbed before the last cut, which could hide a secret's start."""
+    scrubbed = scrub(end_with_error(output.replace("\r\n", "\n").strip(), _TAIL))
+    return end_with_error(scrubbed.strip(), MAX_MESSAGE)
 
 
 async def _ping(
@@ -143,7 +151,9 @@ async def _ping(
             await _tail_of(request)
             return "OK"
         report = _report_of(name, event, rid or secrets.token_hex(8), arrival_of(request.scope))
-        report.message = scrub(await _tail_of(request)) or report.message
+        output = await _tail_of(request)
+        if output.strip() and report.phase != "SUCCEEDED":
+            report.message = await sync_to_thread(_message_of, output, scrub) or report.message
         report.order = order
         phases = [report.phase]
         has_empty_code = not event and request.scope["raw_path"].partition(b"?")[0].endswith(b"/")
@@ -188,8 +198,9 @@ async def _tail_of(request: _Request) -> str:
         return ""
     tail = b""
     async for chunk in request.stream():
-        tail = (tail + chunk)[-5 * _TAIL :]  # This leaves more characters than are kept, in any script.
-    return tail_of(tail.decode(errors="replace"), _TAIL).replace("\r\n", "\n").strip()
+        tail = (tail + chunk)[-_BODY_TAIL:]
+    text = tail.decode(errors="replace")
+    return tail_of(text, len(text) - 1) if len(tail) == _BODY_TAIL else text
 
 
 def _is_from_a_page(headers: Mapping[str, str]) -> bool:

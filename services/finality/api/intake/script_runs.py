@@ -9,7 +9,7 @@ import msgspec
 
 from finality.api.intake.records import Sent
 from finality.core.errors import Rejected, UsageError
-from finality.core.event import DELAYED, MAX_MESSAGE, ORDER_LABEL, UNREADABLE, Event, check_event, encode_event
+from finality.core.event import DELAYED, ORDER_LABEL, UNREADABLE, Event, check_event, encode_event
 from finality.core.job_key import job_key
 from finality.features.scripts.run import check_labels, check_name
 
@@ -19,12 +19,11 @@ RUN_ID = r"^[A-Za-z0-9_-]{1,64}$"
 _Time = Annotated[int, msgspec.Meta(ge=0)]
 _Name = Annotated[str, msgspec.Meta(pattern=r"^[A-Za-z_][A-Za-z0-9_]{0,63}$")]
 _PROMPT_NS = 60 * 10**9  # An older report has waited in a spool.
-_EARLIER = "\n\nEarlier output:\n"
 
 
 class ScriptReport(msgspec.Struct):
     """The start or the end of one run. start, end: nanoseconds since the Unix epoch, or 0 if unknown. message: the end
-    of the error output. metrics: decimal numbers as text. unreadable: the metrics whose last value was no number.
+    of the output. metrics: decimal numbers as text. unreadable: the metrics whose last value was no number.
     order: the action request of which this run is the rerun. labels: the script's own."""
 
     name: str
@@ -59,7 +58,7 @@ def record_of(tenant: str, report: ScriptReport, is_ping: bool = False) -> Sent:
             end=end,
             job=job_key(tenant, "script", "default", "run", f"{check_name(report.name)}@{report.id}"),
             labels={name: value for name, value in labels.items() if value},
-            message="" if report.phase == "SUCCEEDED" else _last_line_first(report.message),
+            message="" if report.phase == "SUCCEEDED" else report.message,
             metrics=report.metrics | dict.fromkeys(report.unreadable, UNREADABLE),
             name=report.name,
             phase=report.phase,
@@ -74,11 +73,3 @@ def record_of(tenant: str, report: ScriptReport, is_ping: bool = False) -> Sent:
     except Rejected as error:
         raise UsageError(f"the run of {report.name} is invalid: {error}") from None
     return Sent(event.job.encode(), encode_event(event), (), (tenant,))
-
-
-def _last_line_first(output: str) -> str:
-    """Alerts and lists show the beginning of a message, while the cause is usually at the end of the output."""
-    earlier, _, last = output.strip().rpartition("\n")
-    last, earlier = last.strip()[-MAX_MESSAGE:], earlier.rstrip()
-    room = MAX_MESSAGE - len(last) - len(_EARLIER)
-    return f"{last}{_EARLIER}{earlier[-room:]}" if earlier and room > 0 else last

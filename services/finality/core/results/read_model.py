@@ -18,6 +18,7 @@ from typing import NamedTuple, Protocol
 
 import msgspec
 
+from finality.core.error_excerpt import start_with_error
 from finality.core.heartbeat_probe import PROBE_PREFIX
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import CertifiedEntry
@@ -59,7 +60,7 @@ class LatestEntry(msgspec.Struct, array_like=True, omit_defaults=True, gc=False)
     ended: ns UTC as text; when its source says that it ended, else when its outcome was decided. "": nobody knows, or
     it is open. None: the row was written by a release that kept no times.
 
-    message: its first `MAX_ROW_MESSAGE` characters. url: only a finished job has it, because most deltas do not.
+    message: the part of it that has the error. url: only a finished job has it, because most deltas do not.
     """
 
     index: int
@@ -182,7 +183,7 @@ def latest_entry_of(attested: CertifiedEntry) -> tuple[str, LatestEntry | None]:
         (said.end or said.time) if outcome else "",
         said.name,
         said.series,
-        said.message[:MAX_ROW_MESSAGE],
+        start_with_error(said.message, MAX_ROW_MESSAGE),
         said.url if outcome else "",
     )
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import chain
 
+from finality.core.error_excerpt import start_with_error
 from finality.core.heartbeat_probe import PROBE_PREFIX
 from finality.core.jobs.describing.in_entries import names_of
 from finality.core.jobs.job_item import text
@@ -40,5 +41,6 @@ def entries_of_state(state: State, index: int) -> Iterator[tuple[str, LatestEntr
         ended = text(job.end) if job.final else ""
         word = LatestEntry(job.final or index, job.phase, outcome, contract.name, delta, marks_of(job), ended)
         word.name, word.series, message, url = names_of(job).values()
-        word.message, word.url = message[:MAX_ROW_MESSAGE], url if job.final else ""
+        word.message = start_with_error(message, MAX_ROW_MESSAGE)
+        word.url = url if job.final else ""
         yield key, word

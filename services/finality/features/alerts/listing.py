@@ -136,7 +136,7 @@ def alert_row(row: Listed) -> dict[str, Any]:
 
 
 def _job_row(job: BrokenJob) -> dict[str, Any]:
-    return {"attempts": None, **msgspec.to_builtins(job), "since": iso(job.since)}
+    return {"attempts": None, **msgspec.to_builtins(job), "since": iso(job.since), "error": job.error}
 
 
 def silence_row(ident: str, row: Silence, now: int) -> dict[str, Any]:

@@ -19,9 +19,10 @@ from typing import Literal
 
 import msgspec
 
+from finality.core.error_line import error_line
 from finality.core.note_collections import Collection, Expiry
 from finality.features.alerts.problem import ENDINGS, NOTICES, Problem
-from finality.features.alerts.wording import last_line, last_lines, one_line
+from finality.features.alerts.wording import excerpt, one_line
 from finality.features.series.profile import NO_PROFILE, Profile, combined
 
 __all__ = [
@@ -74,8 +75,8 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def error(self) -> str:
-        """The last line of its message. The message of a missed slot only repeats `what`."""
-        return "" if self.what.endswith(" UTC") else last_line(self.message)
+        """The error in its message. The message of a missed slot only repeats `what`."""
+        return "" if self.what.endswith(" UTC") else error_line(self.message)
 
     @property
     def title(self) -> str:
@@ -356,7 +357,7 @@ def described(problem: Problem) -> BrokenJob:
         _cut(problem.text, _TEXT),
         _cut(problem.name, _NAME),
         _cut(problem.series, _NAME),
-        last_lines(problem.message),
+        excerpt(problem.message),
         problem.url if _LINK.fullmatch(problem.url) else "",
         problem.what,
     )

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import re
 
+from finality.core.error_excerpt import end_with_error
+from finality.core.error_line import in_original_order
+from finality.core.event import MAX_MESSAGE
 from finality.index.runs import Run
 
-__all__ = ["last_line", "last_lines", "one_line", "what_happened"]
+__all__ = ["excerpt", "one_line", "what_happened"]
 
 _MISSED = re.compile(r"no run (\w+) by \d{4}-\d\d-\d\d.(\d\d:\d\d)")
 _VERBS = {"ended": "end", "succeeded": "succeed"}
 _PHASES = {"FAILED": "failed", "SKIPPED": "was skipped", "CANCELLED": "was cancelled"}
-_LINES, _MESSAGE, _LINE = 12, 1_000, 160
 
 
 def what_happened(run: Run) -> str:
@@ -37,14 +39,8 @@ def one_line(text: str, longest: int) -> str:
     return short if len(text) <= longest else short[:-1] + "…"
 
 
-def last_lines(message: str) -> str:
-    """The end of an error message, which is where a traceback names the error."""
-    lines = [one_line(line, _MESSAGE).rstrip() for line in message.rstrip().splitlines()[-_LINES:]]
-    while sum(map(len, lines)) > _MESSAGE:
-        del lines[0]
-    return "\n".join(lines)
-
-
-def last_line(message: str) -> str:
-    """The line of an error message that a title shows."""
-    return one_line(message.rstrip().rpartition("\n")[2].strip(), _LINE)
+def excerpt(message: str) -> str:
+    """The part of an error message that an alert keeps: printable lines in their original order, with the error."""
+    lines = in_original_order(message).expandtabs(4).strip("\n").split("\n")
+    text = "\n".join(one_line(line, MAX_MESSAGE).rstrip() for line in lines).rstrip()
+    return end_with_error(text, MAX_MESSAGE)

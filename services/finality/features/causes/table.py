@@ -15,6 +15,7 @@ from itertools import groupby, islice
 
 import msgspec
 
+from finality.core.error_line import error_line
 from finality.features.causes.host_lists import is_host_label, members_of
 
 __all__ = ["LABEL", "NO_TIME", "Miss", "Observation", "RunTable", "When", "message_pattern", "union", "where"]
@@ -51,8 +52,8 @@ class Observation(msgspec.Struct, gc=False):
 
 @lru_cache(4_096)
 def message_pattern(message: str) -> str:
-    """The first line of a message, with `#` for each number and ID. Exit and status codes stay."""
-    line = message.strip().partition("\n")[0][: 4 * _PATTERN]
+    """The error in a message, with `#` for each number and ID. Exit and status codes stay."""
+    line = error_line(message)
 
     def masked(found: re.Match[str]) -> str:
         is_code = len(found[0]) <= 5 and _EXIT_CODE.search(line, max(0, found.start() - 16), found.start())

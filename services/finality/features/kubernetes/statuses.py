@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from hashlib import sha256
 
 from finality.clock import rfc3339
+from finality.core.error_line import error_line
 from finality.core.job_key import parse_job_key
 from finality.features.kubernetes.client import MERGE, SOURCES, STATEFUL_JOBS, Box, Client, Refusal, Resource
 from finality.features.kubernetes.controller import Result
@@ -67,7 +68,8 @@ class Statuses(Subscriber):
             run = self._misses[0]
             key, namespace = parse_job_key(run.job), run.labels.get("namespace", "")
             unmet = "; ".join(f"{name} {run.expected.get(name, '')}, got {run.actual.get(name)}" for name in run.delta)
-            text = f"Contract {run.contract[0]} is {run.outcome or 'overdue'}: {unmet}. {run.message}".rstrip()
+            error = error_line(run.message)
+            text = f"Contract {run.contract[0]} is {run.outcome or 'overdue'}: {unmet}. {error}".rstrip()
             is_slot = is_placeholder_key(run.job)
             if not is_slot and key.kind == "job" and key.instance == self._instance and namespace and run.name:
                 if self._options.tenant_of(namespace) == key.tenant:  # A producer can put any namespace into a label.

@@ -48,11 +48,11 @@ class Child:
         self._pid = 0
         self._oom_kills = oom_kills()
 
-    def start(self, command: Sequence[str], variables: Mapping[str, str], error_output: int | None) -> None:
+    def start(self, command: Sequence[str], variables: Mapping[str, str], redirections: Mapping[int, int]) -> None:
         """Raises `OSError` if the command cannot be started."""
         options: dict[str, Any] = {"setsigmask": self._mask, "setsigdef": (signal.SIGPIPE, signal.SIGXFSZ)}
         options |= {} if self._has_terminal else {"setpgroup": 0}
-        options |= {} if error_output is None else {"file_actions": [(os.POSIX_SPAWN_DUP2, error_output, 2)]}
+        options["file_actions"] = [(os.POSIX_SPAWN_DUP2, source, target) for target, source in redirections.items()]
         try:
             self._pid = os.posix_spawnp(command[0], list(command), variables, **options)
         except OSError as error:
@@ -62,14 +62,18 @@ class Child:
             self._pid = os.posix_spawn("/bin/sh", shell, variables, **options)
 
     def start_after(
-        self, first: Callable[[], None], command: Sequence[str], variables: Mapping[str, str], error_output: int | None
+        self,
+        first: Callable[[], None],
+        command: Sequence[str],
+        variables: Mapping[str, str],
+        redirections: Mapping[int, int],
     ) -> None:
         """Like `start`, but the new process calls `first` before it becomes the command."""
         reader, writer = os.pipe()
         if not (pid := os.fork()):
             try:
                 first()
-                self._become(command, variables, error_output)
+                self._become(command, variables, redirections)
             except OSError as error:
                 os.write(writer, b"%d" % (error.errno or errno.EINVAL))
             finally:
@@ -82,11 +86,11 @@ class Child:
             raise OSError(int(failure), os.strerror(int(failure)))
         self._pid = pid
 
-    def _become(self, command: Sequence[str], variables: Mapping[str, str], error_output: int | None) -> None:
+    def _become(self, command: Sequence[str], variables: Mapping[str, str], redirections: Mapping[int, int]) -> None:
         if not self._has_terminal:
             os.setpgid(0, 0)
-        if error_output is not None:
-            os.dup2(error_output, 2)
+        for target, source in redirections.items():
+            os.dup2(source, target)
         for number in {signal.SIGPIPE, signal.SIGXFSZ} | self._signals - {signal.SIGALRM}:
             signal.signal(number, signal.SIG_DFL)
         signal.pthread_sigmask(signal.SIG_SETMASK, self._mask)

@@ -44,7 +44,7 @@ def execute(arguments: Arguments) -> int:
     agent = AgentLink(f"{run.name}@{run.id}", _warn)
     start = partial(child.start_after, agent.join) if agent.is_present else child.start
     try:
-        start(arguments.command, _variables() | {"FINALITY_METRICS": metrics}, tail.inlet if tail else None)
+        start(arguments.command, _variables() | {"FINALITY_METRICS": metrics}, tail.redirections if tail else {})
     except OSError as error:
         code = 127 if isinstance(error, FileNotFoundError) else 126
         message = f"cannot run {arguments.command[0]}: {error.strerror}"

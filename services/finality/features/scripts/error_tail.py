@@ -1,47 +1,54 @@
 """Internal. Copies a command's error output to ours, and remembers its end.
 
 If our error output is a terminal, the command gets a pseudo-terminal, so that it keeps its colours and progress bars.
+
+Standard output can be data, so it is copied only if it has the same destination as the error output. It is never copied
+on a terminal, because programs such as pagers and editors set the terminal's modes through it.
 """
 
 from __future__ import annotations
 
+import fcntl
 import os
 import re
 import select
 import termios
 from contextlib import suppress
 
+from finality.core.error_excerpt import tail_of
 from finality.features.scripts.background import Background
-from finality.features.scripts.tails import tail_of
 
 __all__ = ["ErrorTail"]
 
-_KEPT = 16_384  # bytes
+_KEPT = 131_072  # bytes. Java prints up to 1,024 stack frames below its error.
 _CHUNK = 65_536
 _LAST_READS = 256  # enough to empty any pipe, even if a background process keeps filling it
 
 
 class ErrorTail:
-    """inlet: the descriptor that becomes the command's error output. Raises `OSError`."""
+    """`redirections` maps each of the command's descriptors that is copied to its replacement. Raises `OSError`."""
 
     def __init__(self) -> None:
-        self._outlet, self.inlet = os.openpty() if os.isatty(2) else os.pipe()
-        if os.isatty(self.inlet):
-            modes = termios.tcgetattr(self.inlet)
+        self._has_standard_output = _shares_destination()
+        self._outlet, self._inlet = os.openpty() if os.isatty(2) else os.pipe()
+        if os.isatty(self._inlet):
+            modes = termios.tcgetattr(self._inlet)
             modes[1] &= ~termios.OPOST  # The real terminal translates line ends.
-            termios.tcsetattr(self.inlet, termios.TCSANOW, modes)
+            termios.tcsetattr(self._inlet, termios.TCSANOW, modes)
             self.resize()
         self._stopped, self._stop = os.pipe()
-        self._kept = b""
+        self._kept = bytearray()
+        self.redirections = dict.fromkeys((1, 2) if self._has_standard_output else (2,), self._inlet)
 
     def resize(self) -> None:
         """Give the pseudo-terminal the size of the real one."""
-        with suppress(termios.error):
-            termios.tcsetwinsize(self._outlet, termios.tcgetwinsize(2))
+        with suppress(OSError):  # termios has functions for this only since Python 3.11.
+            size = fcntl.ioctl(2, termios.TIOCGWINSZ, bytes(8))
+            fcntl.ioctl(self._outlet, termios.TIOCSWINSZ, size)
 
     def start(self) -> None:
         """Start copying, once the command has its descriptor."""
-        os.close(self.inlet)
+        os.close(self._inlet)
         self._copying = Background(self._copy)
 
     def finish(self, seconds: float) -> bool:
@@ -51,8 +58,9 @@ class ErrorTail:
 
     def text(self) -> str:
         """The end of the output, without colours and without the lines that a progress bar has overwritten."""
-        text = self._kept.decode(errors="replace")
-        text = tail_of(text, len(text) - 1) if len(self._kept) == _KEPT else text
+        kept = self._kept[-_KEPT:]
+        text = kept.decode(errors="replace")
+        text = tail_of(text, len(text) - 1) if len(kept) == _KEPT else text
         text = re.sub(r"\x1b\[[0-?]*[ -/]*[@-~]", "", text)
         lines = [line.rstrip("\r").rpartition("\r")[2] for line in text.split("\n")]
         return re.sub(r"[\x00-\x08\x0b-\x1f\x7f]", "", "\n".join(lines)).strip()
@@ -75,11 +83,27 @@ class ErrorTail:
             chunk = os.read(self._outlet, _CHUNK)
         except OSError:  # This is how a pseudo-terminal ends.
             return False
-        self._kept = (self._kept + chunk)[-_KEPT:]
-        rest = chunk
-        with suppress(OSError):  # The report still needs the output if nobody else reads it.
-            while rest:
-                select.select([], [2], [])
-                with suppress(BlockingIOError):
-                    rest = rest[os.write(2, rest) :]
+        self._kept += chunk
+        del self._kept[:-_KEPT]
+        try:
+            _write(chunk)
+        except OSError:  # The report still needs the error output if nobody else reads it.
+            if self._has_standard_output:  # The command must learn that its output is lost, as in `yes 2>&1 | head`.
+                os.close(self._outlet)
+                return False
         return bool(chunk)
+
+
+def _shares_destination() -> bool:
+    """Whether standard output and the error output lead to the same file, pipe or socket."""
+    try:
+        return os.path.samestat(os.fstat(1), os.fstat(2)) and not os.isatty(1)
+    except OSError:
+        return False
+
+
+def _write(chunk: bytes) -> None:
+    while chunk:
+        select.select([], [2], [])
+        with suppress(BlockingIOError):
+            chunk = chunk[os.write(2, chunk) :]

@@ -9,9 +9,9 @@ import time
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
+from finality.core.error_excerpt import end_with_error
 from finality.core.errors import UsageError
 from finality.features.scripts.background import Background, keep_trying
-from finality.features.scripts.tails import tail_of
 
 if TYPE_CHECKING:
     from finality.features.scripts.delivery import Delivery
@@ -104,7 +104,7 @@ class Run:
         elapsed, deadline = time.monotonic_ns() - self._began, time.monotonic() + WAIT_S
         metrics = self._metrics | {name: _decimal(value) for name, value in measured.items()}
         text = message.replace(self._token, "[token]") if self._token else message
-        text = tail_of(text.strip(), MAX_TAIL).encode(errors="replace").decode()
+        text = end_with_error(text.strip(), MAX_TAIL).encode(errors="replace").decode()
         ending = {"phase": phase, "reason": reason, "message": text, "end": self._start + elapsed}
         # An older API would reject the whole report for a NaN, but it ignores a field that it does not know.
         ending["metrics"] = {name: value for name, value in metrics.items() if value}

@@ -11,7 +11,13 @@ __all__ = ["single_file"]
 
 _SCRIPTS = "features/scripts"
 _PACKAGES = ("", "core/", "core/contracts/", "features/")  # Their real __init__.py files import more than this needs.
-_CORE = ("core/errors.py", "core/contracts/duration_spellings.py", "core/contracts/quantity.py")
+_CORE = (
+    "core/error_excerpt.py",
+    "core/error_line.py",
+    "core/errors.py",
+    "core/contracts/duration_spellings.py",
+    "core/contracts/quantity.py",
+)
 _MAIN = b"""\
 import sys
 

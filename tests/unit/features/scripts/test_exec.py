@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from finality.client import job
+from finality.core.error_line import error_line
 from finality.core.errors import UsageError
 from finality.features.scripts import spool
 from finality.features.scripts.arguments import Arguments, parse, seconds
@@ -65,10 +66,49 @@ def test_streams_and_the_exit_code_pass_through_and_are_reported(case):
     assert (done.returncode, done.stdout) == (3, b"\x00in\ny\n")
     assert done.stderr == b"a\xff\n\x1b[31mdenied: %s\x1b[0m\n" % os.environ["FINALITY_TOKEN"].encode()
     event = ending(case)
-    assert (event.series, event.message) == ("backup", "denied: [token]\n\nEarlier output:\na\ufffd")
+    assert (event.series, event.message) == ("backup", "a\ufffd\ndenied: [token]")
     assert event.metrics.items() >= {"rows": "12", "ratio": "0.001", "exit_code": "3"}.items()
     assert int(event.metrics["peak_memory_bytes"]) > 10**5 > float(event.metrics["cpu_seconds"])
     assert [(key.split("/")[0], one.phase) for key, one in folded(case.events, 3).items()] == [("acme", "FAILED")]
+
+
+def run_into(destination, script, *options):
+    """Both streams go to one destination, as under cron."""
+    words = [*EXEC, *options, "--", "sh", "-c", script]
+    return subprocess.run(words, stdout=destination, stderr=subprocess.STDOUT, check=False, timeout=60)
+
+
+def test_standard_output_is_reported_in_order_if_it_shares_the_destination(case, tmp_path):
+    with open(tmp_path / "log", "wb") as log:
+        done = run_into(log, "for n in 1 2 3; do echo out$n; echo err$n >&2; done; exit 3")
+    lines = "out1\nerr1\nout2\nerr2\nout3\nerr3"
+    assert (done.returncode, (tmp_path / "log").read_text(), ending(case).message) == (3, lines + "\n", lines)
+
+
+def test_standard_output_with_its_own_destination_is_not_touched(case, tmp_path):
+    with open(tmp_path / "dump", "wb") as dump, open(tmp_path / "log", "wb") as log:
+        words = [*EXEC, "sh", "-c", "test -f /dev/stdout && echo rows; echo broken >&2; exit 1"]
+        subprocess.run(words, stdout=dump, stderr=log, check=False, timeout=60)
+    assert ((tmp_path / "dump").read_text(), ending(case).message) == ("rows\n", "broken")
+
+
+def test_no_tail_reports_neither_stream(case):
+    done = run_into(subprocess.PIPE, "echo rows; echo broken >&2; exit 1", "--no-tail")
+    assert (done.stdout, ending(case).message) == (b"rows\nbroken\n", "The command exited with code 1.")
+
+
+def test_a_command_still_ends_when_the_reader_of_both_streams_leaves(case):
+    with subprocess.Popen([*EXEC, "yes"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
+        assert process.stdout.readline() == b"y\n"
+        process.stdout.close()
+        assert process.wait(60) == -signal.SIGPIPE
+
+
+def test_an_error_far_above_the_end_of_the_output_is_kept(case):
+    frames = "yes '\tat com.example.ledger.AccountTree.visit(AccountTree.java:41)' | head -1024"
+    run(f"""(echo 'Exception in thread "main" java.lang.StackOverflowError'; {frames}; echo bye) >&2; exit 1""")
+    lines = ending(case).message.splitlines()
+    assert (error_line(ending(case).message), lines[-1]) == ("java.lang.StackOverflowError", "bye")
 
 
 def test_under_cron_without_a_url_the_command_runs_in_its_own_environment(tmp_path):
@@ -199,7 +239,7 @@ def test_a_block_reports_its_exception_and_metrics_even_without_a_spool(case, tm
 
     with pytest.raises(KeyError):
         fails()
-    assert ending(case).message.startswith("KeyError: 'customer'\n")
+    assert ending(case).message.endswith("\nKeyError: 'customer'")
     with job("load") as one:
         one.metric("rows", 5)
         one.metric("ratio", float("nan"))
@@ -278,7 +318,7 @@ def test_a_coroutine_or_generator_is_reported_by_how_it_ends(case, call):
     assert (call(1), ending(case).phase) == ([1], "SUCCEEDED")
     with pytest.raises(ZeroDivisionError):
         call(0)
-    assert (ending(case).phase, ending(case).message[:17]) == ("FAILED", "ZeroDivisionError")
+    assert (ending(case).phase, error_line(ending(case).message)[:17]) == ("FAILED", "ZeroDivisionError")
 
 
 def test_a_site_that_never_responds_does_not_keep_the_report_from_the_other(case, served):

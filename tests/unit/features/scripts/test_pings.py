@@ -70,11 +70,11 @@ def test_retries_after_an_outage_add_no_run_and_a_later_start_does(case, monkeyp
     assert phases(case) == ["FAILED", "RUNNING", "SUCCEEDED"]
 
 
-def test_the_last_line_of_a_body_leads_the_message(case):
+def test_the_end_of_a_body_becomes_the_message(case):
     with client_of(case) as client:
         client.post("backup/1", content=b"copying \xff\n" * 50_000 + b"the disk is full\n")
-    assert case.events[0].message.startswith("the disk is full\n\nEarlier output:\n")
-    assert len(case.events[0].message) == MAX_MESSAGE
+    assert case.events[0].message.endswith("copying \ufffd\nthe disk is full")
+    assert MAX_MESSAGE - 20 < len(case.events[0].message) <= MAX_MESSAGE
 
 
 def test_invalid_pings_are_explained_and_store_nothing(case, monkeypatch):

@@ -46,6 +46,14 @@ def test_it_reports_spools_and_flushes(program, version, tmp_path):
         assert event.metrics["rows"] == "7"
         assert run(program, "exec", "--name=slow", "--timeout=0.1s", "sleep", "60", **given).returncode == 124
 
+        merged = ["sh", "-c", 'exec "$@" 2>&1', "sh", python, "-I", "-S", program, "exec", "--name=merged"]
+        variables = {"PATH": "/usr/bin:/bin", "FINALITY_URL": given["FINALITY_URL"], "FINALITY_SPOOL": str(tmp_path)}
+        done = subprocess.run(
+            [*merged, "sh", "-c", "echo no rows; exit 1"], env=variables, capture_output=True, check=False
+        )
+        assert (done.returncode, done.stdout) == (1, b"no rows\n")
+        assert ("merged", "no rows") in {(event.series, event.message) for event in case.events}
+
         away = given | {"FINALITY_URL": f"{given['FINALITY_URL']}/absent"}
         assert run(program, "exec", "--name=later", "true", **away).returncode == 0
         assert run(program, "exec", "--flush", **away).returncode == 3

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from finality.clock import SystemClock
 from finality.core.contracts.contract import AlertRules, Compensation, Contract
+from finality.core.error_line import error_line
 from finality.core.event import DELAYED, ENDED, ORDER_LABEL
 from finality.core.interfaces import Clock
 from finality.core.job_key import parse_job_key
@@ -23,7 +24,7 @@ from finality.features.alerts.rules.series_facts import SeriesFacts, arrival_bou
 from finality.features.alerts.rules.upstream import Upstream, upstream_of
 from finality.features.alerts.service import Alerting
 from finality.features.alerts.standing import UNFINISHED, BrokenJob, short_name
-from finality.features.alerts.wording import last_line, what_happened
+from finality.features.alerts.wording import what_happened
 from finality.features.schedules.placeholders import missed_job
 from finality.features.series.labels import labels_of_run
 from finality.index.advice import what_to_send
@@ -337,7 +338,7 @@ def _described(upstream: Upstream, since: int) -> BrokenJob:
         return BrokenJob("", {}, {}, since, 0, series=upstream.series, what="had not run")
     run = upstream.row.run
     what = what_happened(run) if run.miss or run.phase in ("FAILED", "SKIPPED", "CANCELLED") else UNFINISHED
-    return BrokenJob(run.job, {}, {}, since, 0, series=upstream.series, message=last_line(run.message), what=what)
+    return BrokenJob(run.job, {}, {}, since, 0, series=upstream.series, message=error_line(run.message), what=what)
 
 
 def _remarks(run: Run, streak: int, downstream: list[str]) -> str:

@@ -1,0 +1,68 @@
+"""Shortens a job's error output without losing its error, and without changing the order of its lines.
+
+`finality exec` uses this module too, so it needs only the standard library and must run on Python 3.9.
+"""
+
+from __future__ import annotations
+
+import re
+
+from finality.core.error_line import OMITTED, error_line, find_error
+
+__all__ = ["end_with_error", "start_with_error", "tail_of"]
+
+_TOO_LONG = "(The last line is too long to be shown.)"
+
+
+def end_with_error(text: str, limit: int) -> str:
+    """The last lines that fit into `limit` characters. If the error is above them, it takes the place of some."""
+    if len(text) <= limit:
+        return text
+    end = tail_of(text, limit)
+    return end if error_line(end) == error_line(text) else _from_error(text, limit) or end
+
+
+def start_with_error(text: str, limit: int) -> str:
+    """The first `limit` characters, or else the end of the text if the error is not among them."""
+    start = text[:limit]
+    if len(text) <= limit or "\n" not in text or error_line(start) == error_line(text):
+        return start
+    return end_with_error(text, limit)
+
+
+def tail_of(text: str, limit: int) -> str:
+    """The last whole lines that fit. Of a longer last line, it keeps the words after the first whole one.
+
+    A cut within a word could leave the rest of a secret that the API would no longer recognize.
+    """
+    if len(text) <= limit:
+        return text
+    tail = text[-limit - 1 :]
+    rest = tail.partition("\n")[2]
+    if rest.strip():
+        return rest
+    return "".join(re.split(r"[\s,]+", tail, maxsplit=2)[2:]) or _TOO_LONG
+
+
+def _from_error(text: str, limit: int) -> str:
+    """The error with the lines that follow it, and the last lines too if they do not hide it."""
+    lines = text.split("\n")
+    found = find_error(lines)
+    rest = "\n".join(lines[found.first :])
+    error = "\n".join(lines[found.first : found.last + 1])
+    start = _head_of(rest, max(limit * 2 // 3, min(len(error), limit)))
+    room = limit - len(start) - len(OMITTED) - 2
+    end = rest[len(start) :][-room:].partition("\n")[2] if room > 0 else ""
+    both = f"{start}\n{OMITTED}\n{end}"
+    for excerpt in (rest, both if end else "", _head_of(rest, limit)):
+        if len(excerpt) <= limit and error_line(excerpt) == error_line(text):
+            return excerpt
+    return _head_of(error, limit)
+
+
+def _head_of(text: str, limit: int) -> str:
+    """The first whole lines that fit, or else the first whole words."""
+    if len(text) <= limit:
+        return text
+    head = text[: limit + 1]
+    return head.rpartition("\n")[0] or head.rpartition(" ")[0]
