@@ -1,4 +1,4 @@
-"""Follows the contracts in a control topic, for the sources that keep a former series while a contract needs it."""
+"""Follows the contracts in a control topic, so that ingest keeps the series and labels that they need."""
 
 from __future__ import annotations
 

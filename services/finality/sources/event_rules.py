@@ -19,12 +19,14 @@ from finality.core.error_excerpt import start_with_error
 from finality.core.errors import UsageError
 from finality.core.event import MAX_MESSAGE, MAX_SERIES, MAX_URL, MAX_WORD, ORDER_LABEL, TRIGGER, UNSCHEDULED, Event
 from finality.core.job_key import is_job_key, parse_job_key
+from finality.core.jobs.describing.description import MAX_LABELS
 from finality.core.scrubber import HINTS, MASK, Scrubber
 from finality.options import RedactOptions, SourceOptions
 from finality.sources.base import Headers, Mapped, Source
 from finality.sources.canonical import Canonical
 from finality.sources.former_descriptions import Dependants, KeepingFormer
 from finality.sources.google_borg import GoogleBorg
+from finality.sources.label_limit import with_room_for
 from finality.sources.reading.payload import UNCUT, clip
 from finality.sources.reading.rerun_marks import MARK_LABELS, MARK_PREFIX, has_mark, with_repairs
 from finality.sources.unrevised import as_folded
@@ -41,7 +43,7 @@ _TRIGGERS = ("scheduled", *UNSCHEDULED)
 
 
 class RuleSettings(NamedTuple):
-    """The configuration's tables `redact` and `sources`, and its secrets. dependants: see `former_descriptions.py`."""
+    """The configuration's tables `redact` and `sources`, and its secrets. dependants: the applied contracts."""
 
     redact: RedactOptions = RedactOptions()
     sources: Mapping[str, SourceOptions] = {}
@@ -66,6 +68,7 @@ class EventRules:
         self.scrub_message = Scrubber(secrets, is_automatic, patterns)
         _check_template(source, own.url_template)
         self._template = own.url_template if has_urls else ""
+        self._dependants = settings.dependants
         self._action_for = lru_cache(4_096)(self._find_action)
         self.keeps_messages = not (self._drops_messages or patterns)
         self.is_configured = bool(self._drop or self._mask or self._template)  # They concern every event.
@@ -128,6 +131,8 @@ class EventRules:
             return event
         labels = self._labels(event.labels) if self._drop or self._mask else event.labels
         message = "" if self._drops_messages else start_with_error(event.message, MAX_MESSAGE)
+        if len(labels) > MAX_LABELS and self._dependants is not None and is_job_key(event.job):
+            labels = with_room_for(labels, self._dependants().named_labels(parse_job_key(event.job).tenant))
         url = event.url if is_link(event.url) else self._filled(event, labels) if self._template else ""
         if (labels, message, url) == (event.labels, event.message, event.url) and len(event.series) <= MAX_SERIES:
             return event
@@ -195,16 +200,21 @@ class _Ruled:
         if self._has_reruns and any(map(has_mark, found.events)):
             found = Mapped(tuple(with_repairs(found.events, self.name)), found.unknown)
         for event in found.events:
-            if rules.is_configured or event.url or event.message or len(event.series) > MAX_SERIES:
+            is_large = len(event.series) > MAX_SERIES or len(event.labels) > MAX_LABELS
+            if rules.is_configured or event.url or event.message or is_large:
                 return Mapped(tuple(map(rules.finish, found.events)), found.unknown)
         return found
 
 
 def with_rules(source: Source, settings: RuleSettings, fold: int = 3) -> Source:
     """The source as ingest maps it at a site with this fold version. Only `name` and `map` are available."""
+    ruled = _ruled(source, settings, fold)
     if settings.dependants is not None and (former := getattr(source, "former", None)) is not None:
-        plain = settings._replace(dependants=None)
-        return KeepingFormer(with_rules(source, plain, fold), with_rules(former(), plain, fold), settings.dependants)  # type: ignore[return-value]
+        return KeepingFormer(ruled, _ruled(former(), settings, fold), settings.dependants)  # type: ignore[return-value]
+    return ruled
+
+
+def _ruled(source: Source, settings: RuleSettings, fold: int) -> Source:
     folded = as_folded(source, fold)
     assert folded is not None
     return _Ruled(folded, EventRules(source.name, settings, has_urls=fold >= 3), fold >= 3)  # type: ignore[return-value]

@@ -7,24 +7,27 @@ record to the same jobs in the same order. The choice is made before the input l
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.selectors import SelectorIndex
 from finality.core.event import Event
 from finality.core.job_key import parse_job_key
 from finality.sources.base import Headers, Mapped, Source
+from finality.sources.label_limit import labels_named_by
 
 __all__ = ["Dependants", "KeepingFormer"]
 
 
 class Dependants:
-    """The contracts that select by a series or a label, or that name a series in `after` or `followedBy`."""
+    """What the applied contracts need from the series and labels of jobs."""
 
     def __init__(self, contracts: Iterable[Contract] = ()) -> None:
         selecting: dict[str, list[Contract]] = defaultdict(list)
         self._named: set[tuple[str, str]] = set()
+        self._labels: dict[str, set[str]] = defaultdict(set)
         for contract in contracts:
+            self._labels[contract.tenant].update(labels_named_by(contract))
             if contract.series is not None or contract.labels:
                 selecting[contract.tenant].append(contract)
             if terms := contract.terms:
@@ -32,6 +35,10 @@ class Dependants:
                 self._named |= {(contract.tenant, term.series) for term in terms.followed_by.values()}
         self._selecting = {tenant: SelectorIndex(own) for tenant, own in selecting.items()}
         self.is_empty = not (selecting or self._named)
+
+    def named_labels(self, tenant: str) -> Collection[str]:
+        """The labels that any of the tenant's contracts names."""
+        return self._labels.get(tenant, ())
 
     def need(self, former: Event, corrected: Event) -> bool:
         """Whether any contract finds the job by its former description and would lose it by the corrected one."""
