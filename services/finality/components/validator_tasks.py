@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import Executor
 from contextlib import ExitStack
 from functools import partial
@@ -207,15 +207,14 @@ class ActiveTasks:
     def _close_removed(self) -> None:
         close_removed(contract_history(self._site), self._alerting)
 
-    def _with_contracts(self, use: Callable[[list[Contract]], None]) -> None:
+    def _with_contracts(self, use: Callable[[list[Contract]], Iterator[None] | None]) -> Iterator[None] | None:
         """Before the first read, an empty list would look as if every contract had been removed."""
-        if self._contracts is not None:
-            use(self._contracts)
+        return None if self._contracts is None else use(self._contracts)
 
     def _watch_schedules(self, contracts: list[Contract]) -> None:
         self.schedules.watch(contracts, self._history)
 
-    def _check_drift(self, drift: Drift, every_s: float) -> None:
+    def _check_drift(self, drift: Drift, every_s: float) -> Iterator[None]:
         """Drift counts checks, so they keep their interval, and pause while Finality itself is what keeps jobs open."""
         now = self._clock.wall_ns()
         monitors = [row for row in PRESENCES.all(self._notes.notes, now).values() if row.site == self._site.name]
@@ -223,10 +222,12 @@ class ActiveTasks:
         is_stalled = any(one.group == "outcomes" for one in findings)
         if self._clock.monotonic_ns() >= self._drift_at and not is_stalled:
             self._drift_at = self._clock.monotonic_ns() + round(0.9 * every_s * 10**9)
-            self._open_jobs.check_drift(drift, lambda said: any(one.holds_jobs_of(*said.origin) for one in findings))
+            yield from self._open_jobs.check_drift(
+                drift, lambda run: any(one.holds_jobs_of(*run.origin) for one in findings)
+            )
 
-    def _check_risks(self, contracts: list[Contract]) -> None:
-        self._open_jobs.check_risks(contracts, self._now())
+    def _check_risks(self, contracts: list[Contract]) -> Iterator[None]:
+        return self._open_jobs.check_risks(contracts, self._now())
 
     def _record_selected(self, contracts: list[Contract]) -> None:
         record_selected(self._index.jobs, self._notes.notes, contracts, self._clock.wall_ns())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
 from finality.core.alerts import TASK_FAILED
@@ -21,15 +21,20 @@ _PATIENCE_S = 30.0  # A dependency may be unavailable for this long before the t
 
 @dataclass
 class Task:
-    """`run` may return the number of records that it processed. With `every_s` = 0, it runs in every step."""
+    """With `every_s` = 0, the task runs in every step.
+
+    `run` may return the number of records that it processed. A long task is a generator instead, which yields after
+    each small piece of work, so that the table can leave the rest for later steps.
+    """
 
     name: str
-    run: Callable[[], int | None]
+    run: Callable[[], int | Iterator[None] | None]
     every_s: float = 0.0
     due_s: float = 0.0
     failures: int = 0
     failing_since_s: float = 0.0
     succeeded_ns: int = 0
+    unfinished: Iterator[None] | None = None
 
 
 class TaskTable:
@@ -44,17 +49,18 @@ class TaskTable:
         """Run the tasks that are due. Raises only `IntegrityFault` and `Fenced`."""
         count, now = 0, self._now()
         for task in self._tasks:
-            if now < task.due_s:
+            if now < task.due_s and task.unfinished is None:
                 continue
             try:
-                count += task.run() or 0
+                count += self._run(task, now)
             except FATAL:
                 raise
             except Exception as error:
                 self._back_off(task, error)
             else:
-                task.due_s, task.succeeded_ns = now + task.every_s, self._clock.wall_ns()
-                self._resolve(task)
+                if task.unfinished is None:
+                    task.succeeded_ns = self._clock.wall_ns()
+                    self._resolve(task)
         return count
 
     def run_within(self, seconds: float) -> None:
@@ -73,6 +79,21 @@ class TaskTable:
         """End the alerts of these tasks."""
         for task in self._tasks:
             self._resolve(task)
+
+    def _run(self, task: Task, now: float) -> int:
+        """A generator that is not finished counts as one record, so that its caller does not rest."""
+        work = task.unfinished or task.run()
+        if task.unfinished is None:
+            task.due_s = now + task.every_s
+        task.unfinished = None
+        if work is None or isinstance(work, int):
+            return work or 0
+        end = self._clock.monotonic_ns() + STEP_BUDGET_NS
+        for _ in work:
+            if self._clock.monotonic_ns() >= end:
+                task.unfinished = work
+                return 1
+        return 0
 
     def _now(self) -> float:
         return self._clock.monotonic_ns() / 1e9

@@ -1,15 +1,30 @@
-"""A queue of job keys in which the tenants take turns."""
+"""Orders work so that the tenants take turns."""
 
 from __future__ import annotations
 
-from collections import OrderedDict
-from collections.abc import Iterable
+from collections import Counter, OrderedDict
+from collections.abc import Callable, Iterable
+from typing import TypeVar
 
-__all__ = ["TenantQueue"]
+__all__ = ["TenantQueue", "in_turns"]
+
+_Item = TypeVar("_Item")
+
+
+def in_turns(items: Iterable[_Item], tenant_of: Callable[[_Item], str]) -> list[_Item]:
+    """The first item of each tenant, then the second of each, and so on."""
+    counts: Counter[str] = Counter()
+
+    def turn(item: _Item) -> int:
+        tenant = tenant_of(item)
+        counts[tenant] += 1
+        return counts[tenant]
+
+    return sorted(items, key=turn)
 
 
 class TenantQueue:
-    """Each key is in it at most once. The keys of one tenant leave in the order in which they were added."""
+    """Each key starts with `TENANT/` and is in it at most once. A tenant's keys leave in the order of their arrival."""
 
     def __init__(self) -> None:
         self._tenants: OrderedDict[str, OrderedDict[str, None]] = OrderedDict()

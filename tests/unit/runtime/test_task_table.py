@@ -6,6 +6,7 @@ from finality.core.errors import Fenced, IntegrityFault, Retry
 from finality.runtime.failures import Failures
 from finality.runtime.set_aside import SetAside
 from finality.runtime.tasks import Task, TaskTable
+from finality.runtime.tenant_queue import in_turns
 
 
 class Case:
@@ -76,3 +77,42 @@ def test_alerts_are_bounded_printable_and_end_when_their_item_is_gone():
     assert all(row.text.isprintable() and len(row.text) <= 500 for row in registry.current())
     now[0] = 10
     assert [row.subject for row in registry.current()] == ["task"]
+
+
+def test_a_long_task_leaves_the_rest_for_later_steps():
+    case = Case(None)
+    done = []
+
+    def long_task():
+        for number in range(3):
+            case.now += 1
+            done.append(number)
+            yield
+
+    tasks = [Task("long", long_task, every_s=60), Task("short", lambda: done.append("short"))]
+    table = TaskTable("validator", tasks, case)
+    counts = [table.step() for _ in range(5)]
+    assert done == [0, "short", 1, "short", 2, "short", "short", "short"]
+    assert counts == [1, 1, 1, 0, 0]
+
+
+def test_a_long_task_that_fails_starts_again(failures):
+    case = Case(KeyError("bug"))
+
+    def long_task():
+        case.now += 1
+        yield
+        case.faulty()
+
+    table = TaskTable("validator", [Task("long", long_task, every_s=60)], case)
+    table.step()
+    table.step()
+    assert "unexpected KeyError" in failures()["long"]
+    case.error = None
+    case.now += 1
+    assert [table.step(), table.step()] == [1, 0]
+    assert failures() == {}
+
+
+def test_tenants_take_turns():
+    assert in_turns(["a1", "a2", "a3", "b1", "c1", "b2"], lambda item: item[0]) == ["a1", "b1", "c1", "a2", "b2", "a3"]

@@ -33,6 +33,8 @@ from finality.features.schedules.versions import Place
 from finality.features.schedules.wake_queue import WakeQueue
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.set_aside import SetAside
+from finality.runtime.tasks import STEP_BUDGET_NS
+from finality.runtime.tenant_queue import TenantQueue
 from finality.site.contract_changes import ContractHistory
 from finality.site.open_site import OpenSite
 from finality.site.own_events import OwnEvents
@@ -74,6 +76,7 @@ class ScheduleChecker:
         self._retired: set[str] = set()
         self._closing: set[str] = set()  # A replaced version of these contracts selects other runs, and has open slots.
         self._queue = WakeQueue(self._complete_until, held_by)
+        self._due = TenantQueue()  # The time of these has come, but the last step had none left for them.
         self._events = OwnEvents(site)
 
         self._runs: InputRuns | None = None
@@ -287,7 +290,11 @@ class ScheduleChecker:
 
     def _decide(self, runs: InputRuns) -> int:
         found = 0
-        for ident in self._queue.due(runs.log_time):
+        self._due.extend(self._queue.due(runs.log_time))
+        end = self._clock.monotonic_ns() + STEP_BUDGET_NS
+        while self._due and self._clock.monotonic_ns() < end:
+            ident = self._due.peek()
+            self._due.advance()
             if ident not in self._schedules or self._is_rereading(self._schedules[ident].place):
                 continue  # The end of the pass wakes it again.
             with self._working_on(ident, resolves=True) as schedule:

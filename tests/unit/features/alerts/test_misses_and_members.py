@@ -233,5 +233,5 @@ def test_a_run_that_waits_for_finality_itself_does_not_drift(watched, name, subj
     site = watched(load={"settle": "1h"})
     site.run("load", "FAILED")
     alerts = OpenJobAlerts(site.jobs, site.case.alerting, site.problems.problem, None, site.case)
-    alerts.check_drift(Drift(1), lambda said: Finding(name, subject, "").holds_jobs_of(*said.origin))
+    list(alerts.check_drift(Drift(1), lambda run: Finding(name, subject, "").holds_jobs_of(*run.origin)))
     assert site.sent() == sent

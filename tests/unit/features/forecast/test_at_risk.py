@@ -91,7 +91,7 @@ def test_only_contracts_that_ask_for_it_alert_and_the_alert_resolves(site):
     with closing(AlertCase("webhook")) as case:
 
         def sent(minutes):
-            warn_of_risks(Forecast(site.jobs, TODAY + minutes * MINUTE), site.applied, case.alerting, problem_of)
+            list(warn_of_risks(Forecast(site.jobs, TODAY + minutes * MINUTE), site.applied, case.alerting, problem_of))
             case.run(5_000, 1_000)
             bodies, case.servers["webhook"].bodies = case.servers["webhook"].bodies, []
             return bodies

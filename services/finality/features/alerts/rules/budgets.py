@@ -19,6 +19,7 @@ from finality.index.read_index import IndexReader, Row
 from finality.index.runs import Run
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.set_aside import SetAside
+from finality.runtime.tenant_queue import in_turns
 
 __all__ = ["Budgets"]
 
@@ -59,7 +60,9 @@ class Budgets:
         if self._is_running:
             return
         wanted = {(one.tenant, one.name): one for one in contracts if one.objective is not None}
-        self._queue, self._wanted, self._is_running = deque(wanted.values()), set(wanted), True
+        self._queue = deque(in_turns(wanted.values(), lambda one: one.tenant))
+        self._wanted = set(wanted)
+        self._is_running = True
         self._statuses = {place: row for place, row in self._statuses.items() if place in wanted}
         self._counted = {place: counts for place, counts in self._counted.items() if place in wanted}
         self._burning = {place: job for place, job in self._alerting.conditions("BUDGET").items() if place in wanted}

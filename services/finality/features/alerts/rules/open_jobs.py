@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, islice
 
 from finality.core.contracts.contract import Contract
@@ -19,6 +19,7 @@ from finality.index.job_query import OPEN, JobQuery
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import Run
 from finality.runtime.set_aside import SetAside
+from finality.runtime.tenant_queue import in_turns
 
 __all__ = ["OpenJobAlerts"]
 
@@ -29,7 +30,7 @@ _SHOWN = 5  # open jobs of a contract whose probe fails
 
 
 class OpenJobAlerts:
-    """`problem` describes a job for an alert."""
+    """`problem` describes a job for an alert. The methods that yield are the long tasks of a `TaskTable`."""
 
     def __init__(
         self,
@@ -46,30 +47,39 @@ class OpenJobAlerts:
         self._failing_probes: dict[tuple[str, str], str] = {}
         self._at_risk = 0
 
-    def check_drift(self, drift: Drift, is_held: Callable[[Run], bool] = lambda run: False) -> None:
+    def check_drift(self, drift: Drift, is_held: Callable[[Run], bool] = lambda run: False) -> Iterator[None]:
         """Alert on the jobs whose requirements have been overdue in several checks. A miss has its own alert.
 
         A job that `is_held` waits for Finality itself, so it does not begin to drift.
         """
         pages = self._jobs.every(JobQuery(owing=True), _QUERY_S)
-        rows = ((row.run, row) for row in islice(chain.from_iterable(pages), _MAX_OVERDUE))
-        overdue = {run.job: row for run, row in rows if not run.miss and self._is_watched(run)}
-        counted = [job for job, row in overdue.items() if job in self._drifting or not is_held(row.run)]
-        drifting = drift.look(counted, self._clock.wall_ns())
-        for job in drifting:
+        overdue: dict[str, Row] = {}
+        for row in list(islice(chain.from_iterable(pages), _MAX_OVERDUE)):  # The list ends the query's snapshot.
+            run = row.run
+            if not run.miss and self._is_watched(run) and (run.job in self._drifting or not is_held(run)):
+                overdue[run.job] = row
+            yield
+        drifting = drift.look(list(overdue), self._clock.wall_ns())
+        for job in in_turns(drifting, lambda job: job.partition("/")[0]):
             if job not in self._drifting or job in self._failed_jobs:
                 self._raise("DRIFT", overdue[job], "")
+                yield
         self._drifting = set(drifting)
         self._alerting.only("DRIFT", self._drifting)
 
-    def check_risks(self, contracts: Iterable[Contract], now: int) -> None:
+    def check_risks(self, contracts: Iterable[Contract], now: int) -> Iterator[None]:
         """Alert on the jobs that are likely to be late."""
         forecast = Forecast(self._jobs, now)
-        self._at_risk = warn_of_risks(forecast, contracts, self._alerting, self._problem, self._failed_forecasts)
+        failed = self._failed_forecasts
+        self._at_risk = yield from warn_of_risks(forecast, contracts, self._alerting, self._problem, failed)
 
-    def watch_probes(self, contracts: Iterable[Contract]) -> None:
+    def watch_probes(self, contracts: Iterable[Contract]) -> Iterator[None]:
         """Probe the contracts that have a liveness probe and an open job."""
-        probed = [row for row in contracts if row.probe is not None and self._open_jobs(row.tenant, row.name, 1)]
+        probed = []
+        for contract in contracts:
+            if contract.probe is not None and self._open_jobs(contract.tenant, contract.name, 1):
+                probed.append(contract)
+            yield
         for ended in self._probes.watch(probed):
             self._failing_probes.pop((ended.tenant, ended.contract), None)
         self._update_probe_alerts()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Generator, Iterable
 
 from finality.core.contracts.contract import Contract
 from finality.features.alerts.problem import Problem
@@ -11,6 +11,7 @@ from finality.features.forecast.at_risk import Forecast
 from finality.features.forecast.documents import AtRisk
 from finality.index.read_index import Row
 from finality.runtime.set_aside import SetAside
+from finality.runtime.tenant_queue import in_turns
 
 __all__ = ["warn_of_risks"]
 
@@ -21,11 +22,16 @@ def warn_of_risks(
     alerting: Alerting,
     problem: Callable[[str, Row, str], Problem],
     failed: SetAside | None = None,
-) -> int:
-    """Bring the alerts of the contracts with `alerts.atRisk` up to date, and return the number of jobs in them."""
+) -> Generator[None, None, int]:
+    """Bring the alerts of the contracts with `alerts.atRisk` up to date, and return the number of jobs in them.
+
+    It yields after each contract.
+    """
     failed = failed or SetAside("the forecast of contract")
-    found, unknown = set[str](), set[tuple[str, str]]()
-    for contract, risks in forecast.by_contract(one for one in contracts if one.alerts and one.alerts.at_risk):
+    found: set[str] = set()
+    unknown: set[tuple[str, str]] = set()
+    watched = in_turns((one for one in contracts if one.alerts and one.alerts.at_risk), lambda one: one.tenant)
+    for contract, risks in forecast.by_contract(watched):
         with failed.guard(key := f"{contract.tenant}/{contract.name}"):
             for row, risk in risks:
                 if alerting.registry.dismissal(row.run):
@@ -34,6 +40,7 @@ def warn_of_risks(
                 found.add(risk.key)
         if key in failed:
             unknown.add((contract.tenant, contract.name))
+        yield
     alerting.only("AT_RISK", found, unknown)
     return len(found)
 
