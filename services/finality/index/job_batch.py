@@ -139,7 +139,8 @@ class JobBatch:
         write_past(base, self._past)
         base.executemany(f"insert into undone values (?, ?{', ?' * len(_ENTRY)}) on conflict do nothing", self._undone)
         base.executemany("insert into reruns values (?, ?)", self._reruns)
-        base.executemany("update jobs set irregular = 1 where id = ?", [row[1:] for row in self._reruns])
+        irregular = [row[1:] for row in self._reruns] + [(job.id,) for job in jobs if job.run.uncounted]
+        base.executemany("update jobs set irregular = 1 where id = ?", irregular)
         self._changed, self._past, self._undone, self._reruns = {}, [], [], []
         self._derive(changes)
 

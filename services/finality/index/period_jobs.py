@@ -117,6 +117,12 @@ class PeriodJobs:
         sql = f"select id from ({_unusual('key')}) as unusual where {is_placeholder} order by key"
         return (self._entries(job) for (job,) in self._base.execute(sql, (*contract, *span) * 2))
 
+    def uncounted_reruns(self, contract: Place, span: Span) -> Iterator[JobEntries]:
+        """The reruns in a span that count as runs of their own, because no job lists them among its attempts."""
+        sql = f"select id, inherited from ({_unusual('key')}) as unusual join entries using (id) order by key"
+        rows = self._base.execute(sql, (*contract, *span) * 2).fetchall()
+        return (self._entries(job) for job, inherited in rows if b'"uncounted"' in (inherited or b""))
+
     def at(self, contract: Place, slot: int) -> Iterator[JobEntries]:
         """The jobs whose latest entry counts at exactly this time, in the order of their keys."""
         return self._select(f"{_WITHIN} order by key", *contract, slot, slot + 1)

@@ -123,7 +123,8 @@ create table if not exists undone as select entries.*, 0 as place from entries w
 create unique index if not exists undone_by_number on undone (partition, number);
 create index if not exists undone_by_job on undone (id);
 """
-# A job is irregular if it has rows in `past` or `reruns`. The writer fills `hours` and `days`.
+# A job is irregular if it has rows in `past` or `reruns`, or was an uncounted rerun.
+# The writer fills `hours` and `days`.
 _TABLES_5 = """
 alter table jobs add irregular integer not null default 0;
 update jobs set irregular = 1 where id in (select id from past union select original from reruns);

@@ -13,6 +13,8 @@ from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
 from finality.core.jobs.marks import GAP_IN_REPORTS
 from finality.features.objectives.documents import ExcusedRun
 from finality.features.objectives.inputs import ReportInputs
+from finality.features.objectives.lost_slots import slot_of_make_up
+from finality.features.objectives.terms import version_of
 from finality.index.job_query import OPEN
 from finality.index.members import DAY, is_placeholder_key
 from finality.index.past_entries import period_time
@@ -78,6 +80,7 @@ class ContractRuns:
         self.merged: set[int] = set()
         self._late: dict[str, CountedRun] = {}
         self._find_late_reports()
+        self._find_lost_slots(inputs)
 
     def others(self) -> Iterator[CountedRun]:
         """The runs that `PeriodJobs.count_plain` leaves out."""
@@ -113,6 +116,21 @@ class ContractRuns:
                 if job not in self.merged and _is_run_of(missed, run.run):
                     self.merged.add(job)
                     self._late[missed.job] = run
+                    break
+
+    def _find_lost_slots(self, inputs: ReportInputs) -> None:
+        """If a failover has lost a missed slot, its make-up run stands for it, and its late run is part of that."""
+        jobs = self._jobs
+        for job in jobs.uncounted_reruns(self._place, (jobs.span[0], jobs.span[1] + DAY)):
+            make_up = job.rows[-1].run
+            contract = version_of(inputs.contracts.changes.get(self._place, ()), make_up.contract[1])
+            slot = slot_of_make_up(make_up, contract) if contract is not None else 0
+            for other in jobs.at(self._place, slot) if slot else ():
+                late = _runs_of(other)[-1]
+                is_own = late.run.group == make_up.group and late.run.member.overlaps(make_up.member)
+                if is_own and other.id not in self.merged and other.id != job.id and late.run.slot_ns == slot:
+                    self.merged.add(other.id)
+                    self._late[make_up.job] = late
                     break
 
 

@@ -15,7 +15,7 @@ from finality.features.objectives.budget_slots import budget_slots, due_slots
 from finality.index.period_jobs import Span
 from finality.site.contract_changes import ContractChange
 
-__all__ = ["Term", "Terms"]
+__all__ = ["Term", "Terms", "version_of"]
 
 
 class Term(NamedTuple):
@@ -32,6 +32,12 @@ def _compiled(document: bytes) -> Contract | None:
         return compile_contract(document) if document else None
     except ContractError:
         return None
+
+
+def version_of(changes: Sequence[ContractChange], version: str) -> Contract | None:
+    """One of a contract's versions, by its hash."""
+    versions = (_compiled(change.document) for change in reversed(changes))
+    return next((one for one in versions if one is not None and one.version == version), None)
 
 
 class Terms:

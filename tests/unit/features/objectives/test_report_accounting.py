@@ -11,12 +11,17 @@ from msgspec.structs import asdict
 from finality.core.contracts.contract import compile_contract
 from finality.core.contracts.document import BUILT_IN
 from finality.core.errors import UsageError
+from finality.core.event import ORDER_LABEL
+from finality.core.jobs.compensation import command_id
+from finality.core.jobs.job import Job
 from finality.core.notes import Notes
 from finality.features.objectives.budget import status_of
 from finality.features.objectives.contract_row import MAX_AMENDMENTS
 from finality.features.objectives.inputs import Notice
 from finality.features.objectives.verification import read_report
 from finality.features.schedules.expected_runs import TIMETABLES, Decided
+from finality.features.schedules.placeholders import missed_job
+from finality.features.schedules.schedule import slots
 from finality.features.schedules.unjudged_slots import record_unjudged
 from finality.features.series.records import EXCUSES, Excuse
 from finality.index.read_index import IndexReader
@@ -145,6 +150,22 @@ def test_a_missed_slot_and_its_late_run_count_once(index, hour, outcome, more, e
     shared, key = {"slot": str(T0 + 2 * HOUR), "series": "load"}, "acme/airflow/expected/run/nightly@02:00Z~abc"
     index.add(run_entry("", 2, "VIOLATED", job=key, reason="NEVER_BEGAN", **shared))
     assert categories(index.add(run_entry("late", hour, outcome, **shared | more)).row()) == expected
+
+
+@pytest.mark.parametrize(
+    ("outcome", "days_earlier", "expected"),
+    [("VIOLATED", 0, {"missed": 1}), ("SATISFIED", 0, {"met": 1}), ("VIOLATED", 1, {"missed": 2})],
+)
+def test_a_make_up_run_stands_for_its_slot_if_a_failover_has_lost_that(index, outcome, days_earlier, expected):
+    nightly = contract("", **NIGHTLY, compensations=[{"on": "VIOLATED", "action": "again", "budget": 2}])
+    slot = next(slots(nightly.expect, T0 + 48 * HOUR))
+    hour = (slot - T0) / HOUR
+    lost = missed_job(nightly, slot - days_earlier * 24 * HOUR, slot)["job"]
+    marked = {"marks": ["RERUN"], "labels": {ORDER_LABEL: command_id(Job(lost, nightly), "again", "2")}}
+    shared = {"series": "load", "contract": ["nightly", nightly.version]}
+    index.add(run_entry("make-up", hour + 1, outcome, **shared | marked))
+    index.add(run_entry("late", hour, "VIOLATED", slot=str(slot), **shared))
+    assert categories(index.row((slot - HOUR, slot + 12 * HOUR), [(T0, nightly)])) == expected
 
 
 @pytest.mark.parametrize(
