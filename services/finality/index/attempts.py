@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from finality.core.contracts.contract import Contract
+from finality.core.contracts.finish_time import finish_time
+from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED
 from finality.core.jobs.marks import OVERDUE
 from finality.index.members import DAY, is_placeholder_key
@@ -113,7 +115,9 @@ def overdue_time(run: Run, contract: Contract | None, certified_ns: int) -> int:
     if is_reopened(run):
         arrived = int(run.arrived or 0) or certified_ns
         start = min(run.start_ns, arrived) if run.start_ns and run.start != earlier.start else arrived
-        due = min((start + limit for limit in (run_time, contract.deadline) if limit), default=0)
+        times = [start + limit for limit in (run_time, contract.deadline, contract.latency) if limit]
+        finish = finish_time(run.metrics.get(FINISH_METRIC)) if contract.finish_by else None
+        due = min([*times, finish] if finish and finish > start else times, default=0)
         return arrived + _ENDING_WAIT if 0 < due <= arrived else due
     has_timer = run_time or contract.deadline or contract.latency or contract.finish_by
     if run.outcome or has_timer or not (_is_later_attempt(run, earlier) and _has_failed(run, earlier)):

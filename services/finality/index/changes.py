@@ -47,8 +47,13 @@ class Change(NamedTuple):
 
     @property
     def request(self) -> str:
-        """The ID of an operator's request to rerun the job, if the entry is one. It then describes no run."""
+        """The ID of an action request for the job, if the entry is one. It then describes no run."""
         return _decode_request(self.entry).id if self.said.kind == "command" else ""
+
+    @property
+    def is_from_operator(self) -> bool:
+        """Whether an operator made that request, and not a compensation."""
+        return bool(_decode_request(self.entry).requested_by)
 
 
 class Mark(NamedTuple):
@@ -80,7 +85,7 @@ def ended_of(said: Run) -> tuple[Ended, Achieved] | None:
 def change_of(attested: CertifiedEntry, partition: int, changed: int) -> Change | None:
     """What an entry says of a job, or None if the index does not need it. See also `Change.request`."""
     run = decode_run(attested.entry)
-    is_needed = run.kind in RUN_ENTRY_KINDS or (run.kind == "command" and _decode_request(attested.entry).requested_by)
+    is_needed = run.kind in RUN_ENTRY_KINDS or run.kind == "command"
     if not is_needed or not run.job or run.job.startswith(PROBE_PREFIX):
         return None
     return Change(partition, attested.number, changed, run, attested.entry, attested)

@@ -30,7 +30,7 @@ _STATES: dict[str, RunState] = {"VIOLATED": "failed", "EXPIRED": "expired", "UNP
 # An entry may omit these. Every entry states the current message, so a retry clears the error of the attempt before.
 _DESCRIPTIVE: tuple[str, ...] = ("name", "series", "labels", "metrics", "parent", "slot", "url")
 _OF_ONE_RUN = ("created", "start", "attempts")
-_SET_BY_INDEX = ("uncounted", "split", "earlier", "earlier_message", "overdue_ns", "is_overdue")
+_SET_BY_INDEX = ("uncounted", "split", "earlier", "earlier_message", "overdue_ns", "is_overdue", "action")
 
 
 class Run(msgspec.Struct, gc=False):
@@ -73,6 +73,7 @@ class Run(msgspec.Struct, gc=False):
     arrived: str = ""
     sender: str = ""
     uncounted: bool = False  # The index sets this on a rerun that no job lists among its attempts.
+    action: str = ""  # The action of a request's entry. The index copies it to the open run that waits for it.
     inherited: tuple[str, ...] = ()  # The values of these fields come from an earlier entry.
 
     # `attempts.py` explains and sets the remaining fields.
@@ -241,6 +242,13 @@ class Run(msgspec.Struct, gc=False):
         self.inherited += tuple(names)
         return inherit_result(self, earlier) or bool(names)
 
+    def await_action(self, request: Run) -> bool:
+        """Note a request unless the run has an outcome or a later entry. Returns whether it waits for the action."""
+        is_waiting = not self.outcome and self.time_ns <= request.time_ns
+        if is_waiting:
+            self.action = request.action
+        return is_waiting
+
     def encode_inherited(self) -> bytes | None:
         """The inherited fields, which are stored beside the entry for `decode_run`."""
         names = [*self.inherited, *(name for name in _SET_BY_INDEX if getattr(self, name))]
@@ -280,11 +288,16 @@ def decode_run(entry: bytes, inherited: bytes | None = None) -> Run:
 def merge_entries(entries: Iterable[bytes]) -> Run | None:
     """Return the run that a job's entries describe, oldest first, or None if none of them describes a run."""
     merged = None
+    request = None
     for run in map(_decode, entries):
-        if run.kind in RUN_ENTRY_KINDS:
+        if run.kind == "command":
+            request = run
+        elif run.kind in RUN_ENTRY_KINDS:
             if merged is not None:
                 run.inherit(merged)
             merged = run
+    if merged is not None and request is not None:
+        merged.await_action(request)
     if merged is not None and not is_reopened(merged):  # Only the index knows whether that attempt is overdue.
         apply_earlier_result(merged)
     return merged

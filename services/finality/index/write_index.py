@@ -116,10 +116,12 @@ class IndexWriter:
             jobs = _Classifier(base, self._contracts)
             jobs.batch.load(change.run.job for change, _ in entries)
             for change, entry in entries:
-                if change.request:
+                if not change.request:
+                    jobs.put(change, entry, self._split_of)
+                elif change.is_from_operator:
                     jobs.note_request(change)
                 else:
-                    jobs.put(change, entry, self._split_of)
+                    jobs.note_compensation(change.run)
             for run in earlier:
                 jobs.complete(run)
             jobs.batch.flush()
@@ -249,6 +251,10 @@ class _Classifier:
         if run.kind == "amendment":
             batch.keep_as_past(job)
         self._count_reruns(job, run.reruns)
+
+    def note_compensation(self, request: Run) -> None:
+        if (job := self.batch.get(request.job)) is not None and job.run.await_action(request):
+            self.batch.put(job.run, job.place, job.entry)
 
     def note_request(self, change: Change) -> None:
         """A job lists an operator's rerun only when that has ended. Until then, the request identifies it.

@@ -19,6 +19,7 @@ from finality.core.job_key import partition_of
 from finality.core.log.accept_blocks import LogTip
 from finality.core.log.read_entries import CertifiedEntry
 from finality.core.results.job_filter import FoundJob, JobFilter, find_jobs
+from finality.index.attempts import is_reopened
 from finality.index.jobs_by_key import count_by_origin, first_jobs, newest_first
 from finality.index.read_index import IndexReader
 from finality.index.redaction import hide_fields, hide_history
@@ -109,7 +110,7 @@ class RunStore:
         """Return a run, or None if the site does not know its key."""
         history = self.history(key)
         entries = [entry for entry in history.entries if entry.decoded()["kind"] in RUN_ENTRY_KINDS]
-        if (run := merge_entries(entry.entry for entry in entries)) is not None:
+        if (run := merge_entries(entry.entry for entry in history.entries)) is not None:
             return FoundRun(run, history.partition, entries[-1], history)
         saved = saved_job(self._open_site(), key, self._search_order(key))
         if saved is None:
@@ -183,7 +184,7 @@ class FollowedRunStore(RunStore):
         if freshness is not Freshness.RECENT:
             with self._unless_unreachable(freshness) as is_reachable:
                 if is_reachable:
-                    return super().find(key, freshness)
+                    return self._with_standing_outcome(super().find(key, freshness))
         row = (self._index if freshness is Freshness.RECENT else self.complete_index()).job(key)
         return None if row is None else FoundRun(row.run, row.partition, _entry_of(row), row=row)
 
@@ -193,6 +194,13 @@ class FollowedRunStore(RunStore):
             if is_reachable:
                 return super().select(query, visitor)
         return self._from_index(self.complete_index(), query, visitor)
+
+    def _with_standing_outcome(self, found: FoundRun | None) -> FoundRun | None:
+        """Only the index knows whether a further attempt is overdue, and therefore which outcome counts."""
+        if found is None or found.latest is None or not is_reopened(found.run):
+            return found
+        row = self._index.job(found.run.job)
+        return found._replace(run=row.run) if row is not None and row.number == found.latest.number else found
 
     @contextmanager
     def _unless_unreachable(self, freshness: Freshness) -> Iterator[bool]:

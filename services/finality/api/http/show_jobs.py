@@ -15,11 +15,11 @@ from finality.core.log.read_entries import CertifiedEntry
 from finality.features.actions.orders import Approval, Done
 from finality.features.series.documents import excuse_document
 from finality.features.series.registry import Registry
-from finality.index.advice import what_to_send
 from finality.index.read_index import Row
 from finality.index.redaction import proof_text
 from finality.index.runs import Run, decode_run
 from finality.index.tables import changed_ms, place_of
+from finality.index.waiting import advice_on, with_pending_miss
 from finality.index.write_index import Change
 
 __all__ = [
@@ -63,6 +63,7 @@ def job_of_change(change: Change) -> Job:
 
 
 def _job(run: Run, place: int, partition: int, number: int) -> Job:
+    run = with_pending_miss(run)
     key = parse_job_key(run.job)
     return Job(
         key=run.job,
@@ -96,7 +97,7 @@ def seconds_of(nanoseconds: float | None) -> float | None:
 
 def _described(run: Run) -> dict[str, Any]:
     names = ("display_name", "series", "labels", "url", "group", "state", "metrics", "parent")
-    advice = what_to_send(run.outcome, run.delta, run.actual) if run.actual else ""
+    advice = advice_on(run)
     texts = {"message": in_original_order(run.message), "error": error_line(run.message), "advice": advice}
     return {name: getattr(run, name) for name in names} | texts
 
@@ -139,20 +140,19 @@ def proof_of(one: CertifiedEntry, partition: int, site: str) -> Proof:
 
 def state_of(entry: bytes, proof: Proof, inherited: bytes | None = None) -> ContractState:
     """A job's requirements and results, from its latest entry and the fields of `Row.inherited`."""
-    document = msgspec.json.decode(entry)
-    run = decode_run(entry, inherited)
+    run = with_pending_miss(decode_run(entry, inherited))
     return ContractState(
         key=run.job,
         phase=run.phase,
         outcome=run.outcome,  # type: ignore[arg-type]
         final=bool(run.outcome),
         contract=run.contract,
-        expected=document.get("expected", {}),
-        actual=document.get("actual", {}),
+        expected=run.expected,
+        actual=run.actual,
         delta=run.delta,
         due=run.due,
         marks=list(run.marks),
-        reason=document.get("reason", ""),
+        reason=run.reason,
         created=time_of(run.created),
         started=time_of(run.start),
         ended=time_of(run.ended),

@@ -40,6 +40,7 @@ from finality.features.series.records import Excuse
 from finality.features.series.registry import Registry
 from finality.index.redaction import hide_fields, proof_text
 from finality.index.runs import Run
+from finality.index.waiting import waits_for, with_pending_miss
 from finality.site.await_command import Answers
 
 __all__ = [
@@ -124,14 +125,17 @@ def show_job(caller: Caller, backend: Backend, key: str) -> JobDetails:
     job = _shown_job(found)
     if run.outcome != "SATISFIED" and (excuse := _excuse(backend, run)):
         job["excuse"] = msgspec.to_builtins(excuse_document(key, excuse))
+    notes = [waiting] if (waiting := waits_for(run)) else []
     if found.history is None:
         if requests := _action_requests(caller, backend, key):
             job["orders"] = requests
-        return JobDetails(job, [_NO_HISTORY])
+        return JobDetails(job, [*notes, _NO_HISTORY])
     if any(entry["kind"] == "command" for entry in job["history"]):
         job["orders"] = _action_requests(caller, backend, key)
     trouble = caller.visitor.shown_trouble(found.history.trouble)
-    return JobDetails(job, [f"read directly from the certified log; job table: {trouble}"] if trouble else [])
+    if trouble:
+        notes.append(f"read directly from the certified log; job table: {trouble}")
+    return JobDetails(job, notes)
 
 
 @implements(declared.quarantine_job)
@@ -197,7 +201,7 @@ def job_document(job: FoundJob) -> ListedJob:
 
 
 def _shown_job(found: FoundRun) -> ShownJob:
-    run = found.run
+    run = with_pending_miss(found.run)
     entries = found.history.entries if found.history is not None else []
     job = ShownJob(
         key=run.job,
