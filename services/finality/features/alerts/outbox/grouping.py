@@ -97,7 +97,7 @@ def leaves_at(miss: Miss, quiet: int) -> int | None:
 
 def is_held(alert: Standing, own: Collection[Miss], misses: MissTable) -> bool:
     """Whether "resolved" would mislead, because something that the alert names is failing in another alert."""
-    if alert.cause not in ENDINGS:
+    if alert.cause not in ENDINGS or ending_of(own) == "closed":
         return False
     if not alert.series and misses.find("failing contract", (alert.tenant, alert.contract, alert.receivers)):
         return True

@@ -19,7 +19,7 @@ from finality.features.alerts.outbox.delivery import GATHER_MS, GIVEN_UP_MS, Bac
 from finality.features.alerts.outbox.digest import describe_alert
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.outbox.receipts import Receiver, backlog_of, receipts_of, why_unmatched
-from finality.features.alerts.outbox.records import MAX_MISSES, RETENTION_MS, Closing, Miss, Receipt
+from finality.features.alerts.outbox.records import MAX_MISSES, Closing, Miss, Receipt
 from finality.features.alerts.outbox.summaries import Bursts, drop_ended_members
 from finality.features.alerts.outbox.tenant_limits import OpenAlerts, limit_series, redundant_record
 from finality.features.alerts.problem import ENDINGS, Problem
@@ -281,6 +281,7 @@ class Outbox:
                 known.upstream, known.profile = known.upstream or miss.upstream, miss.profile
                 known.rerun = miss.rerun
                 known.is_settling = False
+                known.is_open = miss.is_open
                 if miss.cause != known.cause:
                     known.earlier_cause, known.cause = known.cause, miss.cause
             if was_settling and miss.why and not known.why:
@@ -310,7 +311,7 @@ class Outbox:
 
     def _sweep(self, now: int) -> None:
         self._sweep_at = now + _SWEEP_MS
-        for miss in [miss for miss in self.misses.all.values() if miss.why and now - miss.ended >= RETENTION_MS]:
+        for miss in [miss for miss in self.misses.all.values() if miss.why and now >= miss.kept_until]:
             self.misses.remove(miss)
 
     def _refresh(self, ident: str, now: int) -> None:

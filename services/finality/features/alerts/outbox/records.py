@@ -16,6 +16,7 @@ from finality.site.audit.notes import audited_as
 __all__ = ["CLOSINGS", "MAX_MISSES", "MISSES", "RETENTION_MS", "Closing", "Miss", "Receipt", "miss_of"]
 
 RETENTION_MS = 7 * 86_400_000
+_OPEN_RETENTION_MS = 90 * 86_400_000  # A silent run is closed after 30 days, unless `memory` is longer.
 MAX_MISSES = 10_000  # Beyond this many records in a tenant, a miss replaces an earlier one of its series.
 
 
@@ -68,6 +69,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     is_attempt: bool = False  # It is the late report of a missed slot, or a rerun whose ending may have been lost.
     rerun: str = ""  # The latest job that an action request started for it.
     is_skipped: bool = False
+    is_open: bool = False  # Its run has no outcome yet.
     has_dependants: bool = False
     profile: Profile = NO_PROFILE
     dismissal: str = ""  # The excuse, pause, retirement or removal that has closed it.
@@ -92,6 +94,11 @@ class Miss(msgspec.Struct, omit_defaults=True):
     def subject(self) -> str:
         """What it is about. There is one record for each subject."""
         return self.run.job if self.cause in ENDINGS else f"{self.cause} {self.run.job}"
+
+    @property
+    def kept_until(self) -> int:
+        """When its record is dropped, or 0 while it is failing. A run that is still open needs it for its outcome."""
+        return self.ended and self.ended + (_OPEN_RETENTION_MS if self.is_open else RETENTION_MS)
 
     @property
     def scope(self) -> tuple[str, str, str]:
@@ -129,7 +136,7 @@ MISSES = Collection(
     key="HASH",
     about="A miss, and its state for each receiver",
     expiry=Expiry(
-        "While it is failing, then for 7 days", lambda miss, _: miss.ended and (miss.ended + RETENTION_MS) * 10**6
+        "While it is failing, then for 7 days, or 90 days if its run is open", lambda miss, _: miss.kept_until * 10**6
     ),
 )
 CLOSINGS = Collection(

@@ -264,6 +264,7 @@ class Problems:
         is_scheduled = run.slot or (contract is not None and contract.expect is not None)
         miss.is_recurring = bool(run.group) and (bool(is_scheduled) or self._facts.is_recurring(tenant, run.group))
         miss.parent, miss.rerun = run.parent, run.reruns[-1] if run.reruns else ""
+        miss.is_open = not run.outcome
         miss.is_skipped = run.phase in ("SKIPPED", "CANCELLED") or run.reason == "UPSTREAM_FAILED"
         original = self._job_of_request(run.labels.get(ORDER_LABEL, "")) if run.uncounted else ""
         own_slot = self._facts.missed_slot(tenant, run) or self._facts.late_run(tenant, run)

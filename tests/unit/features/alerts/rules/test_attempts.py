@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from finality.api.http.show_jobs import job_of
 from finality.core.event import ORDER_LABEL
 from finality.core.hashing import encode
 from finality.core.records import COMMAND
@@ -99,12 +100,13 @@ def test_a_further_attempt_of_a_satisfied_run_is_judged_when_it_ends(watched, li
     assert seen(site) == wanted
 
 
-@pytest.mark.parametrize("limit", [RUN_TIME, {"deadline": "10m"}])
+@pytest.mark.parametrize("limit", [RUN_TIME, {"deadline": "10m"}, {"limits": {"latency": "10m"}}])
 def test_a_further_attempt_that_exceeds_a_limit_is_a_miss(watched, limit):
     site = watched(db=BY_SERIES | limit)
-    run = site.run("db", attempt=1)
+    run = site.run("db", attempt=1, created=str(site.time))
     site.wait(HOUR)
     attempt(site, run)
+    assert "further attempt is open" in job_of(site.jobs.job(run.job)).advice
     site.wait(11 * MINUTE)
     assert (site.sent(), site.series("db").status) == (["EXPIRED"], "failing")
     site.use_receivers()
@@ -155,3 +157,30 @@ def test_a_rerun_by_hand_that_hangs_is_no_second_miss(watched):
     site.start("db", labels={ORDER_LABEL: state.requests.last(run.job).id})
     site.wait(11 * MINUTE)
     assert seen(site) == ([], "failing", ["missed"])
+
+
+def test_a_late_run_that_waits_for_an_action_shows_what_it_missed(watched):
+    site = watched(db={"deadline": "4s", "compensations": [{"on": "EXPIRED", "action": "ticket", "expires": "5m"}]})
+    job = "default/canonical/prod/run/late"
+    times = {"start": str(site.time - 10 * MINUTE), "end": str(site.time), "at": str(site.time)}
+    site.event({"job": job, "name": "db", "phase": "SUCCEEDED"} | times)
+    site.wait(MINUTE)
+    shown = job_of(site.jobs.job(job))
+    assert (shown.outcome, shown.delta, shown.state) == ("", {"deadline": "UNMET"}, "overdue")
+    assert "the action ticket" in shown.advice
+    site.wait(5 * MINUTE)
+    shown = job_of(site.jobs.job(job))
+    assert (shown.outcome, shown.advice) == ("EXPIRED", "")
+
+
+def test_an_overdue_run_that_is_closed_weeks_after_its_recovery_opens_no_second_alert(watched):
+    site = watched(db=BY_SERIES | RUN_TIME)
+    hung = site.start("db")
+    site.wait(11 * MINUTE)
+    assert site.sent() == ["EXPIRED"]
+    site.run("db")
+    assert site.sent() == ["recovered"]
+    for _ in range(6):
+        site.wait(10 * DAY)
+        assert site.sent() == []
+    assert "STALE" in site.jobs.job(hung["job"]).run.marks
