@@ -264,8 +264,11 @@ def _group(notifications):
 def _linked_series(company):
     """For each series that has dependants or depends on another, all series of its graph."""
     graphs = {}
-    for run in company.runs:
-        for place in [(run.series.tenant, name) for name in run.terms.upstream]:
-            graph = graphs.get(run.place, {run.place}) | graphs.get(place, {place})
+    dependants = [(run.place, run.terms) for run in company.runs]
+    for _, terms, _ in company.changes:  # The wait also applies before a dependant's first run.
+        dependants.append(((terms.tenant, terms.spec.get("selector", {}).get("series", terms.name)), terms))
+    for own, terms in dependants:
+        for place in [(own[0], name) for name in terms.upstream]:
+            graph = graphs.get(own, {own}) | graphs.get(place, {place})
             graphs |= dict.fromkeys(graph, graph)
     return graphs

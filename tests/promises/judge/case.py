@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from dataclasses import replace
 from math import inf
 from typing import NamedTuple
 
 from promises.model import Run
 from promises.receivers import MISSES
-from promises.truth import Miss, truth_of
+from promises.truth import Miss, Truth, truth_of
 
 MINUTE = 60
 SKEW_S = 5  # The times of the company and of Finality may differ by this much for one event.
@@ -29,7 +30,7 @@ class Case:
     def __init__(self, company, seen):
         self.company = company
         self.seen = seen
-        self.truth = {run: truth_of(run) for run in company.runs}
+        self.truth = {run: self._in_log_time(truth_of(run)) for run in company.runs}
         self._runs = {}
         keys = [key for run in company.runs for key in {attempt.key for attempt in run.attempts}]
         self._reused_keys = {key for key in keys if key and keys.count(key) > 1}
@@ -119,6 +120,19 @@ class Case:
                 if any(missed <= one.reports[0].at + _ROUNDING_S and one.end <= at for one in good):
                     return False
         return True
+
+    def _in_log_time(self, truth):
+        """An open run misses `runTime` only if the log still has it as RUNNING when its timer is due (ADR 64)."""
+        if not any(self._has_left_running_first(miss) for miss in truth.misses):
+            return truth
+        return Truth("undecided", tuple(replace(miss, is_certain=False) for miss in truth.misses))
+
+    def _has_left_running_first(self, miss):
+        attempt = miss.attempt
+        if attempt is None or attempt.ending != "hung" or not miss.run.terms.run_time < miss.run.terms.deadline == inf:
+            return False
+        last = attempt.reports[-1]
+        return last.kind not in ("RUNNING", "start") and last.arrived < self.after(miss.known, SKEW_S, miss)
 
     def _histories_by_run(self):
         found = defaultdict(dict)
