@@ -29,7 +29,7 @@ def slot_of_make_up(run: Run, contract: Contract) -> int:
     expect = contract.expect
     if expect is None or not contract.compensations or fault_of(expect)[0] or example_job(contract) is None:
         return 0
-    request = run.labels.get(ORDER_LABEL)
+    request = run.labels.get(ORDER_LABEL, "")
     span = DAY
     while span and next(islice(_slots_before(contract, run.began, span), _MOST_SLOTS, None), None):
         span //= 8
