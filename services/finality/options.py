@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Annotated, Any, Literal
 from urllib.parse import urlsplit
 
@@ -10,7 +11,10 @@ import msgspec
 __all__ = [
     "CALLBACK_PATH",
     "GITHUB_URL",
+    "MAIL_ADDRESS",
     "PAGERDUTY_URL",
+    "SLACK_CHANNEL",
+    "SLACK_URL",
     "ActionOptions",
     "AlertOptions",
     "ApiOptions",
@@ -36,6 +40,10 @@ __all__ = [
 GITHUB_URL = "https://api.github.com"  # for a collector that specifies no url
 CALLBACK_PATH = "/api/v1/sign-in/callback"
 PAGERDUTY_URL = "https://events.pagerduty.com/v2/enqueue"  # for a receiver that specifies no url
+SLACK_URL = "https://slack.com/api"  # for a receiver with a bot token that specifies no url
+SLACK_CHANNEL = re.compile(r"#[\w.-]{1,80}")
+# A team's address cannot contain % or !, with which a mail server would forward it to another domain.
+MAIL_ADDRESS = re.compile(r"(?=.{1,64}@)[\w+'-]+(?:\.[\w+'-]+)*@(?=.{1,253}$)[\w-]+(?:\.[\w-]+)*", re.ASCII)
 
 
 class RedactOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -272,7 +280,10 @@ class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Who is told of alerts. url: "" = PagerDuty's own. key, or what stands in key_file: PagerDuty's routing key, or
     the secret that signs a webhook. tenants, contracts (patterns), causes: which alerts, () = all. For email, url is
     the SMTP server, the key is its password, and sender and recipients are addresses. Only a receiver that names the
-    cause CHANGE gets the audit trail. A series must have one of the owners, and all of the labels."""
+    cause CHANGE gets the audit trail. A series must have one of the owners, and all of the labels.
+
+    For Slack, the key is a bot token, and recipients has at most one channel. allow: by tenant, the channels or the
+    mail domains that its teams may choose as destinations. The filters do not apply to those."""
 
     kind: Literal["pagerduty", "alertmanager", "slack", "webhook", "teams", "email", "plugin"]
     url: str = ""
@@ -286,6 +297,17 @@ class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     plugin: str = ""
     owners: tuple[str, ...] = ()
     labels: dict[str, str] = {}
+    allow: dict[str, tuple[str, ...]] = {}
+
+    @property
+    def is_slack_bot(self) -> bool:
+        """Whether it uses Slack's Web API, and not an incoming webhook."""
+        return self.kind == "slack" and bool(self.key or self.key_file)
+
+    @property
+    def has_only_destinations(self) -> bool:
+        """Whether it has no recipients of its own."""
+        return bool(self.allow) and not self.recipients
 
 
 class AlertOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -21,6 +21,7 @@ _CAPACITY = "It belongs to capacity management, which changes no outcome or aler
 _SECOND_FORM = "It stores the same event as the form that the company sends."
 _ACCESS = "It decides who may call the API, and changes no outcome or alert."
 _SOURCES = "The company's one Source never changes, so that each of its records is a delivered report."
+_DESTINATIONS = "Only a webhook's payload names runs, so the judge cannot read it. `team_channel.py` plays it instead."
 OPERATIONS = {
     "POST /api/v1/contracts/check": _READS,
     "POST /api/v1/contracts/dry-run": _READS,
@@ -33,6 +34,9 @@ OPERATIONS = {
     "DELETE /api/v1/claims/{claim_id}": _CAPACITY,
     "POST /v1/policy/elastic": _CAPACITY,
     "DELETE /v1/policy/elastic/{policy_id}": _CAPACITY,
+    "POST /api/v1/destinations/show": _READS,
+    "POST /api/v1/destinations/set": _DESTINATIONS,
+    "POST /api/v1/destinations/test": _DESTINATIONS,
     "POST /api/v1/lineage/batch": _SECOND_FORM,
     "POST /api/v1/ping/{name}": _SECOND_FORM,
     "PUT /api/v1/ping/{name}": _SECOND_FORM,

@@ -91,6 +91,7 @@ SEQUENCE = """
 0 jobs redact {job} --undo
 0 jobs excuse {job} --reason holiday
 0 series set payroll --tenant {team} --owner finance
+0 contracts set payroll --tenant {team} --notify=
 0 series pause payroll --tenant {team} --for 3d
 0 series resume payroll --tenant {team}
 0 series share payroll --tenant {team} --with gamma

@@ -46,7 +46,8 @@ def test_every_new_route_checks_the_role_and_the_tenant(teams):
             assert allowed.is_success, (case, allowed.text)
             assert case.for_others != FILTERED or "acme" in allowed.text, (case, allowed.text)
             for role in ROLES[rank + 1 :]:  # A change that has been made may not be possible a second time.
-                assert send(case, tokens[role]).status_code in (allowed.status_code, 400, 404), (case, role)
+                limited = (429,) if case.target == "POST /destinations/test" else ()
+                assert send(case, tokens[role]).status_code in (allowed.status_code, 400, 404, *limited), (case, role)
     actors = {row["by"] for row in teams.root.audit(limit=1_000)["changes"] if row["id"] not in before}
     assert actors == {"own-operator", "own-admin", "site-operator", "site-admin"}
     requests = teams.root.action_requests()["orders"]

@@ -8,6 +8,7 @@ import msgspec
 import typer
 
 from finality.api.declarations import alerts as operations
+from finality.cli.destinations import try_destination
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.target import Target, routed, with_target
 from finality.client import Finality
@@ -19,6 +20,7 @@ from finality.features.alerts.listing import silence_row
 from finality.features.alerts.news import iso
 from finality.features.alerts.silences import Silence
 from finality.features.alerts.try_receivers import Tried
+from finality.features.series.destinations import is_destination
 from finality.features.series.profile import parse_labels
 
 __all__ = ["app"]
@@ -136,16 +138,23 @@ def close(
 def try_out(
     target: Target,
     receiver: Annotated[
-        str, typer.Argument(help="Name of the receiver in the configuration. Default: all receivers.")
+        str, typer.Argument(help="Name of a receiver, a #channel or a mail address. Default: all receivers.")
+    ] = "",
+    tenant: Annotated[
+        str,
+        typer.Option(help="Tenant that uses the channel or address. Default: the token's only tenant, or 'default'."),
     ] = "",
     as_json: AsJson = False,
 ) -> None:
     """Send a test job alert, resolve it, and show each receiver's response.
 
-    Exits with 1 if a receiver did not accept them.
+    Exits with 1 if a receiver did not accept them. A channel or a mail address gets one message.
 
     Example: finality alerts test oncall
     """
+    if is_destination(receiver):
+        try_destination(target, tenant, receiver, as_json)
+        return
     tried = target.run(_send_test_alerts, receiver)
     if as_json:
         show_json({"answers": [row._asdict() for row in tried]})

@@ -16,6 +16,7 @@ import typer
 from finality.api.declarations import contracts as operations
 from finality.cli.contract_dry_run import dry_run
 from finality.cli.contract_suggest import suggest
+from finality.cli.destinations import set_contract
 from finality.cli.namespaces import tenants_of
 from finality.cli.output import show_json, show_notes, show_table
 from finality.cli.target import Target, with_target
@@ -218,6 +219,9 @@ def diff(target: Target, files: Files, as_json: AsJson = False) -> None:
         note(", ".join(f"{row['name']}: {row['state']}" for row in rows))
     if any(row["fields"] for row in rows):
         raise typer.Exit(1)
+
+
+app.command("set")(set_contract)
 
 
 @app.command()

@@ -11,6 +11,7 @@ import typer
 from finality.api.declarations import series as operations
 from finality.api.documents import Series, SeriesPage
 from finality.api.documents.series import SeriesStatus
+from finality.cli.destinations import Notify, note_destinations
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.target import Target, routed, with_target
 from finality.client import Finality
@@ -77,11 +78,14 @@ def list_series(
 @app.command()
 @with_target()
 def show(target: Target, name: _Name, tenant: _Tenant = "", as_json: _Json = False) -> None:
-    """Show a series' owner, runbook and labels, and whether it is paused, retired or shared.
+    """Show a series' owner, runbook, labels and destinations, and whether it is paused, retired or shared.
 
     Example: finality series show billing.export
     """
-    _show(target.run(operations.show_series, tenant, name), as_json)
+    series = target.run(operations.show_series, tenant, name)
+    _show(series, as_json)
+    if not as_json:
+        note_destinations(target, series)
 
 
 @app.command("set")
@@ -96,20 +100,27 @@ def set_series(
     runbook: Annotated[str | None, typer.Option(help="An http or https link to the instructions.")] = None,
     severity: Annotated[str | None, typer.Option(help="One of critical, error, warning and info.")] = None,
     label: Annotated[list[str] | None, typer.Option(help="A label, as name=value. Repeatable.")] = None,
+    notify: Notify = None,
     reason: _Reason = "",
     as_json: _Json = False,
 ) -> None:
-    """Set a series' owner, description, runbook, severity or labels.
+    """Set a series' owner, description, runbook, severity, labels or destinations.
 
-    These values replace those of the contract and the runs. An empty value clears one again.
+    These values replace those of the contract and the runs. An empty value clears one again. Destinations get
+    the series' alerts in addition to the matching receivers and to the destinations of its contract.
 
-    Example: finality series set billing.export --owner payments --severity critical
+    Example: finality series set billing.export --owner payments --notify '#data-oncall' --notify data@example.com
     """
     fields = {"owner": owner, "description": description, "runbook": runbook, "severity": severity}
-    if not label and all(text is None for text in fields.values()):
-        raise UsageError("there is nothing to set; use --owner, --description, --runbook, --severity or --label")
+    if not (label or notify) and all(text is None for text in fields.values()):
+        raise UsageError(
+            "there is nothing to set; use --owner, --description, --runbook, --severity, --label or --notify"
+        )
     labels = parse_labels(label or ())
-    _show(target.run(operations.set_series, tenant, name, labels=labels, reason=reason, **fields), as_json)
+    changed = target.run(
+        operations.set_series, tenant, name, labels=labels, notify=notify or None, reason=reason, **fields
+    )
+    _show(changed, as_json)
 
 
 @app.command()
@@ -206,6 +217,7 @@ def _show(series: SeriesSettings, as_json: bool) -> None:
     rows = {"series": series.name, "tenant": series.tenant, "state": state}
     rows |= {name: getattr(series, name) for name in PROFILE_FIELDS}
     rows["labels"] = ", ".join(map("=".join, sorted(series.labels.items())))
+    rows["notify"] = ", ".join(series.notify)
     rows |= {"shared with": ", ".join(series.shared_with), "required by": ", ".join(series.downstream)}
     if as_json:
         show_json(msgspec.to_builtins(series))

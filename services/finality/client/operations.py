@@ -140,8 +140,24 @@ class Operations(ABC):
         return self.call("/series/show", {"name": name, "tenant": tenant}, Document, read_only=True)
 
     def set_series(self, name: str, *, tenant: str = "", **fields: Any) -> Document:
-        """Set `owner`, `description`, `runbook`, `severity` or `labels`, with an optional `reason`."""
+        """Set `owner`, `description`, `runbook`, `severity`, `labels` or `notify`, with an optional `reason`."""
         return self.call("/series/settings", {"name": name, "tenant": tenant, **fields}, Document)
+
+    def destinations(self, *, series: str = "", contract: str = "", tenant: str = "") -> Document:
+        """The destinations of a series or of a contract, and those that its tenant may use."""
+        fields = {"series": series, "contract": contract, "tenant": tenant}
+        return self.call("/destinations/show", fields, Document, read_only=True)
+
+    def set_destinations(
+        self, notify: Sequence[str], *, series: str = "", contract: str = "", tenant: str = "", reason: str = ""
+    ) -> Document:
+        """Replace the Slack channels and mail addresses that get the alerts of a series or of a contract."""
+        fields = {"notify": list(notify), "series": series, "contract": contract, "tenant": tenant, "reason": reason}
+        return self.call("/destinations/set", fields, Document)
+
+    def test_destination(self, destination: str, *, tenant: str = "") -> Document:
+        """Send a test message to a Slack channel or a mail address."""
+        return self.call("/destinations/test", {"destination": destination, "tenant": tenant}, Document)
 
     def pause_series(self, name: str, duration: str, *, tenant: str = "", reason: str = "") -> Document:
         """Expect no runs for a duration such as 3d."""

@@ -22,6 +22,7 @@ __all__ = [
     "NotFound",
     "NotProcessed",
     "OutOfContact",
+    "RateLimited",
     "Rejected",
     "Retry",
     "UsageError",
@@ -66,6 +67,17 @@ class Forbidden(UsageError):
 
 class NotFound(UsageError):
     """The object does not exist, or the caller may not see it (HTTP 404)."""
+
+
+class RateLimited(UsageError):
+    """The caller has done this too often, and may do it again after `wait_s` seconds (HTTP 429)."""
+
+    def __init__(self, limit: str, wait_s: int = 1) -> None:
+        super().__init__(limit, wait_s)
+        self.wait_s = wait_s
+
+    def __str__(self) -> str:
+        return f"{self.args[0]}; retry in {self.wait_s} s"
 
 
 class DependencyError(FinalityError):

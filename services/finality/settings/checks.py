@@ -12,7 +12,10 @@ from finality.core.job_key import check_tenant
 from finality.core.names import is_namespace
 from finality.options import (
     CALLBACK_PATH,
+    MAIL_ADDRESS,
     PAGERDUTY_URL,
+    SLACK_CHANNEL,
+    SLACK_URL,
     ReceiverOptions,
 )
 from finality.outbound.allow_list import is_allowed
@@ -32,6 +35,7 @@ _PRIVATE = (".svc", ".local", ".internal", ".lan", ".home.arpa")  # Kubernetes: 
 _SMTP = re.compile(r"smtps?://([\w.%+-]+@)?(?:[\w.-]+|\[[0-9a-f:]+\])(?::([0-9]{1,5}))?/?", re.ASCII)
 _EMAIL = re.compile(r"[\w.%+'-]{1,64}@[\w.-]{1,255}", re.ASCII)
 _MOST_RECIPIENTS = 50
+_MOST_ALLOWED = 1_000
 _PREFIX = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]{0,62}){0,8}")
 _OWN_PATHS = ("api", "assets", "contracts", "drills", "fleets", "jobs", "series", "sites")
 _LONGEST_SESSION_NS = 30 * 86_400 * 10**9
@@ -110,7 +114,7 @@ def _check_tenants(context: Context) -> None:
         "placement.tenants": list(context.placement.tenants),
         "sources": [row.tenant for row in context.sources.values()],
         "collectors": [row.tenant for row in context.collectors.values()],
-        "alerts.receivers": [name for row in context.alerts.receivers.values() for name in row.tenants],
+        "alerts.receivers": [name for row in context.alerts.receivers.values() for name in (*row.tenants, *row.allow)],
         "api.oidc.groups": [name for row in context.api.oidc.groups.values() for name in row.tenants],
         "fleets": [name for row in context.fleets.values() for name in row.tenants],
     }
@@ -217,7 +221,7 @@ def _check_outbound(context: Context) -> None:
                 "http://proxy.example.com:3128, with any user name and password percent-encoded"
             )
     urls = {
-        f"alerts.receivers.{name}": row.url or PAGERDUTY_URL
+        f"alerts.receivers.{name}": row.url or (SLACK_URL if row.kind == "slack" else PAGERDUTY_URL)
         for name, row in alerts.receivers.items()
         if row.kind not in ("email", "plugin")
     }
@@ -260,8 +264,12 @@ def _wrong_receiver(name: str, row: ReceiverOptions) -> str:
     """What is wrong with it, ""; never a part of its address, which may be a secret."""
     if not _NAME.fullmatch(name):
         return "the name may contain only letters, digits, '-' and '_'"
+    if row.allow and (wrong := _wrong_allow(row)):
+        return wrong
     if row.kind == "plugin":
         return ""
+    if row.is_slack_bot:
+        return _wrong_slack_bot(row)
     if not row.url and row.kind != "pagerduty":
         return "url is missing"
     if row.kind == "email":
@@ -282,13 +290,46 @@ def _wrong_receiver(name: str, row: ReceiverOptions) -> str:
     return "" if is_private(parts.hostname or "") else "url must start with https:// unless the address is private"
 
 
+def _wrong_allow(row: ReceiverOptions) -> str:
+    if row.kind != "email" and not row.is_slack_bot:
+        return "allow is a setting of the kind email, and of the kind slack with a bot token in key or key_file"
+    if row.has_only_destinations and (row.tenants or row.contracts or row.causes or row.owners or row.labels):
+        return (
+            "tenants, contracts, causes, owners and labels apply only to recipients; add those, or remove the filters"
+        )
+    for tenant, entries in row.allow.items():
+        if len(entries) > _MOST_ALLOWED:
+            return f"allow.{tenant} may have at most {_MOST_ALLOWED:,} entries"
+        for entry in entries:
+            if row.kind == "slack" and not SLACK_CHANNEL.fullmatch(entry):
+                return f"allow.{tenant}: {entry[:80]!r} is not a channel; write each one in full, such as #data-oncall"
+            if row.kind == "email" and not (MAIL_ADDRESS.fullmatch(f"a@{entry}") and entry == entry.lower()):
+                return (
+                    f"allow.{tenant}: {entry[:80]!r} is not a domain; write each one in lower case, such as example.com"
+                )
+    return ""
+
+
+def _wrong_slack_bot(row: ReceiverOptions) -> str:
+    if row.url and (_parts(row.url) is None or not is_protected(row.url) or "/services/" in row.url):
+        return (
+            "slack does not use a key with a webhook; for a bot token, omit url or give the https:// URL of the Web API"
+        )
+    if row.sender:
+        return "sender is a setting of the kind email"
+    if len(row.recipients) > 1 or not all(map(SLACK_CHANNEL.fullmatch, row.recipients)):
+        return 'recipients must be one channel, such as ["#alerts"]; add a receiver for each further one'
+    return "" if row.recipients or row.allow else 'a bot token needs channels; add allow.TENANT = ["#data-oncall"]'
+
+
 def _wrong_email(row: ReceiverOptions) -> str:
     server = _SMTP.fullmatch(row.url)
     if server is None or int(server[2] or 1) not in range(1, 65_536):
         return "url must have the form smtp://USER@HOST:587 or smtps://USER@HOST:465; the password belongs in key"
     if bool(server[1]) != bool(row.key or row.key_file):
         return "specify both a user in url and a password in key or key_file, or neither"
-    if not 0 < len(row.recipients) <= _MOST_RECIPIENTS or not all(map(_EMAIL.fullmatch, (row.sender, *row.recipients))):
+    has_audience = bool(row.recipients or row.allow) and len(row.recipients) <= _MOST_RECIPIENTS
+    if not has_audience or not all(map(_EMAIL.fullmatch, (row.sender, *row.recipients))):
         return f"sender and 1 to {_MOST_RECIPIENTS} recipients must be plain addresses, such as oncall@example.com"
     return ""
 

@@ -31,9 +31,10 @@ def set_series(
     runbook: str | None = None,
     severity: str | None = None,
     labels: dict[str, str] | None = None,
+    notify: list[str] | None = None,
     reason: str = "",
 ) -> SeriesSettings:
-    """Sets fields and labels of a series. An omitted one stays as it is, and an empty one is cleared."""
+    """Sets fields, labels and destinations of a series. An omitted one stays as it is, and an empty one is cleared."""
 
 
 @operation("/series/pause", "operator")

@@ -20,6 +20,7 @@ from finality.core.errors import (
     NotFound,
     NotProcessed,
     OutOfContact,
+    RateLimited,
     Rejected,
     UsageError,
 )
@@ -83,6 +84,8 @@ def _of_http(request: Request[Any, Any, Any], error: HTTPException) -> Response[
 def _of_ours(request: Request[Any, Any, Any], error: FinalityError) -> Response[bytes]:
     if isinstance(error, Forbidden | NotFound):
         return problem(403 if isinstance(error, Forbidden) else 404, str(error))
+    if isinstance(error, RateLimited):
+        return problem(429, str(error), {"Retry-After": str(error.wait_s)})
     if isinstance(error, NotProcessed | OutOfContact):
         return problem(503, str(error), {"Retry-After": "2"})
     if isinstance(error, UsageError | Rejected):

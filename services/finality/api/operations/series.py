@@ -14,6 +14,7 @@ from finality.api.operations.caller import Caller, implements, requires
 from finality.core.contracts.contract_set import ContractSet
 from finality.core.errors import DependencyError, NotFound, UsageError
 from finality.core.job_key import is_job_key, parse_job_key
+from finality.features.series.destinations import Subject
 from finality.features.series.documents import Excused, SeriesSettings, SharedSeries, excuse_document
 from finality.features.series.editor import Editor
 from finality.features.series.overview import Overview, Selection
@@ -21,6 +22,8 @@ from finality.features.series.records import EXCUSES
 from finality.index.find_series import SeriesQuery
 
 __all__ = [
+    "current_overview",
+    "editor_for",
     "excuse_job",
     "list_series",
     "list_shared_series",
@@ -28,6 +31,7 @@ __all__ = [
     "recent_overview",
     "resume_series",
     "retire_series",
+    "series_tenant",
     "set_series",
     "share_series",
     "show_series",
@@ -78,8 +82,8 @@ def list_shared_series(caller: Caller, backend: Backend) -> list[SharedSeries]:
 @implements(declared.show_series)
 def show_series(caller: Caller, backend: Backend, tenant: str, name: str) -> SeriesSettings:
     """Return the settings and the state of a series, even if it has not run yet."""
-    overview = _current_overview(backend)
-    return overview.settings(_tenant_of(caller, overview, tenant, name), name)
+    overview = current_overview(backend)
+    return overview.settings(series_tenant(caller, overview, tenant, name), name)
 
 
 @implements(declared.set_series)
@@ -94,14 +98,20 @@ def set_series(
     runbook: str | None = None,
     severity: str | None = None,
     labels: dict[str, str] | None = None,
+    notify: list[str] | None = None,
     reason: str = "",
 ) -> SeriesSettings:
-    """Set fields and labels of a series. An omitted one stays as it is, and an empty one is cleared."""
+    """Set fields, labels and destinations of a series. An omitted one stays as it is, and an empty one is cleared."""
     given = {"owner": owner, "description": description, "runbook": runbook, "severity": severity}
     fields = {field: text for field, text in given.items() if text is not None}
-    return _edit(
-        caller, backend, tenant, name, reason, lambda editor, own: editor.describe(own, name, fields, labels or {})
-    )
+
+    def change(editor: Editor, own: str) -> None:
+        if notify is not None:
+            editor.described(own, name, fields, labels or {})  # An invalid field must leave the destinations unchanged.
+            editor.notify(Subject(own, "series", name), notify, backend.settings.alerts.receivers)
+        editor.describe(own, name, fields, labels or {})
+
+    return _edit(caller, backend, tenant, name, reason, change)
 
 
 @implements(declared.pause_series)
@@ -145,7 +155,7 @@ def excuse_job(caller: Caller, backend: Backend, job: str, reason: str) -> Excus
     """Excuse a run that missed its contract. Its alert closes, and its outcome stays as it is."""
     if not _is_visible(caller, job) or (row := backend.runs.complete_index().job(job)) is None:
         raise NotFound("no job has this key; run 'finality jobs list' to list the jobs")
-    return excuse_document(job, _editor(backend, reason).excuse(row.run))
+    return excuse_document(job, editor_for(backend, reason).excuse(row.run))
 
 
 @implements(declared.withdraw_excuse)
@@ -153,29 +163,32 @@ def withdraw_excuse(caller: Caller, backend: Backend, job: str, reason: str = ""
     """Remove the excuse of a run and return it. An alert that it has closed stays closed."""
     if not _is_visible(caller, job) or (excuse := EXCUSES.get(backend.notes.records, job, backend.now_ns())) is None:
         raise NotFound("no excused job has this key")
-    _editor(backend, reason).withdraw_excuse(job)
+    editor_for(backend, reason).withdraw_excuse(job)
     return excuse_document(job, excuse)
 
 
-def _current_overview(backend: Backend) -> Overview:
+def current_overview(backend: Backend) -> Overview:
+    """Return the series of all tenants for a change. Raises `DependencyError`."""
     return Overview(backend.runs.complete_index(), backend.notes.series, backend.contracts.as_set())
 
 
-def _editor(backend: Backend, reason: str) -> Editor:
+def editor_for(backend: Backend, reason: str) -> Editor:
+    """Return an editor that records this reason in the audit trail."""
     return Editor(backend.notes.series, backend.runs.complete_index(), reason, backend.notes.write)
 
 
 def _edit(
     caller: Caller, backend: Backend, tenant: str, name: str, reason: str, change: Callable[[Editor, str], None]
 ) -> SeriesSettings:
-    overview = _current_overview(backend)
-    tenant = _tenant_of(caller, overview, tenant, name)
+    overview = current_overview(backend)
+    tenant = series_tenant(caller, overview, tenant, name)
     with _editing:
-        change(_editor(backend, reason), tenant)
+        change(editor_for(backend, reason), tenant)
     return overview.settings(tenant, name)
 
 
-def _tenant_of(caller: Caller, overview: Overview, tenant: str, name: str) -> str:
+def series_tenant(caller: Caller, overview: Overview, tenant: str, name: str) -> str:
+    """Return the caller's one tenant that has this series. Raises `UsageError`."""
     if not 0 < len(name) <= _MAX_NAME or name.encode(errors="replace").decode() != name:
         raise UsageError(f"the name of a series must be UTF-8 text of 1 to {_MAX_NAME} characters")
     found = sorted(one for one in overview.tenants_of(name) if caller.sees(one) and tenant in ("", one))

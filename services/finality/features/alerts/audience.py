@@ -28,6 +28,8 @@ def mismatch(
 
     Without a profile, the filters by owner and label are not checked; see `route_for`.
     """
+    if receiver.has_only_destinations:
+        return "it sends only to the destinations that teams choose, and none is set; see 'finality series set --help'"
     if route and name not in route:
         return "the contract routes it to other receivers"
     if cause == "SYSTEM":

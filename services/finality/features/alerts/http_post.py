@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from base64 import b64encode
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
 
@@ -20,6 +20,7 @@ from finality.plugins.registry import PLUGINS
 __all__ = ["Answer", "Post", "http_post", "receiver_route"]
 
 _READ = 500  # bytes of an answer
+_READ_DOCUMENT = 200_000  # bytes of an answer that is parsed
 _SHOWN = 120  # characters of it
 
 
@@ -31,6 +32,8 @@ class Post(NamedTuple):
     headers: Mapping[str, str] = {}
     secret: str = ""
     only: tuple[str, ...] = ()  # An email goes only to these of its recipients.
+    pace: tuple[str, int] = ("", 0)  # Requests with this key must be this many ms apart.
+    read: Callable[[bytes], Answer] | None = None  # It interprets the body of a response with the status 200.
 
 
 class Answer(NamedTuple):
@@ -43,6 +46,12 @@ class Answer(NamedTuple):
     after_s: float | None = None
     deferred: tuple[str, ...] = ()  # An accepted email must be sent again for these recipients.
     rejected: tuple[str, ...] = ()
+    posted: tuple[str, str] | None = None  # Slack identifies a message by its channel's ID and its `ts`.
+
+    @property
+    def fault(self) -> str:
+        """What went wrong, if anything did. Slack reports its errors with the status 200."""
+        return self.text if self.status in (0, 200) else f"{self.status} {self.text}".strip()
 
 
 def receiver_route(options: AlertOptions) -> Route:
@@ -67,10 +76,14 @@ def http_post(post: Post, timeout_s: float, route: Route | None = None) -> Answe
         login = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
         headers["Authorization"] = f"Basic {b64encode(login.encode()).decode()}"
     url = parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
+    limit = _READ_DOCUMENT if post.read else _READ
     try:
-        response = send(Request("POST", url, headers, post.body), route or Route(ENVIRONMENT), timeout_s, _READ)
+        response = send(Request("POST", url, headers, post.body), route or Route(ENVIRONMENT), timeout_s, limit)
     except RequestFailed as error:
         return Answer(0, _clean(str(error), post.secret), arrived=isinstance(error, PossiblySent))
+    if post.read and response.status == 200:
+        answer = post.read(response.body)
+        return answer._replace(text=_clean(answer.text, post.secret), after_s=response.retry_after_s)
     text = "" if response.body_error else _clean(response.body.decode(errors="replace"), post.secret)
     return Answer(response.status, text, after_s=None if response.is_success else response.retry_after_s)
 

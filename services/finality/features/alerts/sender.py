@@ -195,6 +195,6 @@ class _Sender:
 
 def _settings_hash(options: ReceiverOptions) -> str:
     """Newer settings are left out, so that the hash is the one that earlier releases stored."""
-    newer = ("sender", "recipients", "plugin", "owners", "labels")
+    newer = ("sender", "recipients", "plugin", "owners", "labels", "allow")
     hashed = {name: value for name, value in msgspec.to_builtins(options).items() if name not in newer}
     return sha256(msgspec.json.encode(hashed)).hexdigest()

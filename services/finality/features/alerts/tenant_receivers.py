@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple
 
 import msgspec
@@ -12,10 +13,27 @@ from finality.core.note_collections import Collection, after_days
 from finality.core.notes import Notes
 from finality.features.alerts.news import iso
 from finality.features.alerts.standing import ALERTS
+from finality.features.series.destinations import receiver_for
 from finality.options import AlertOptions, ReceiverOptions
 from finality.site.audit.notes import audited_as
 
-__all__ = ["RECEIVER_TESTS", "Deliveries", "ReceiverTest", "deliveries_of", "routable"]
+__all__ = [
+    "RECEIVER_TESTS",
+    "Deliveries",
+    "ReceiverTest",
+    "deliveries_of",
+    "destination_problems",
+    "explained",
+    "routable",
+]
+
+_CODE = re.compile(r"[0-9]{3}\b|[a-z_]+$")
+_ADVICE = {
+    "channel_not_found": "the channel does not exist, or it is private and the bot has not been invited",
+    "not_in_channel": "invite the bot to the channel",
+    "is_archived": "the channel has been archived",
+    "550": "the mail server does not know the address, or does not deliver to it",
+}
 
 
 class ReceiverTest(msgspec.Struct, frozen=True):
@@ -49,9 +67,38 @@ def routable(options: AlertOptions, tenants: frozenset[str] | None) -> dict[str,
 
     def serves(receiver: ReceiverOptions, own: frozenset[str]) -> bool:
         takes_job_alerts = not receiver.causes or not {"SYSTEM", "CHANGE"}.issuperset(receiver.causes)
+        takes_job_alerts = takes_job_alerts and not receiver.has_only_destinations
         return takes_job_alerts and not own.isdisjoint(receiver.tenants or own)
 
     return {name: row for name, row in options.receivers.items() if tenants is None or serves(row, tenants)}
+
+
+def explained(fault: str) -> str:
+    """Return the status or the error code of a fault with its meaning. The rest could quote the site's settings."""
+    code = match[0] if (match := _CODE.match(fault)) else "no response"
+    return f"{code} ({_ADVICE[code]})" if code in _ADVICE else code
+
+
+def destination_problems(
+    receivers: Mapping[str, ReceiverOptions], tenant: str, destinations: Iterable[str], notes: Notes, now: int
+) -> dict[str, str]:
+    """Return for each destination why it gets no messages, or "". `now` is ns UTC."""
+    alerts = [alert for alert in ALERTS.all(notes, now).values() if alert.tenant == tenant]
+
+    def problem(name: str) -> str:
+        if not receiver_for(receivers, tenant, name):
+            return "The site no longer allows this destination, so it gets no messages."
+        results = [
+            (alert.told[name].at if name in alert.told else now // 10**6, alert.faults.get(name, ""))
+            for alert in alerts
+            if name in alert.told or name in alert.faults
+        ]
+        test = RECEIVER_TESTS.get(notes, f"{tenant}/{name}", now)
+        results += [(test.at, "")] if test is not None and test.accepted else []
+        _, fault = max(results, default=(0, ""))
+        return fault and f"The last message was not accepted: {explained(fault)}."
+
+    return {name: problem(name) for name in destinations}
 
 
 def deliveries_of(notes: Notes, sees: Callable[[str], bool], now: int) -> Deliveries:

@@ -16,7 +16,7 @@ from finality.features.alerts.receivers.kind import Verdict
 from finality.features.alerts.standing import BrokenJob
 from finality.settings import AlertOptions
 
-__all__ = ["Tried", "try_receivers"]
+__all__ = ["Tried", "sample_news", "try_receivers"]
 
 _TIMEOUT_S = 20.0
 _LASTS_MS = 120_000
@@ -38,25 +38,17 @@ def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
         raise UsageError("no receiver for job alerts is configured; add a table [alerts.receivers.NAME]")
     if name and name not in options.receivers:
         raise UsageError(f"receiver {name!r} is not configured; use one of {', '.join(options.receivers)}")
-    kinds = {known: kind_of(known, row) for known, row in options.receivers.items() if name in ("", known)}
+    selected = {known: row for known, row in options.receivers.items() if name in ("", known)}
+    kinds = {known: kind_of(known, row) for known, row in selected.items() if not row.has_only_destinations}
+    if not kinds:
+        raise UsageError(
+            f"receiver {next(iter(selected))} has no recipients of its own; test one of its destinations, for example "
+            "with finality alerts test '#data-oncall'"
+        )
     route = receiver_route(options)
     for known, kind in kinds.items():
         opened = time.time_ns() // 10**6
-        job = BrokenJob("test/finality/alerts/test/1", {"phase": "SUCCEEDED"}, {"phase": "FAILED"}, opened, 1)
-        news = News(
-            f"test-{token_hex(12)}",
-            1,
-            True,
-            "test",
-            "alerts-test",
-            "VIOLATED",
-            1,
-            (job,),
-            opened,
-            0,
-            options.link,
-            _MARK,
-        )
+        news = sample_news(options.link, opened)
         if isinstance(kind, Alertmanager):  # It notifies nobody of an alert that ends within its `group_wait`.
             answer = http_post(kind.post(news, opened, _LASTS_MS), _TIMEOUT_S, route)
             is_taken = kind.verdict(answer) is Verdict.TAKEN
@@ -71,6 +63,12 @@ def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
                 news = news._replace(turn=2, is_open=False, ended=now)
             answer = http_post(kind.post(news, now), _TIMEOUT_S, route)
             yield Tried(known, message, kind.verdict(answer) is Verdict.TAKEN, _shown(answer))
+
+
+def sample_news(link: str, now: int, tenant: str = "test") -> News:
+    """Return an opening that is marked as a test. `now` is ms UTC."""
+    job = BrokenJob(f"{tenant}/finality/alerts/test/1", {"phase": "SUCCEEDED"}, {"phase": "FAILED"}, now, 1)
+    return News(f"test-{token_hex(12)}", 1, True, tenant, "alerts-test", "VIOLATED", 1, (job,), now, 0, link, _MARK)
 
 
 def _shown(answer: Answer) -> str:

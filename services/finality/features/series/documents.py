@@ -9,7 +9,17 @@ import msgspec
 from finality.clock import rfc3339
 from finality.features.series.records import Break, Excuse
 
-__all__ = ["Excused", "SeriesBreak", "SeriesSettings", "SharedSeries", "break_document", "excuse_document"]
+__all__ = [
+    "Destination",
+    "DestinationTest",
+    "Destinations",
+    "Excused",
+    "SeriesBreak",
+    "SeriesSettings",
+    "SharedSeries",
+    "break_document",
+    "excuse_document",
+]
 
 
 class SeriesBreak(msgspec.Struct, kw_only=True):
@@ -23,6 +33,8 @@ class SeriesBreak(msgspec.Struct, kw_only=True):
 
 class SeriesSettings(msgspec.Struct, kw_only=True):
     """How a series is managed. `overridden` names the fields that do not come from its contract or its runs.
+
+    `notify` has its own destinations, without those of its contract.
 
     `downstream` names the tenant's contracts that require the series in `after`. `successor` is a new series that runs
     in the slots which this one is missing, as happens when a job is renamed.
@@ -40,6 +52,7 @@ class SeriesSettings(msgspec.Struct, kw_only=True):
     retired: SeriesBreak | None = None
     shared_with: list[str] = []
     downstream: list[str] = []
+    notify: list[str] = []
     successor: str = ""
 
 
@@ -58,6 +71,31 @@ class Excused(msgspec.Struct, kw_only=True):
     by: str
     reason: str
     at: str
+
+
+class Destination(msgspec.Struct):
+    """`contract` names the contract on which it is set, if any. `problem` says why it gets no messages, if so."""
+
+    destination: str
+    contract: str
+    problem: str
+
+
+class Destinations(msgspec.Struct, kw_only=True):
+    """Where the alerts of a series or a contract go besides the matching receivers, and what its tenant may choose."""
+
+    tenant: str
+    destinations: list[Destination]
+    allowed_channels: list[str]
+    allowed_domains: list[str]
+
+
+class DestinationTest(msgspec.Struct):
+    """The result of a test message. `answer` is a sentence for people."""
+
+    destination: str
+    accepted: bool
+    answer: str
 
 
 def break_document(period: Break) -> SeriesBreak:

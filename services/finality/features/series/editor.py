@@ -15,6 +15,15 @@ from finality.core.contracts.profile_fields import MAX_DESCRIPTION, MAX_OWNER, M
 from finality.core.errors import DependencyError, UsageError
 from finality.core.job_key import parse_job_key
 from finality.core.note_collections import Collection, Write
+from finality.features.series.destinations import (
+    DESTINATIONS,
+    MAX_DESTINATIONS,
+    Choice,
+    Subject,
+    chosen,
+    parse_destination,
+    require_allowed,
+)
 from finality.features.series.documents import break_document
 from finality.features.series.profile import SEVERITIES, check_labels
 from finality.features.series.records import (
@@ -33,6 +42,7 @@ from finality.features.series.registry import Registry
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
 from finality.index.series_facts import first_runs_after
+from finality.options import ReceiverOptions
 from finality.settings.scrubbing import scrub
 from finality.site.audit.actor import actor
 from finality.site.audit.changes import Change, change_of
@@ -59,16 +69,34 @@ class Editor:
         self._via = via
         self._now = registry.now() // 10**6
 
-    def describe(self, tenant: str, name: str, fields: Mapping[str, str], labels: Mapping[str, str]) -> None:
-        """Set these fields and labels, and clear those that are empty."""
+    def described(self, tenant: str, name: str, fields: Mapping[str, str], labels: Mapping[str, str]) -> Settings:
+        """Return the settings that `describe` would store."""
         _check_fields(fields)
         check_labels(labels)
         old = self._registry.settings(tenant, name)
         new = Settings(tenant, name, _merged(old.fields, fields), _merged(old.labels, labels))
         check_labels(new.labels)
+        return new
+
+    def describe(self, tenant: str, name: str, fields: Mapping[str, str], labels: Mapping[str, str]) -> None:
+        """Set these fields and labels, and clear those that are empty."""
+        old = self._registry.settings(tenant, name)
+        new = self.described(tenant, name, fields, labels)
         if new != old:
             shown = [one.fields | {f"labels.{key}": value for key, value in one.labels.items()} for one in (old, new)]
             self._store_series(SETTINGS, tenant, name, new if shown[1] else None, *shown)
+
+    def notify(self, subject: Subject, texts: Items[str], receivers: Mapping[str, ReceiverOptions]) -> None:
+        """Replace the destinations. One that is already set may stay, even if the site no longer allows it."""
+        if len(texts) > MAX_DESTINATIONS:
+            raise UsageError(f"there are {len(texts):,} destinations; use at most {MAX_DESTINATIONS}")
+        old = chosen(self._registry.notes, subject, self._registry.now())
+        new = tuple(sorted({parse_destination(text) for text in texts if text}))
+        require_allowed(receivers, subject.tenant, [one for one in new if one not in old])
+        if new != old:
+            shown = [{subject.kind: subject.name, "notify": ", ".join(found)} for found in (old, new)]
+            change = self._change("destinations", subject.tenant, subject.name, *shown)
+            self._store(DESTINATIONS, subject.ident, Choice(subject.tenant, new) if new else None, change)
 
     def pause(self, tenant: str, name: str, duration: str) -> None:
         """Expect no runs from now on, for this long. This replaces a pause or a retirement that is in effect."""

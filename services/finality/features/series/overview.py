@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.contract_set import ContractSet
+from finality.features.series.destinations import Subject, chosen
 from finality.features.series.documents import SeriesSettings, SharedSeries, break_document
 from finality.features.series.records import BREAKS, EXCUSES, SETTINGS, SHARES
 from finality.features.series.registry import Registry
@@ -98,6 +99,7 @@ class Overview:
         later = [one.name for one in own if one.terms and any(row.series == name for row in one.terms.after.values())]
         fields = self.managed_fields(tenant, name, self.find(tenant, name))
         successor = successor_of(self.jobs, tenant, name)
+        fields["notify"] = list(chosen(self.registry.notes, Subject(tenant, "series", name), self.registry.now()))
         return SeriesSettings(tenant=tenant, name=name, downstream=sorted(later), successor=successor, **fields)
 
     def tenants_of(self, name: str) -> set[str]:

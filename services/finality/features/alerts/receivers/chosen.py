@@ -11,6 +11,7 @@ from finality.features.alerts.receivers.mail import Mail
 from finality.features.alerts.receivers.pagerduty import PagerDuty
 from finality.features.alerts.receivers.plugin import PluginReceiver
 from finality.features.alerts.receivers.slack import Slack
+from finality.features.alerts.receivers.slack_bot import SlackBot
 from finality.features.alerts.receivers.standard_webhook import StandardWebhook
 from finality.features.alerts.receivers.teams import Teams
 from finality.settings import ReceiverOptions
@@ -18,9 +19,10 @@ from finality.settings import ReceiverOptions
 __all__ = ["key_of", "kind_of"]
 
 
-def kind_of(name: str, options: ReceiverOptions) -> Kind:
-    """A receiver, ready to be told. Raises `UsageError` for a key that is none."""
+def kind_of(name: str, options: ReceiverOptions, destination: str = "") -> Kind:
+    """A receiver, ready to send to its own recipients or to a destination. Raises `UsageError` for an unusable key."""
     key = key_of(name, options)
+    recipients = (destination,) if destination else options.recipients
     try:
         if options.kind == "plugin":
             return PluginReceiver(options.plugin)
@@ -28,12 +30,14 @@ def kind_of(name: str, options: ReceiverOptions) -> Kind:
             return PagerDuty(options.url, key)
         if options.kind == "alertmanager":
             return Alertmanager(options.url)
+        if options.is_slack_bot:
+            return SlackBot(options.url, key, "".join(recipients))
         if options.kind == "slack":
             return Slack(options.url)
         if options.kind == "teams":
             return Teams(options.url)
         if options.kind == "email":
-            return Mail(options.url, key, options.sender, options.recipients)
+            return Mail(options.url, key, options.sender, recipients)
         return StandardWebhook(options.url, key)
     except UsageError as error:
         raise UsageError(f"alerts.receivers.{name}: {error}") from None

@@ -17,7 +17,7 @@ from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.news import News, brief_of
 from finality.features.alerts.receivers.kind import Rhythm, Verdict, verdict_of
 
-__all__ = ["Slack"]
+__all__ = ["Slack", "title_markup"]
 
 _ENTITIES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _LONGEST = 300  # characters of one text between backticks; there are up to sixteen of them
@@ -36,7 +36,7 @@ class Slack:
 
     def post(self, news: News, now: int) -> Post:
         """See `Kind`."""
-        lines = ["".join(_code(part) if at % 2 else part for at, part in enumerate(news.title_parts))]
+        lines = [title_markup(news)]
         lines += [f"{label}: {_code(text)}" for label, text in brief_of(news)]
         changes = news.change.lines if news.change else []
         lines += [f"• {_code(line)}" for line in changes[:_DETAILS]]
@@ -48,11 +48,16 @@ class Slack:
             lines.append(
                 f"<{news.only_link.translate(_ENTITIES)}|{'Open in Finality' if news.link else 'Open the run'}>"
             )
-        return Post(self.url, encode({"text": "\n".join(lines + runbook)}), secret=self.url)
+        return Post(self.url, encode({"text": "\n".join(lines + runbook), "parse": "none"}), secret=self.url)
 
     def verdict(self, answer: Answer) -> Verdict:
         """See `Kind`."""
         return verdict_of(answer)
+
+
+def title_markup(news: News) -> str:
+    """Return the title in Slack's markup, with users' text made inert."""
+    return "".join(_code(part) if at % 2 else part for at, part in enumerate(news.title_parts))
 
 
 def _code(text: str) -> str:

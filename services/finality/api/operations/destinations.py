@@ -1,0 +1,93 @@
+"""Shows, sets and tests destinations. An empty tenant means the only one that has the series or the contract."""
+
+from __future__ import annotations
+
+from finality.api.backend.backend import Backend
+from finality.api.declarations import destinations as declared
+from finality.api.operations.caller import Caller, implements
+from finality.api.operations.series import current_overview, editor_for, series_tenant
+from finality.core.errors import NotFound, UsageError
+from finality.features.alerts import try_destination as testing
+from finality.features.alerts.tenant_receivers import destination_problems
+from finality.features.series.destinations import DESTINATIONS, Subject, allowed, chosen, parse_destination
+from finality.features.series.documents import Destination, Destinations, DestinationTest
+from finality.features.series.overview import Overview
+
+__all__ = ["set_destinations", "show_destinations", "try_destination"]
+
+
+@implements(declared.show_destinations)
+def show_destinations(
+    caller: Caller, backend: Backend, tenant: str, series: str = "", contract: str = ""
+) -> Destinations:
+    """Return the destinations of a series, including those of its contract, or only those of a contract."""
+    overview = current_overview(backend)
+    return _listing(backend, overview, _subject(caller, overview, tenant, series, contract))
+
+
+@implements(declared.set_destinations)
+def set_destinations(
+    caller: Caller,
+    backend: Backend,
+    tenant: str,
+    notify: list[str],
+    series: str = "",
+    contract: str = "",
+    reason: str = "",
+) -> Destinations:
+    """Replace the destinations of a series or of a contract."""
+    overview = current_overview(backend)
+    subject = _subject(caller, overview, tenant, series, contract)
+    editor_for(backend, reason).notify(subject, notify, backend.settings.alerts.receivers)
+    return _listing(backend, overview, subject)
+
+
+@implements(declared.try_destination)
+def try_destination(caller: Caller, backend: Backend, tenant: str, destination: str) -> DestinationTest:
+    """Send a test message to a destination, whether or not it has been set."""
+    own = caller.tenant(tenant)
+    notes = backend.notes
+    return testing.try_destination(
+        backend.settings.alerts, own, parse_destination(destination), notes.records, notes.write, backend.now_ns()
+    )
+
+
+def _subject(caller: Caller, overview: Overview, tenant: str, series: str, contract: str) -> Subject:
+    if bool(series) == bool(contract):
+        raise UsageError("name either a series or a contract")
+    if series:
+        return Subject(series_tenant(caller, overview, tenant, series), "series", series)
+    registry = overview.registry
+    tenants = {owner for owner, name in overview.contracts if name == contract}
+    for ident, choice in DESTINATIONS.all(registry.notes, registry.now()).items():
+        if ident == Subject(choice.tenant, "contract", contract).ident:  # The contract may have been removed.
+            tenants.add(choice.tenant)
+    found = sorted(one for one in tenants if caller.sees(one) and tenant in ("", one))
+    if len(found) > 1:
+        raise UsageError(f"the tenants {', '.join(found[:5])} each have this contract; choose one with --tenant")
+    if not found:
+        raise NotFound(f"there is no contract {contract[:80]!r}; run 'finality contracts list' to list them")
+    return Subject(found[0], "contract", contract)
+
+
+def _listing(backend: Backend, overview: Overview, subject: Subject) -> Destinations:
+    receivers = backend.settings.alerts.receivers
+    notes = overview.registry.notes
+    now = backend.now_ns()
+    tenant = subject.tenant
+    subjects = [subject]
+    if subject.kind == "series":
+        row = overview.find(tenant, subject.name)
+        contract = overview.contract_of(tenant, subject.name, row.worst.run.contract[0] if row else "")
+        subjects += [Subject(tenant, "contract", contract.name)] if contract else []
+    found = [(one, destination) for one in subjects for destination in chosen(notes, one, now)]
+    problems = destination_problems(receivers, tenant, [destination for _, destination in found], notes, now)
+    return Destinations(
+        tenant=tenant,
+        destinations=[
+            Destination(destination, one.name if one.kind == "contract" else "", problems[destination])
+            for one, destination in found
+        ],
+        allowed_channels=allowed(receivers, tenant, "slack"),
+        allowed_domains=allowed(receivers, tenant, "email"),
+    )

@@ -1,0 +1,109 @@
+"""What a message of the Slack bot shows, and its form in the Web API.
+
+Users' text is sent as `text` elements of `rich_text` blocks, in which Slack reads no markup, mention or link. Only an
+attachment can have a colour. The buttons are an attachment's link buttons, because Slack shows a warning beside a Block
+Kit button unless the app has a public endpoint for interactions.
+
+Source: Slack's references "Rich text block", "Legacy secondary message attachments" and "chat.postMessage".
+"""
+
+from __future__ import annotations
+
+from typing import Any
+from urllib.parse import urlencode
+
+import msgspec
+
+from finality.features.alerts.news import News, brief_of
+from finality.features.alerts.receivers.slack import title_markup
+
+__all__ = ["Card", "card_of", "content_of"]
+
+_RED = "#d1242f"
+_AMBER = "#bf8700"
+_GREEN = "#1a7f37"
+_BLUE = "#0969da"
+_GREY = "#6e7781"
+_WARNINGS = ("UNPROVEN", "DRIFT", "AT_RISK", "BUDGET", "NOT_JUDGED", "APPROVAL")
+_MAX_ROWS = 12
+_MAX_TEXT = 500
+_MAX_NOTIFICATION = 3_000
+
+
+class Card(msgspec.Struct, frozen=True, omit_defaults=True):
+    """`notification` is the title in Slack's markup. Rows and links are pairs of a label and a text or URL."""
+
+    title: str
+    notification: str
+    colour: str
+    error: str = ""
+    rows: tuple[tuple[str, str], ...] = ()
+    links: tuple[tuple[str, str], ...] = ()
+
+
+def card_of(news: News) -> Card:
+    """Return the card of a message. It has no link that a job has supplied."""
+    rows = [("", line) for line in news.change.lines] if news.change else brief_of(news)
+    if len(rows) > _MAX_ROWS:
+        rows = [*rows[:_MAX_ROWS], ("", f"and {len(rows) - _MAX_ROWS} more")]
+    root = news.root or next(iter(news.jobs), None)
+    error = root.error if root is not None and not news.is_summary else ""
+    links = (_page(news), ("Runbook", news.runbook))
+    return Card(
+        title=news.title,
+        notification=title_markup(news)[:_MAX_NOTIFICATION],
+        colour=_colour(news),
+        error="" if error in news.title else _cut(error),
+        rows=tuple((label, _cut(text)) for label, text in rows),
+        links=tuple(link for link in links if link[1]),
+    )
+
+
+def content_of(card: Card, acknowledged_by: str = "") -> dict[str, Any]:
+    """Return the arguments that `chat.postMessage` and `chat.update` have in common."""
+    colour = _BLUE if acknowledged_by else card.colour
+    rows = [("Acknowledged by", _cut(acknowledged_by))] if acknowledged_by else []
+    elements = [{"type": "rich_text_preformatted", "elements": [_text(card.error)]}] if card.error else []
+    elements += [_row(label, text) for label, text in (*rows, *card.rows) if text]
+    title = {"type": "rich_text_section", "elements": [_text(card.title, is_bold=True)]}
+    attachments: list[dict[str, Any]] = [
+        {"color": colour, "fallback": card.notification, "blocks": [_block([title, *elements])]}
+    ]
+    if card.links:
+        buttons = [{"type": "button", "text": label, "url": url} for label, url in card.links]
+        attachments.append({"color": colour, "fallback": card.links[0][0], "actions": buttons})
+    return {"attachments": attachments, "parse": "none", "link_names": False}
+
+
+def _page(news: News) -> tuple[str, str]:
+    if news.change or not news.base:
+        return "", ""
+    if news.mark or news.cause in ("SYSTEM", "APPROVAL"):
+        return "Open in Finality", news.base if news.mark else news.link
+    return "Open the incident", f"{news.base}/alerts?{urlencode({'id': news.id})}"
+
+
+def _colour(news: News) -> str:
+    if news.change or news.mark:
+        return _GREY
+    if not news.is_open:
+        return _GREEN if news.why == "recovered" else _GREY
+    severity = news.severity("warning" if news.cause in _WARNINGS else "error")
+    return _RED if severity in ("critical", "error") else _AMBER
+
+
+def _block(elements: list[dict[str, Any]]) -> dict[str, Any]:
+    return {"type": "rich_text", "elements": elements}
+
+
+def _row(label: str, text: str) -> dict[str, Any]:
+    lead = [_text(f"{label}: ", is_bold=True)] if label else []
+    return {"type": "rich_text_section", "elements": [*lead, _text(text)]}
+
+
+def _text(text: str, *, is_bold: bool = False) -> dict[str, Any]:
+    return {"type": "text", "text": text, **({"style": {"bold": True}} if is_bold else {})}
+
+
+def _cut(text: str) -> str:
+    return text if len(text) <= _MAX_TEXT else f"{text[: _MAX_TEXT - 1]}…"

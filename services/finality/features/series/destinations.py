@@ -1,0 +1,121 @@
+"""The Slack channels and mail addresses that a team has chosen for the alerts of a series or a contract.
+
+A destination holds no secret. It is reached through the receiver whose `allow` list has it for the team's tenant.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Literal, NamedTuple
+
+import msgspec
+
+from finality.core.errors import UsageError
+from finality.core.note_collections import Collection, Limit
+from finality.core.notes import Notes
+from finality.features.series.records import series_id
+from finality.options import MAIL_ADDRESS, SLACK_CHANNEL, ReceiverOptions
+
+__all__ = [
+    "DESTINATIONS",
+    "MAX_DESTINATIONS",
+    "Choice",
+    "Subject",
+    "allowed",
+    "chosen",
+    "is_destination",
+    "parse_destination",
+    "receiver_for",
+    "require_allowed",
+]
+
+MAX_DESTINATIONS = 10
+
+
+class Subject(NamedTuple):
+    """A series or a contract."""
+
+    tenant: str
+    kind: Literal["series", "contract"]
+    name: str
+
+    @property
+    def ident(self) -> str:
+        """The ID of its note."""
+        return series_id(self.tenant, f"{self.kind}/{self.name}")
+
+
+class Choice(msgspec.Struct, frozen=True):
+    """The destinations of one subject."""
+
+    tenant: str
+    destinations: tuple[str, ...]
+
+
+DESTINATIONS = Collection(
+    "destinations",
+    Choice,
+    key="TENANT/KIND/NAME",
+    about="The Slack channels and mail addresses that get the alerts of a series or a contract",
+    limit=Limit(10_000, "series and contracts with destinations", "set them for whole contracts", per_tenant=True),
+    is_audited_by_writer=True,
+)
+
+
+def chosen(notes: Notes, subject: Subject, now: int) -> tuple[str, ...]:
+    """Return the destinations that are set on the subject itself. `now` is ns UTC."""
+    found = DESTINATIONS.get(notes, subject.ident, now)
+    return found.destinations if found else ()
+
+
+def is_destination(name: str) -> bool:
+    """Tell a destination from a configured receiver, whose name can contain neither `#` nor `@`."""
+    return name.startswith("#") or "@" in name
+
+
+def parse_destination(text: str) -> str:
+    """Return the destination with its mail domain in lower case. Raises `UsageError`."""
+    if SLACK_CHANNEL.fullmatch(text):
+        return text
+    if not MAIL_ADDRESS.fullmatch(text):
+        raise UsageError(
+            f"{text[:80]!r} is not a destination; give a Slack channel such as '#data-oncall', or one plain mail "
+            "address such as data@example.com"
+        )
+    mailbox, _, domain = text.partition("@")
+    return f"{mailbox}@{domain.lower()}"
+
+
+def allowed(receivers: Mapping[str, ReceiverOptions], tenant: str, kind: str) -> list[str]:
+    """Return the tenant's channels for the kind `slack`, and its mail domains for the kind `email`."""
+    return sorted({entry for row in receivers.values() if row.kind == kind for entry in row.allow.get(tenant, ())})
+
+
+def receiver_for(receivers: Mapping[str, ReceiverOptions], tenant: str, destination: str) -> str:
+    """Return the name of the first receiver that lets the tenant use the destination, or "" if none does."""
+    if SLACK_CHANNEL.fullmatch(destination):
+        wanted = ("slack", destination)
+    elif MAIL_ADDRESS.fullmatch(destination):
+        wanted = ("email", destination.partition("@")[2])
+    else:
+        return ""
+    kind, entry = wanted
+    return next(
+        (name for name, row in receivers.items() if row.kind == kind and entry in row.allow.get(tenant, ())), ""
+    )
+
+
+def require_allowed(receivers: Mapping[str, ReceiverOptions], tenant: str, destinations: Iterable[str]) -> None:
+    """Raise `UsageError` for the first destination that the tenant may not use."""
+    for destination in destinations:
+        if receiver_for(receivers, tenant, destination):
+            continue
+        is_channel = destination.startswith("#")
+        noun = "channels" if is_channel else "mail domains"
+        entries = allowed(receivers, tenant, "slack" if is_channel else "email")
+        known = f"its {noun} are {', '.join(entries[:5])}" if entries else f"it has no {noun}"
+        more = f" and {len(entries) - 5} more" if len(entries) > 5 else ""
+        raise UsageError(
+            f"tenant {tenant} may not notify {destination}; {known}{more}, and the site's administrator can add one "
+            "to a receiver's 'allow' setting"
+        )
