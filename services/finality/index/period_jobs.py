@@ -29,6 +29,7 @@ __all__ = ["JobEntries", "PeriodJobs", "Place", "Span"]
 Place = tuple[str, str]  # the tenant and the name of a contract
 Span = tuple[int, int]  # from a time until before another, in ns
 _NEWEST = 100
+_IN_TRANSIT_NS = 30 * 10**9
 _OWN = "from kinds cross join jobs indexed by jobs_by_period on kind = kinds.id where tenant = ? and contract = ?"
 _WITHIN = f"{_OWN} and counted >= ? and counted < ?"
 _PLAIN_KIND = f"(outcome = 'SATISFIED' or contract = '{BUILT_IN}')"
@@ -45,10 +46,12 @@ class JobEntries(NamedTuple):
 
 
 class PeriodJobs:
-    """The jobs that may count in `span`. `base` comes from `IndexReader.snapshot`."""
+    """The jobs that may count in `span`. `base` comes from `IndexReader.snapshot`, and `made` is the report's time."""
 
-    def __init__(self, base: Database, span: Span) -> None:
-        self._base, self.span = base, span
+    def __init__(self, base: Database, span: Span, made: int = 0) -> None:
+        self._base = base
+        self._made = made
+        self.span = span
 
     def contracts(self) -> set[Place]:
         """The contracts that have any job in the index."""
@@ -152,14 +155,16 @@ class PeriodJobs:
         return JobEntries(job, [*(_with_timer(row, False) for row in earlier), self._by_log_time(last)])
 
     def _by_log_time(self, row: Row) -> Row:
-        """A report must follow from the log alone, so it ignores the timers that the index fired by its own clock.
+        """A report must follow from the log and its own time, so it ignores the timers that the index has fired.
 
-        A failed run counts as missed while its rerun is open, and a further attempt once the log shows it overdue.
+        A failed run counts as missed while its rerun is open. A further attempt does once the log shows it overdue,
+        or, at a quiet site, a little after its limit.
         """
         if not _has_timer(row):
             return row
         run = row.run
-        return _with_timer(row, not run.is_repeating or run.overdue_ns < self._log_time)
+        is_overdue = run.overdue_ns < self._made - _IN_TRANSIT_NS or run.overdue_ns < self._log_time
+        return _with_timer(row, not run.is_repeating or is_overdue)
 
     @cached_property
     def _log_time(self) -> int:

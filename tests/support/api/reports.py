@@ -18,6 +18,6 @@ def report_and_files(index, span, changes=(), notes=None, notices=None):
     facts = NotedFacts(Notes() if notes is None else notes, span[1], notices or {})
     inputs = ReportInputs("primary", ReportScope(), contracts, facts, span[1])
     with index.snapshot(60) as base:
-        report = compliance_report(jobs := PeriodJobs(base, span), inputs)
+        report = compliance_report(jobs := PeriodJobs(base, span, inputs.now), inputs)
         files = {kind: b"".join(report_file(kind, report, jobs, inputs, "https://f.example/")) for kind in FILES}
     return report, {kind: content.decode() for kind, content in files.items()}

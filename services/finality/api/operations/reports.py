@@ -41,6 +41,6 @@ def open_report(
     scope = ReportScope(tenants=tenants, contract=contract)
     inputs = ReportInputs(site, scope, contracts, facts, now_ns - now_ns % NS_PER_S)
     with index.snapshot(max_s) as base:
-        jobs = PeriodJobs(base, span)
+        jobs = PeriodJobs(base, span, inputs.now)
         report = compliance_report(jobs, inputs)
         yield lambda kind, link: report_file(kind, report, jobs, inputs, link)

@@ -105,7 +105,7 @@ def verify_report(
     inputs = ReportInputs(report.site, report.scope, contracts, _StatedFacts(report), moment_of(report.made, now))
     stated_loss = moment_of(report.complete_since, now) if report.complete_since else 0
     with index_up_to(site, report.positions, progress) as index, index.snapshot(_MAX_S) as base:
-        jobs = PeriodJobs(base, span)
+        jobs = PeriodJobs(base, span, inputs.now)
         computed, lost = compliance_report(jobs, inputs, stated_loss), jobs.complete_since()
         today = compliance_report(jobs, inputs._replace(facts=NotedFacts(notes, now, notices)))
     differences = list(islice(_differences("", _certified(report), _certified(computed)), _MAX_DIFFERENCES))

@@ -24,7 +24,7 @@ from finality.features.alerts.rules.series_facts import SeriesFacts, arrival_bou
 from finality.features.alerts.rules.upstream import Upstream, upstream_of
 from finality.features.alerts.service import Alerting
 from finality.features.alerts.standing import UNFINISHED, BrokenJob, short_name
-from finality.features.alerts.wording import what_happened
+from finality.features.alerts.wording import excerpt, what_happened
 from finality.features.schedules.placeholders import missed_job
 from finality.features.series.labels import labels_of_run
 from finality.index.advice import what_to_send
@@ -177,6 +177,7 @@ class Problems:
             outbox.repaired(run.job, position_of(row.epoch or 0, row.number), now, run.attempts)
         elif not run.miss:
             outbox.settling(run.job, position_of(row.epoch or 0, row.number))
+            _add_error(run, outbox)
         if not run.miss:
             self._link_to_slot(run, outbox)
         if run.outcome == "SATISFIED":
@@ -307,6 +308,15 @@ def _repeats_result(run: Run, outbox: Outbox) -> bool:
         return False
     known = outbox.misses.latest("subject", run.job)
     return known is None or not known.is_settling
+
+
+def _add_error(run: Run, outbox: Outbox) -> None:
+    """An overdue run has failed. Its outcome may wait for an action, but messages show its error from now on."""
+    miss = outbox.misses.latest("subject", run.job)
+    if miss is not None and miss.is_settling and run.message:
+        with outbox.misses.editing(miss):
+            miss.run = replace(miss.run, message=excerpt(run.message))
+        outbox.delivered([ident for ident in (miss.alert, miss.carrier) if ident in outbox.alerts])
 
 
 def _as_failed(run: Run) -> Run:

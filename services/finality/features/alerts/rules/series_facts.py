@@ -18,8 +18,8 @@ _SKEW_MS = 5_000
 
 
 def arrival_bound(row: Row, run: Run, time_ns: int) -> int:
-    """An event time in ms. A time in the future counts as the arrival."""
-    arrived = max(changed_ms(row.place), run.time_ns // 10**6)
+    """An event time in ms. A time in the future counts as the arrival. The index's timers fire without a new entry."""
+    arrived = max(changed_ms(row.place), run.time_ns // 10**6, run.overdue_ns // 10**6 if run.is_overdue else 0)
     is_future = 0 < arrived < time_ns // 10**6 - _SKEW_MS
     return (int(run.stored or 0) // 10**6 or arrived) if is_future else time_ns // 10**6
 

@@ -184,3 +184,12 @@ def test_an_overdue_run_that_is_closed_weeks_after_its_recovery_opens_no_second_
         site.wait(10 * DAY)
         assert site.sent() == []
     assert "STALE" in site.jobs.job(hung["job"]).run.marks
+
+
+def test_a_success_that_started_before_a_further_attempt_was_overdue_is_no_recovery(watched):
+    site = watched(db=BY_SERIES | RUN_TIME)
+    attempt(site, site.run("db", attempt=1))
+    site.wait(5 * MINUTE)
+    site.run("db")
+    site.wait(6 * MINUTE)
+    assert site.sent() == ["EXPIRED"]
