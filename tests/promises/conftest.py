@@ -12,7 +12,16 @@ from promises.processes import play
 # failover loses the job of a missed slot.
 # The seeds from 770,000 have a rerun that fails late, a root that is cancelled in a gap, and a miss during a failover.
 DAYS = (*range(1, 6), 12, 53, 770_016, 770_018, 770_034, 100_000_040, 100_000_125, 100_000_176)
-STORIES = ("6.10", "6.15", "7.1")  # These have a cancelled rerun, a failure threshold, and a restart in a budget.
+STORIES = {
+    "6.10": "a cancelled rerun",
+    "6.15": "a failure threshold",
+    "7.1": "a restart in a budget",
+    "7.5": "a dependant that fails after a warning about a budget",
+    "11.15": "a success during a further attempt that then becomes overdue",
+    "13.16": "an overdue run that fails and waits for an action, and a further attempt that hangs at a quiet site",
+    "15.5": "a success between two failed reruns",
+    "22.10": "an overdue run that ends after its alert, and gets an action",
+}
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")
 

@@ -136,6 +136,9 @@ def _with_compensations(run, truth):
     if truth.verdict != "missed":
         return truth
     (miss,) = truth.misses
+    is_overdue_first = miss.attempt is not None and miss.is_from_absence and miss.reason != "upstream"
+    if terms.action == "ticket" and is_overdue_first and terms.run_time < terms.deadline == inf:
+        return truth  # The timer for `runTime` starts no action, and waits for none.
     if terms.action == "ticket" and run.actions:
         return Truth("missed", (replace(miss, known=max(miss.known, run.actions[0])),))
     return Truth("missed", (replace(miss, wait=miss.wait + terms.action_wait),))

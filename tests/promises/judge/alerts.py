@@ -151,7 +151,7 @@ class Alerts:
         limits = [one.intent.limit for one in miss.run.started_by("action") if one.ending == "hung" and one.intent]
         ends += [limit for limit in limits if limit < inf]
         is_still_open = self._settled(run, attempt, miss) + MINUTE < miss.attempt.end and miss.is_from_absence
-        return start > max([miss.at, *(() if is_still_open else ends)]) + 1
+        return start > max([miss.at, miss.failed_again, *(() if is_still_open else ends)]) + 1
 
     def _settled(self, run, attempt, miss):
         wait = run.terms.settle + (attempt.intent.wait if attempt.intent else 0)

@@ -58,12 +58,13 @@ def one_opening(case):
                 del opened[cause]
         elif one.type == "opened" and runs and one.data["cause"] not in ("AT_RISK", "APPROVAL", "DRIFT"):
             causes = [_cause_of(case, run, one) for run in runs]
-            if all(cause in opened for cause in causes):
+            if all(cause in opened for cause in causes) and not _follows_warning(case, opened[causes[0]], one):
                 first = opened[causes[0]]
                 about = "one run" if runs[0] in case.named(first) else "a dependant"
                 about = "a budget" if "BUDGET" in (one.data["cause"], first.data["cause"]) else about
                 yield Violation(4, f"second opening for {about}", runs[0], one.at, one.receiver)
-            opened = dict.fromkeys(causes, one) | opened
+            is_first_of_misses = causes[0] in opened and _follows_warning(case, opened[causes[0]], one)
+            opened = dict.fromkeys(causes, one) | opened | ({causes[0]: one} if is_first_of_misses else {})
 
 
 def endings_are_due(case):
@@ -135,6 +136,15 @@ def _heard_at(case, miss, receiver):
             if is_named or (is_open and (is_ongoing or is_burst)):
                 times.append(message.at)
     return min(times, default=inf)
+
+
+def _follows_warning(case, first, second):
+    """If only a budget has warned of a miss below its threshold, a dependant's miss needs its own alert (ADR 64)."""
+    roots = case.named(first)
+    if first.data["cause"] != "BUDGET" or second.data["cause"] == "BUDGET" or not roots:
+        return False
+    is_below = not any(map(case.alerts.reaches_threshold, case.misses_of[roots[0]]))
+    return is_below and case.named(second)[0] is not roots[0]
 
 
 def _cause_of(case, run, notification):
