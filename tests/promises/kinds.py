@@ -34,27 +34,12 @@ def kind_of(judge, violation):
 
 def _circumstances(judge, violation):
     run = violation.run
-    if run is None:
-        yield from _without_a_run(violation)
-    else:
-        yield from _of_the_message(judge, violation)
+    if run is not None:
         yield from _of_the_run(run)
     if run is not None and any(word in violation.symptom for word in _ABOUT_AN_ALERT):
         for other in _neighbours(judge, run, violation.at):
             yield from _of_the_run(other)
     yield from _of_the_site(judge, violation)
-
-
-def _without_a_run(violation):
-    if violation.symptom == "message about no run" and "likely to be late" in violation.detail:
-        yield "reminder of a forecast"
-
-
-def _of_the_message(judge, violation):
-    run = violation.run
-    company = judge.company
-    if violation.symptom == "wrong owner" and any(run.series.name in one.terms.upstream for one in company.runs):
-        yield "incident"
 
 
 def _of_the_run(run):

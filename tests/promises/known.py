@@ -47,17 +47,5 @@ BUGS = (
         ("4 second opening for one run",),
         seed="5.9",
     ),
-    Bug(
-        "incident",
-        "A message about an incident has the owner of a dependant.",
-        ("4 wrong owner",),
-        seed="1.18",
-    ),
-    Bug(
-        "reminder of a forecast",
-        "A reminder says that 0 jobs are likely to be late.",
-        ("4 message about no run",),
-        seed="3.18",
-    ),
 )
 KNOWN = {f"{symptom}: {bug.circumstance}": bug for bug in BUGS for symptom in bug.symptoms}

@@ -151,6 +151,15 @@ def change_messages(**fields):
     return cheat
 
 
+def change_endings(**fields):
+    def cheat(company, seen):
+        for one in seen.notifications:
+            if one.type == "resolved":
+                one.data.update(fields)
+
+    return cheat
+
+
 def change_errors(text):
     def cheat(company, seen):
         for job in (job for one in seen.notifications for job in one.jobs):
@@ -264,6 +273,9 @@ def call_everything_met(company, seen):
         (change_messages(affected=["another.series"]), 4, "wrong series"),
         (change_messages(summary="Something failed."), 4, "wrong series"),
         (change_messages(owner="another team"), 4, "wrong owner"),
+        (change_messages(runbook="https://wiki.example.com/another"), 4, "wrong runbook"),
+        (change_endings(owner="another team"), 4, "wrong owner"),
+        (change_endings(summary="Recovered: KeyError: 'E0'"), 4, "error of another run"),
         (change_errors("~~~^^^"), 4, "wrong error"),
         (change_errors("KeyError: 'E0'"), 4, "error of another run"),
         (ignore_a_silence, 4, "message about a miss during a silence"),

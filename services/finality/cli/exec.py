@@ -18,7 +18,7 @@ def exec_command(
     tenant: Annotated[str, typer.Option(help="Default: FINALITY_TENANT, then the token's only tenant.")] = "",
     timeout: Annotated[str, typer.Option(help="Send SIGTERM after this time, such as 30m, and exit with 124.")] = "",
     kill_after: Annotated[str, typer.Option(help="Send SIGKILL this long after that SIGTERM.")] = "10s",
-    no_tail: Annotated[bool, typer.Option("--no-tail", help="Do not capture or report the error output.")] = False,
+    no_tail: Annotated[bool, typer.Option("--no-tail", help="Do not capture or report any output.")] = False,
     flush: Annotated[bool, typer.Option("--flush", help="Only send the reports that wait in the spool.")] = False,
     label: Annotated[list[str] | None, typer.Option(help="A label of the run, as NAME=VALUE. Repeatable.")] = None,
 ) -> None:

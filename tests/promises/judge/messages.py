@@ -14,13 +14,14 @@ _EFFECT_S = 10  # A silence, an acknowledgement or a redaction takes effect with
 
 def series_are_right(case):
     """Each run has its own series, and a message names only series that have missed."""
+    for message in case.seen.notifications:
+        for job in _described(message):
+            run = case.run_of(job["job"], message.time_of(job["job"]))
+            if run is not None and (job.get("series") or run.series.name) != run.series.name:
+                yield Violation(4, "wrong series", run, message.at, f"{job['series']} for {job['job']}")
     for alert in case.alerts.on_misses:
         for message in alert.messages:
             data = message.data
-            for job in _described(message):
-                run = case.run_of(job["job"], message.time_of(job["job"]))
-                if run is not None and (job.get("series") or run.series.name) != run.series.name:
-                    yield Violation(4, "wrong series", run, message.at, f"{job['series']} for {job['job']}")
             if any(case.run_of(key, message.at) is None for key in case.seen.jobs):
                 continue  # Promise 5 reports the invented run, whose series has not missed.
             missed = {miss.run.place for miss in case.possible if miss.at <= message.at + SKEW_S}
@@ -34,22 +35,57 @@ def series_are_right(case):
 
 
 def owners_are_right(case):
-    """A message has the owner of the run that its title is about. In an incident, that is the root."""
-    for alert in case.alerts.on_misses:
-        for message in () if alert.is_summary else alert.messages:
-            if (run := subject_of(case, message)) is not None and message.type != "resolved":
-                owners = run.series.owners_between(run.due - SKEW_S, message.at) | {run.terms.owner}
-                if (owner := message.data.get("owner", "")) not in owners:
+    """A message has the owner and the runbook of the run that its title is about. In an incident, that is the root.
+
+    A message without such a run, such as an ending or a forecast, may only have the owner of a run in its alert.
+    """
+    for alert in case.alerts.all:
+        for message in alert.messages:
+            owner = message.data.get("owner", "")
+            run = subject_of(case, message)
+            if run is not None and alert.cause in MISSES and not alert.is_summary:
+                if owner not in _owners(run, message.at):
                     yield Violation(4, "wrong owner", run, message.at, f"{owner or 'none'} for {alert.receiver}")
+                if message.data.get("runbook", "") not in _runbooks(case, run):
+                    yield Violation(4, "wrong runbook", run, message.at, alert.receiver)
+            elif owner:
+                runs = _runs_of_series(case, alert)
+                if runs and not any(owner in _owners(other, message.at) for other in runs):
+                    yield Violation(4, "wrong owner", run, message.at, f"{owner} for {alert.receiver}")
+
+
+def _owners(run, at):
+    return run.series.owners_between(run.due - SKEW_S, at) | {run.terms.owner}
+
+
+def _runbooks(case, run):
+    versions = [run.terms, *(terms for _, terms, _ in case.company.changes if terms.place == run.terms.place)]
+    return {terms.spec.get("runbook", "") for terms in versions}
+
+
+def _runs_of_series(case, alert):
+    """The runs that any message of the alert names, and the other runs of the series that it names."""
+    runs = [run for message in alert.messages for run in case.named(message)]
+    for message in alert.messages:
+        names = [*message.data.get("affected", ()), message.data.get("root", {}).get("series")]
+        runs += [run for name in names for run in case.runs_at.get((message.data["tenant"], name), ())]
+    return runs
 
 
 def errors_are_right(case):
     """The title has the error of its run, and no run is shown with the error of another."""
+    for alert in case.alerts.all:
+        for message in alert.messages:
+            if quoted := set(ERROR_ID.findall(message.data["summary"])):
+                errors = " ".join(attempt.error for run in _runs_of_series(case, alert) for attempt in run.attempts)
+                if errors and not quoted <= set(ERROR_ID.findall(errors)):
+                    run = subject_of(case, message)
+                    yield Violation(4, "error of another run", run, message.at, message.data["summary"])
     for alert in case.alerts.on_misses:
         for message in alert.messages:
             texts = [(job["job"], job.get("message", "")) for job in message.jobs]
             is_count = message.data["count"] > 1 and not all(job.get("series") for job in message.jobs)
-            if message.type != "resolved" and not alert.is_summary and not is_count:
+            if (message.type != "resolved" or message.jobs) and not alert.is_summary and not is_count:
                 texts += [(job["job"], message.data["summary"]) for job in _described(message)[:1]]
             runs = [(case.run_of(key, message.time_of(key)), key, text) for key, text in texts if key]
             faults = [(run, _error_fault(run, key, text, message.at)) for run, key, text in runs if run is not None]

@@ -208,7 +208,9 @@ class SlackServer(Receiver):
         outside = re.sub(r"`[^`\n]*`", "", seen)
         assert not re.search(r"[*_~`@]", outside), "foreign text that is read as a mark-up"
         self.texts.append(seen.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&"))
-        self.told.append(("resolved" if re.search(r"\bResolved(:| after)", seen.splitlines()[0]) else "opened", ""))
+        self.told.append(
+            ("resolved" if re.search(r"\b(Resolved|Recovered)(:| after)", seen.splitlines()[0]) else "opened", "")
+        )
 
 
 class TeamsServer(Receiver):
@@ -232,7 +234,9 @@ class TeamsServer(Receiver):
         json.loads(body, object_hook=lambda element: elements.append(element) or element)
         assert {row["type"] for row in elements if "text" in row} == {"TextRun"}, "text that is read as Markdown"
         self.texts.append("\n".join(row["text"] for row in elements if "text" in row))
-        self.told.append(("resolved" if "Resolved" in self.texts[-1].splitlines()[0] else "opened", ""))
+        self.told.append(
+            ("resolved" if re.search("Resolved|Recovered", self.texts[-1].splitlines()[0]) else "opened", "")
+        )
 
 
 class WebhookServer(Receiver):

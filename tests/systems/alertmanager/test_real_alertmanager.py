@@ -82,5 +82,5 @@ def test_an_incident_gives_alertmanager_a_mail_server_and_a_webhook_one_opening_
     alerts = [alert for request in pager.received for alert in json.loads(request.body)["alerts"]]
     assert [alert["status"] for alert in alerts] == ["firing", "resolved"]
     assert "import (default) failed" in alerts[0]["annotations"]["summary"]
-    assert [message["Subject"].split()[1] for message in mail.handler.messages] == ["import", "Update:", "Resolved"]
+    assert [message["Subject"].split()[1] for message in mail.handler.messages] == ["import", "Update:", "Recovered"]
     assert hooks == ["opened", "reminder", "reminder", "resolved"]

@@ -74,7 +74,7 @@ def test_a_dry_run_that_selects_nothing_shows_the_names_that_it_saw(tmp_path: Pa
 def test_offline_commands_apply_the_configured_rules(tmp_path: Path) -> None:
     settings = '[redact]\nmask_messages = ["space"]\n[sources.canonical]\nurl_template = "https://ci.example/{series}"'
     (tmp_path / "rules.toml").write_text(settings)
-    assert "no \\x1b[2J space" in dry_run(tmp_path, {}, [run(3, phase="FAILED", message=HOSTILE)]).out
+    assert "billing: second   line\n" in dry_run(tmp_path, {}, [run(3, phase="FAILED", message=HOSTILE)]).out
     check, dry = ("sources", "check", "events"), ("contracts", "dry-run", "c.yaml", "events")
     for words, member in ((check, "jobs"), (dry, "results")):
         (job,) = finality("--config", "rules.toml", *words, "--json", folder=tmp_path).document[member]

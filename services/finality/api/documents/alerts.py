@@ -11,7 +11,8 @@ __all__ = ["Acknowledged", "AcknowledgementAsked", "AlertedJob", "JobAlert", "Si
 
 class AlertedJob(msgspec.Struct, kw_only=True):
     """One of the worst jobs of an alert. owed, got: the first items that it lacks; lacks: how many there are. text: a
-    further line, such as what a probe said."""
+    further line, such as what a probe said. error: the line of `message` that says what went wrong. miss: the value
+    that missed, in words."""
 
     job: str
     owed: dict[str, str]
@@ -27,6 +28,10 @@ class AlertedJob(msgspec.Struct, kw_only=True):
     url: str = ""
     what: str = ""
     error: str = ""
+    state: str = ""
+    miss: str = ""
+    host: str = ""
+    instance: str = ""
 
 
 class Acknowledged(msgspec.Struct, kw_only=True):

@@ -129,14 +129,20 @@ def alert_row(row: Listed) -> dict[str, Any]:
         "merged_into": alert.summary or alert.incident,
         **({} if alert.is_open else {"ended": iso(alert.ended), "why": alert.why or "recovered"}),
         **({"dismissal": alert.dismissal} if alert.dismissal and not alert.is_open else {}),
-        **alert.profile.fields,
+        **alert.shown_profile.fields,
         **({"severity": news.severity("warning")} if alert.cause == "NOT_JUDGED" and alert.profile.severity else {}),
         **({"labels": alert.profile.labels} if alert.profile.tags else {}),
     }
 
 
 def _job_row(job: BrokenJob) -> dict[str, Any]:
-    return {"attempts": None, **msgspec.to_builtins(job), "since": iso(job.since), "error": job.error}
+    return {
+        "attempts": None,
+        **msgspec.to_builtins(job),
+        "since": iso(job.since),
+        "error": job.error,
+        "miss": next(iter(job.unmet), ""),
+    }
 
 
 def silence_row(ident: str, row: Silence, now: int) -> dict[str, Any]:

@@ -3,32 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from datetime import UTC, datetime
 from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
-from msgspec.structs import replace
-
 from finality.clock import rfc3339
-from finality.core.contracts.quantity import format_duration
-from finality.core.plurals import counted
 from finality.features.alerts.problem import ENDINGS, NOTICES
-from finality.features.alerts.standing import ANY_CONTRACT, KNOWN, BrokenJob, Standing
+from finality.features.alerts.standing import ANY_CONTRACT, BrokenJob, Standing
+from finality.features.alerts.times import moment
+from finality.features.alerts.title import title_of
 from finality.features.alerts.wording import one_line
 from finality.features.series.profile import NO_PROFILE, Profile
 from finality.site.audit.changes import Change
 
 __all__ = ["News", "brief_of", "iso", "moment", "news_of", "text_of", "words_of"]
 
-_ONE = {"DRIFT": "has overdue requirements", "PROBE": "fails its liveness probe", "AT_RISK": "is likely to be late"}
-_MANY = {"DRIFT": "have overdue requirements", "PROBE": "fail their liveness probe", "AT_RISK": "are likely to be late"}
 _SHOWN = {
     "DRIFT": {"owing": "true"},
     "AT_RISK": {"outcome": "OPEN"},
     "BUDGET": {"unmet": "true"},
 }  # which jobs the dashboard's list has
-_MISSED = {"EXPIRED": "did not finish in time", "UNPROVEN": "ended without proof of meeting the contract"}
-_ENDED = {"aged": "Aged out without a recovery", "closed": "Closed by an operator"}
 _LONGEST = 700
 _LISTED = 5
 _KEY = "/%-._~:@!$'()*+,;="  # what a job's key may hold
@@ -69,6 +62,24 @@ class News(NamedTuple):
     is_incident: bool = False
     profile: Profile = NO_PROFILE
     dismissal: str = ""  # The excuse, pause, retirement or removal that has closed it.
+    budget_figures: tuple[str, ...] = ()  # How much is left of each of `budgets`.
+    recovered: tuple[str, ...] = ()  # The series that have recovered.
+    is_held: bool = False  # Its jobs have recovered, and it stays open only so that it cannot flap.
+
+    @property
+    def subject(self) -> BrokenJob | None:
+        """The run that the title is about."""
+        return self.root or next(iter(self.jobs), None)
+
+    @property
+    def is_good(self) -> bool:
+        """Whether it says that the problem is over."""
+        return self.is_held if self.is_open else self.why == "recovered"
+
+    @property
+    def describes_failure(self) -> bool:
+        """Whether the receiver needs the details: the alert is open, or it hears of a miss only now."""
+        return self.is_open or self.is_late or bool(self.jobs and self.root)
 
     def severity(self, default: str) -> str:
         """The severity of its series, if that is set. A forecast or a notice never becomes more urgent through it."""
@@ -78,7 +89,7 @@ class News(NamedTuple):
     @property
     def runbook(self) -> str:
         """The link to its series' runbook while there is something to do, or ""."""
-        return self.profile.runbook if self.is_open or self.is_late else ""
+        return self.profile.runbook if self.describes_failure else ""
 
     @property
     def details(self) -> list[str]:
@@ -91,8 +102,12 @@ class News(NamedTuple):
         """What it affects, and who is responsible. Each row is a label and users' text."""
         others = [name for name in self.affected if self.is_summary or not self.root or name != self.root.series]
         count = self.affected_count - (len(self.affected) - len(others))
-        rows = {"Affects": _listed(others, count), "Error budget": _listed(self.budgets, len(self.budgets))}
-        if self.is_open or self.is_late:
+        budgets = [f"{name}: {text}" for name, text in zip(self.budgets, self.budget_figures, strict=False)]
+        is_one_run = self.subject is not None and not self.is_summary and self.cause not in (*NOTICES, "BUDGET")
+        rows = dict(self.subject.place) if self.subject and is_one_run else {}
+        rows["Affects" if self.is_open else "Affected"] = _listed(others, count)
+        if self.describes_failure:
+            rows["Error budget"] = _listed(budgets, len(budgets))
             rows |= {"Owner": self.profile.owner, "Severity": self.severity(""), "About": self.profile.description}
         rows["Reason"] = self.dismissal
         return [(label, text) for label, text in rows.items() if text]
@@ -115,49 +130,8 @@ class News(NamedTuple):
     @property
     def title_parts(self) -> list[str]:
         """The title. The parts at odd positions are users' text, which must not be read as markup."""
-        first, *rest = self._statement() if self.change is None else ["", self.change.summary, ""]
-        parts = [self.mark + self._prefix() + first, *rest]
-        if self.is_late and self.root is not None and self.cause in ENDINGS:
-            parts[-1] += f"; this happened at {moment(self.root.since)}"
-        if self.is_open and self.top_cause:
-            parts[-1:] = [f"{parts[-1]}; ", self.top_cause, ""]
-        return [one_line(part, _LONGEST) for part in parts]
-
-    def _prefix(self) -> str:
-        if self.is_open:
-            return "Update: " if self.is_update else "Still open: " if self.reminder else ""
-        if self.cause == "NOT_JUDGED":
-            return ""
-        return f"{_ENDED.get(self.why, 'Resolved')}{' since' if self.is_late else self._lasted()}: "
-
-    def _statement(self) -> list[str]:
-        root = self.root or next(iter(self.jobs), None)
-        if self.cause in NOTICES and root is not None:
-            return ["", root.text, ""]
-        if self.is_summary:
-            return [f"{self.number:,} series of ", self.tenant, " are failing" if self.is_open else " failed"]
-        if self.cause == "BUDGET":
-            return ["", f"{self.contract} ({self.tenant})", " is using its error budget too fast"]
-        if root is not None and root.what and (root.series or self.number == 1 or self.is_incident):
-            parts = ["", f"{root.series or root.title} ({self.tenant})", f" {root.what}"]
-            if others := self.affected_count - (root.series in self.affected):
-                parts[-1] += f" ({others:,} more series affected)"
-            elif self.number > 1 and not self.is_incident:
-                parts[-1] += f" ({self.number:,} runs)"
-        else:
-            parts, root = self._count(), root if self.series or self.number == 1 else None
-            if root is not None and root.name and self.is_open and not self.series:
-                parts[-1:] = [f"{parts[-1]}: ", root.name, ""]
-        if root is not None and root.error and (self.is_open or self.is_late):
-            parts[-1:] = [f"{parts[-1]}: ", root.error, ""]
-        return parts
-
-    def _count(self) -> list[str]:
-        jobs = counted(self.number, "run" if self.series else "job", grouped=True)
-        said = (_ONE if self.number == 1 else _MANY).get(self.cause, _MISSED.get(self.cause, "missed the contract"))
-        is_inexact = self.number > KNOWN and self.cause not in ENDINGS
-        name = f"{self.series or self.contract} ({self.tenant})"
-        return [f"more than {KNOWN:,} jobs of " if is_inexact else f"{jobs} of ", name, f" {said}"]
+        first, *rest = title_of(self)
+        return [one_line(part, _LONGEST) for part in (self.mark + first, *rest)]
 
     @property
     def link(self) -> str:
@@ -187,12 +161,6 @@ class News(NamedTuple):
             return self.link
         return f"{self.base}/jobs/{quote(job.replace('%', '%25'), safe=_KEY)}"
 
-    def _lasted(self) -> str:
-        """To the second; to the minute where it was long. "" where it has opened again since."""
-        seconds = (self.ended - self.opened) // 1000
-        span = (seconds if seconds < 600 else seconds // 60 * 60) * 10**9
-        return f" after {format_duration(span)}" if seconds >= 0 else ""
-
 
 def news_of(alert: Standing, turn: int, is_open: bool, link: str) -> News:
     """That it is open, or that it is over, or was until it came back. link: address of the dashboard."""
@@ -212,7 +180,8 @@ def news_of(alert: Standing, turn: int, is_open: bool, link: str) -> News:
         part=alert.id if alert.is_summary or alert.cause == "NOT_JUDGED" else ",".join(alert.receivers),
         root=alert.root,
         why=alert.why or "recovered",
-        profile=alert.profile,
+        profile=alert.shown_profile,
+        is_held=is_open and not alert.count and not alert.has_misses and alert.cause != "NOT_JUDGED",
         dismissal="" if is_open else alert.dismissal,
     )
 
@@ -224,37 +193,51 @@ def _listed(names: Sequence[str], count: int) -> str:
 
 def brief_of(news: News) -> list[tuple[str, str]]:
     """The lines below a title on a phone. Each is a label and users' text."""
-    if not news.jobs or news.cause in NOTICES or news.is_summary:
+    subject = news.subject
+    if subject is not None and news.cause == "NOT_JUDGED" and news.is_open:
+        return [*news.facts, ("Next step", "Check whether these runs took place. No action was started.")]
+    if subject is None or not news.jobs or news.cause in NOTICES or news.is_summary:
         return news.facts
-    first, *others = news.jobs
-    unmet = {name: owed for name, owed in first.owed.items() if name != "phase" or not first.what}
-    lacks = words_of(replace(first, owed=unmet, lacks=first.lacks - len(first.owed) + len(unmet)))[0]
-    is_named = first.what and first.title == (news.root or first).series
-    rows = [("Run", "" if is_named else first.title), ("Expected", lacks), ("Note", first.text)]
-    if not news.is_incident:
-        further = [job for job in others if job.title != first.title]
-        rows += [("Also", f"{job.title}: {job.error or job.what or words_of(job)[0]}") for job in further]
+    if news.cause == "BUDGET":
+        return [("Latest miss", _sentence(subject)), *news.facts]
+    title = news.title
+    rows = [("Run", "" if subject.title in title else subject.title)]
+    rows += [("Error", subject.error)] if subject.error not in title else []
+    rows += [("Unmet", clause) for clause in subject.unmet if clause not in title]
+    rows += [("Note", subject.text)]
+    rows += [("Also", _sentence(job)) for job in _other_jobs(news, subject)]
     return [row for row in (*rows, *news.facts) if row[1]]
 
 
+def _other_jobs(news: News, subject: BrokenJob) -> list[BrokenJob]:
+    """One run of each other series or host. The dependants of a root that has missed are only named as affected."""
+    if news.is_incident and any(job.job == subject.job for job in news.jobs):
+        return []
+    found = {(subject.series or subject.title, subject.host, subject.instance): subject}
+    for job in news.jobs:
+        found.setdefault((job.series or job.title, job.host, job.instance), job)
+    return list(found.values())[1:]
+
+
+def _sentence(job: BrokenJob) -> str:
+    place = ", ".join(text for _, text in job.place)
+    subject = " ".join(filter(None, (job.series or job.title, place and f"on {place}", job.what)))
+    return ": ".join(filter(None, (subject, job.reason)))
+
+
 def words_of(job: BrokenJob) -> tuple[str, str]:
-    """What a job lacks; and since when, which try it was, and where the proof is."""
-    lacks = [f"{name} {owed}, got {job.got.get(name, 'MISSING')}" for name, owed in job.owed.items()]
-    if job.lacks > len(job.owed):
+    """A job's unmet requirements; and since when, which attempt it was, and where the proof is."""
+    lacks = job.unmet
+    if job.lacks > len(job.owed) and "phase" not in job.owed:
         lacks.append(f"and {job.lacks - len(job.owed)} more")
     tries = "" if job.attempts is None else f"attempt {job.attempts}"
-    rest = (job.text, f"since {moment(job.since)}", tries, job.proof)
+    rest = (job.host, job.instance, job.text, f"since {moment(job.since)}", tries, job.proof)
     return "; ".join(lacks), "; ".join(filter(None, rest))
 
 
 def text_of(job: BrokenJob) -> str:
     """All that is known of a job, in one line: its name, its error, what it lacks, and the link to its own system."""
     return "; ".join(filter(None, (job.name or job.series, job.what, job.error, *words_of(job), job.url)))
-
-
-def moment(at: int) -> str:
-    """ms UTC for people."""
-    return datetime.fromtimestamp(at / 1000, UTC).strftime("%Y-%m-%d %H:%M UTC")
 
 
 def iso(at: int) -> str:

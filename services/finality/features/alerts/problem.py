@@ -49,3 +49,7 @@ class Problem(NamedTuple):
     what: str = ""
     profile: Profile = NO_PROFILE
     slot: int = 0
+    state: str = ""  # the run's state, as the dashboard has it
+    miss: str = ""  # the value that missed, in words
+    host: str = ""
+    instance: str = ""  # its instance and `splitBy` labels

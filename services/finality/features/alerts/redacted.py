@@ -32,4 +32,4 @@ def redacted_news(news: News, notes: Notes, now: int) -> News:
 def _shown(job: BrokenJob, notes: Notes, now: int) -> BrokenJob:
     if REDACTIONS.get(notes, job.job, now * 10**6) is None:
         return job
-    return replace(job, message=job.message and REDACTED, url="")
+    return replace(job, message=job.message and REDACTED, url="", host="")

@@ -22,8 +22,9 @@ import msgspec
 from finality.core.error_line import error_line
 from finality.core.note_collections import Collection, Expiry
 from finality.features.alerts.problem import ENDINGS, NOTICES, Problem
+from finality.features.alerts.requirements import unmet_in_words
 from finality.features.alerts.wording import excerpt, one_line
-from finality.features.series.profile import NO_PROFILE, Profile, combined
+from finality.features.series.profile import NO_PROFILE, Profile, combined, with_texts_of
 
 __all__ = [
     "ALERT",
@@ -72,11 +73,38 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
     message: str = ""
     url: str = ""
     what: str = ""
+    state: str = ""
+    miss: str = ""
+    host: str = ""
+    instance: str = ""
+
+    @property
+    def is_slot(self) -> bool:
+        """Whether it stands for a run that never started. Earlier releases stored no state."""
+        return self.state == "missed" or self.what.endswith(" UTC")
 
     @property
     def error(self) -> str:
         """The error in its message. The message of a missed slot only repeats `what`."""
-        return "" if self.what.endswith(" UTC") else error_line(self.message)
+        return "" if self.is_slot else error_line(self.message)
+
+    @property
+    def unmet(self) -> list[str]:
+        """Its unmet requirements in words, without those that only follow from the miss."""
+        clauses = [] if self.is_slot else unmet_in_words(self.owed, self.got)
+        return [self.miss, *clauses[1:]] if self.miss else clauses
+
+    @property
+    def reason(self) -> str:
+        """Why it missed: the error of a run that failed, and otherwise the value that missed."""
+        unmet = next(iter(self.unmet), "")
+        has_failed = self.state in ("", "failed") and not (self.miss and "phase" not in self.got)
+        return (self.error or unmet) if has_failed else (unmet or self.error)
+
+    @property
+    def place(self) -> list[tuple[str, str]]:
+        """Where it ran. Each row is a label and users' text."""
+        return [row for row in (("Host", self.host), ("Instance", self.instance)) if row[1]]
 
     @property
     def title(self) -> str:
@@ -152,7 +180,8 @@ class Standing(msgspec.Struct, omit_defaults=True):
     incident: str = ""  # The ID of the alert in which the `covered` receivers hear of this one.
     covered: tuple[str, ...] = ()
     faults: dict[str, str] = {}  # The last response of each receiver that did not accept everything.
-    profile: Profile = NO_PROFILE
+    profile: Profile = NO_PROFILE  # Silences and filters select the alert by this.
+    root_profile: Profile | None = None  # It is set if the root has another owner or runbook than `profile`.
 
     def copy(self) -> Standing:
         """A copy that can be changed without affecting this alert."""
@@ -162,6 +191,11 @@ class Standing(msgspec.Struct, omit_defaults=True):
     def title(self) -> str:
         """How system alerts refer to it."""
         return f"{self.cause} of {self.tenant}/{self.series or self.contract} ({self.id})"
+
+    @property
+    def shown_profile(self) -> Profile:
+        """Its profile as people see it, with the owner, runbook and description of its root."""
+        return with_texts_of(self.root_profile, self.profile)
 
     @property
     def is_summary(self) -> bool:
@@ -289,6 +323,7 @@ class Standing(msgspec.Struct, omit_defaults=True):
             self.id, self.told, self.faults = new_id, {}, {}
         self.turn, self.opened, self.held, self.covered = self.turn + 1, now, False, ()
         self.summary = self.incident = ""
+        self.root_profile = None
         self.since = self.met = self.most = 0
 
     def _forget(self, jobs: Mapping[str, int]) -> None:
@@ -345,7 +380,8 @@ def _newest(row: BrokenJob) -> tuple[int, int, str]:
 
 def described(problem: Problem) -> BrokenJob:
     """A problem as short, printable text."""
-    names = list(problem.owed)[:_ITEMS]
+    kept = sorted(problem.owed, key=lambda name: name not in ("phase", "deadline"))[:_ITEMS]
+    names = [name for name in problem.owed if name in kept]
     return BrokenJob(
         problem.job,
         {_cut(name): _cut(problem.owed[name]) for name in names},
@@ -360,6 +396,10 @@ def described(problem: Problem) -> BrokenJob:
         excerpt(problem.message),
         problem.url if _LINK.fullmatch(problem.url) else "",
         problem.what,
+        problem.state,
+        _cut(problem.miss, _TEXT),
+        _cut(problem.host, _NAME),
+        _cut(problem.instance, _NAME),
     )
 
 

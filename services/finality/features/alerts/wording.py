@@ -3,33 +3,92 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 
+from finality.core.contracts.finish_time import finish_time
+from finality.core.contracts.quantity import parse_duration
+from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.error_excerpt import end_with_error
 from finality.core.error_line import in_original_order
 from finality.core.event import MAX_MESSAGE
+from finality.features.alerts.requirements import unmet_in_words
+from finality.features.alerts.times import clock_time, exact_duration
 from finality.index.runs import Run
 
-__all__ = ["excerpt", "one_line", "what_happened"]
+__all__ = ["excerpt", "host_of", "instance_of", "one_line", "state_of", "what_happened", "what_missed"]
 
 _MISSED = re.compile(r"no run (\w+) by \d{4}-\d\d-\d\d.(\d\d:\d\d)")
-_VERBS = {"ended": "end", "succeeded": "succeed"}
+_INTERVAL = re.compile(r"although one is expected at least every (\w+)\.")
+_STATES = {"failed": "failed", "expired": "timed out", "overdue": "is overdue", "unproven": "is unproven"}
 _PHASES = {"FAILED": "failed", "SKIPPED": "was skipped", "CANCELLED": "was cancelled"}
+_HOST_LABELS = ("host", "hostname", "node")
+
+
+def state_of(run: Run) -> str:
+    """The state that the dashboard shows. A failure stands while its rerun is open, so it is not merely overdue."""
+    if run.standing_failure is None or run.state != "overdue":
+        return run.state
+    if run.reason == "NEVER_BEGAN":
+        return "missed"
+    return {"VIOLATED": "failed", "EXPIRED": "expired"}.get(run.miss, "unproven")
 
 
 def what_happened(run: Run) -> str:
-    """The predicate of a sentence about a miss."""
+    """The predicate of a sentence about a run that has missed or failed."""
     if run.reason == "NEVER_BEGAN":
-        found = _MISSED.match(run.word)
-        return f"did not {_VERBS.get(found[1], 'start')} by {found[2]} UTC" if found else "did not start on time"
-    if run.miss == "EXPIRED":
-        return "did not finish in time"
-    if run.miss == "UNPROVEN":
-        return "ended without proof that it met its contract"
-    if run.phase in _PHASES:
-        return _PHASES[run.phase]
-    if run.delta and all(item.startswith("after.") for item in run.delta):
-        return "ran before its upstream job had succeeded"
-    return "took too long" if run.delta and run.delta.keys() <= {"runTime", "latency"} else "did not meet its contract"
+        is_timed = run.slot and not _INTERVAL.search(run.message)
+        return f"missed its {clock_time(run.slot_ns, with_seconds=True)} slot" if is_timed else "missed its slot"
+    return _STATES[state_of(run)] if run.miss else _PHASES.get(run.phase, "failed")
+
+
+def what_missed(run: Run) -> str:
+    """The value that missed, in words. It is "" for a run that has only reported a failure."""
+    if run.reason == "NEVER_BEGAN":
+        return _missed_slot(run)
+    expected = {item: run.expected.get(item, "") for item in run.delta}
+    actual = {item: run.actual.get(item, "unknown") for item in run.delta}
+    return next(iter(unmet_in_words(expected, actual, _deadline_ns(run))), "")
+
+
+def host_of(run: Run) -> str:
+    """The machine on which it ran, or "" if its source does not say."""
+    return next((run.labels[name] for name in _HOST_LABELS if run.labels.get(name)), "")
+
+
+def instance_of(run: Run) -> str:
+    """Its instance and its `splitBy` labels, without those that say nothing beside its host."""
+    member = run.member
+    labels = [f"{name}={value}" for name, value in member.labels if name not in _HOST_LABELS or value != host_of(run)]
+    return ", ".join([member.instance, *labels] if member.instance not in ("", "default") else labels)
+
+
+def _missed_slot(run: Run) -> str:
+    """The stored text has its time only to the minute. The end of the slot's placeholder has the seconds."""
+    found = _MISSED.match(run.word)
+    if found is None:
+        return "no run had started in time"
+    closed = int(run.end or 0)
+    by = clock_time(closed, with_seconds=True) if clock_time(closed).startswith(found[2]) else f"{found[2]} UTC"
+    clause = f"no run had {'started' if found[1] == 'began' else found[1]} by {by}"
+    if interval := _INTERVAL.search(run.message):
+        with suppress(ValueError):
+            return f"{clause}; the contract expects one every {exact_duration(parse_duration(interval[1]))}"
+    return clause
+
+
+def _deadline_ns(run: Run) -> int:
+    """When the run had to end, or 0 if a further attempt has made that uncertain."""
+    if run.standing_failure is not None:
+        return 0
+    with suppress(ValueError, KeyError):
+        if "deadline" not in run.delta:
+            return finish_time(run.metrics.get(FINISH_METRIC)) or 0
+        limit = parse_duration(run.expected["deadline"].removeprefix("<= "))
+        if run.reported_end_ns is not None:
+            return run.reported_end_ns - parse_duration(run.actual["deadline"]) + limit
+        begun = run.created_ns or run.start_ns
+        return begun + limit if begun and (run.attempts or 1) == 1 else 0
+    return 0
 
 
 def one_line(text: str, longest: int) -> str:

@@ -21,7 +21,7 @@ Run a command and report how it ended to the API at FINALITY_URL, with the token
   --tenant TENANT     Default: FINALITY_TENANT, then the token's only tenant.
   --timeout TIME      Send SIGTERM after this time, such as 30m, and exit with 124.
   --kill-after TIME   Send SIGKILL this long after that SIGTERM. Default: 10s.
-  --no-tail           Do not capture or report the error output.
+  --no-tail           Do not capture or report any output.
   --label NAME=VALUE  A label of the run. Repeatable.
   --flush             Only send the reports that wait in the spool.
 """

@@ -11,7 +11,17 @@ from finality.core.contracts.profile_fields import PROFILE_FIELDS
 from finality.core.errors import UsageError
 from finality.index.search_text import tag_of
 
-__all__ = ["MAX_LABELS", "NO_PROFILE", "SEVERITIES", "Profile", "check_labels", "combined", "parse_labels", "tags_of"]
+__all__ = [
+    "MAX_LABELS",
+    "NO_PROFILE",
+    "SEVERITIES",
+    "Profile",
+    "check_labels",
+    "combined",
+    "parse_labels",
+    "tags_of",
+    "with_texts_of",
+]
 
 SEVERITIES = ("critical", "error", "", "warning", "info")  # A series without one is more urgent than a warning.
 MAX_LABELS = 16
@@ -70,6 +80,13 @@ def combined(profiles: Sequence[Profile], lead: Profile | None = None) -> Profil
         tags=tuple(sorted(set.intersection(*[set(one.tags) for one in distinct]))),
         is_mixed=any(one.is_mixed or one.owner != profiles[0].owner for one in distinct),
     )
+
+
+def with_texts_of(other: Profile | None, profile: Profile) -> Profile:
+    """A profile with the owner, description and runbook of another one, if there is one."""
+    if other is None:
+        return profile
+    return msgspec.structs.replace(profile, owner=other.owner, description=other.description, runbook=other.runbook)
 
 
 def parse_labels(texts: Iterable[str]) -> dict[str, str]:

@@ -49,9 +49,9 @@ def test_an_alert_and_its_resolution_form_one_thread_and_a_busy_server_is_asked_
     assert mail.handler.recipients == [ADDRESSES["recipients"]] * 2
     assert opened["Subject"].startswith("[Finality] 1 run of billing (acme) missed the contract: Bcc:")
     assert "Bcc" not in opened
-    for text in ("Überweisung", "Run: https://ci.example.com/7", "attempt 3", "metrics.accuracy >= 0.92, got 0.901"):
+    for text in ("Überweisung", "Run: https://ci.example.com/7", "Attempt: 3", "accuracy was 0.901; the contract"):
         assert text in opened.get_content()
-    assert ("Resolved" in resolved["Subject"], resolved["In-Reply-To"]) == (True, opened["Message-ID"])
+    assert ("Recovered" in resolved["Subject"], resolved["In-Reply-To"]) == (True, opened["Message-ID"])
 
 
 def test_the_password_is_sent_only_to_a_server_with_a_trusted_certificate(server, tmp_path, monkeypatch):
@@ -109,8 +109,9 @@ def test_a_stored_tenant_with_a_carriage_return_gets_its_mail(server):
     case.alerting.broken(problem(1, case.now)._replace(tenant="acme\r"))
     case.run(2_000)
     case.close()
+    unmet = "accuracy was 0.901; the contract requires at least 0.92"
     assert [row["Subject"] for row in mail.handler.messages] == [
-        "[Finality] 1 job of nightly (acme ) missed the contract"
+        f"[Finality] 1 job of nightly (acme ) missed the contract: {unmet}"
     ]
 
 
@@ -162,4 +163,4 @@ def test_a_traceback_keeps_its_lines_and_stays_out_of_the_subject(server):
     case.close()
     (message,) = mail.handler.messages
     assert message["Subject"] == "[Finality] load (acme) failed: OSError: disk full"
-    assert {f"  {line}" for line in lines} <= set(message.get_content().splitlines())
+    assert {f"    {line}" for line in lines} <= set(message.get_content().splitlines())

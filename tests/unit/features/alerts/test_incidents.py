@@ -230,7 +230,7 @@ def test_a_failure_that_recovered_while_receivers_were_down_is_still_sent(watche
         server.faults.clear()
     assert kinds(site) == ["opened", "resolved"]
     (text,) = slack.texts
-    assert text.startswith("Resolved since: backup (default) failed: disk full; this happened at")
+    assert text.startswith("Recovered: backup (default) is OK again; at 2024-10-04 00:00 UTC it failed: disk full\n")
 
 
 def test_a_miss_that_was_amended_before_the_validator_read_it_is_still_sent(watched, monkeypatch):
@@ -244,7 +244,8 @@ def test_a_miss_that_was_amended_before_the_validator_read_it_is_still_sent(watc
 
 def test_a_missed_slot_reads_as_it_does_on_the_dashboard(watched):
     site = watched(load={"expect": {"cron": "0 3 * * *", "grace": "15m"}})
-    assert messages(site, 4 * HOUR) == [("opened", "load (default) did not start by 03:15 UTC")]
+    title = "load (default) missed its 03:00 UTC slot: no run had started by 03:15 UTC"
+    assert messages(site, 4 * HOUR) == [("opened", title)]
 
 
 def test_receipts_name_the_threshold_the_import_and_the_disabled_receiver(watched):

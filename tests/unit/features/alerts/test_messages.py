@@ -30,10 +30,10 @@ def case() -> Iterator[AlertCase]:
 def test_a_message_says_which_job_owes_what_since_when_and_where_the_proof_is(case: AlertCase) -> None:
     case.alerting.broken(problem(7, case.now, job=JOB))
     case.run(MINUTE)
-    lacks = "metrics.accuracy >= 0.92, got 0.907"
+    lacks = "accuracy was 0.907; the contract requires at least 0.92"
     rest = "since 2025-06-15 15:06 UTC; attempt 3; partition 3, entry 7, chain 76f56ebe…"
     line = f"{lacks}; {rest}"
-    title = "1 job of nightly (acme) missed the contract"
+    title = f"1 job of nightly (acme) missed the contract: {lacks}"
     jobs = "https://finality.example.com/jobs?tenant=acme&contract=nightly&outcome=VIOLATED"
     page = "https://finality.example.com/jobs/acme/canonical/nightly/training/a%252Fb"
 
@@ -47,7 +47,7 @@ def test_a_message_says_which_job_owes_what_since_when_and_where_the_proof_is(ca
     assert alert["generatorURL"] == jobs
 
     text = case.servers["slack"].texts[0]  # type: ignore[attr-defined]
-    assert text.splitlines() == [title, f"Run: `{JOB}`", f"Expected: `{lacks}`", "Open in Finality"]
+    assert text.splitlines() == [title, f"Run: `{JOB}`", "Open in Finality"]
 
     event = case.servers["webhook"].bodies[0]
     assert (event["type"], event["data"]["count"], event["data"]["summary"]) == ("finality.alert.opened", 1, title)
@@ -78,14 +78,14 @@ def test_the_manuals_example_has_the_members_of_a_real_message(case: AlertCase) 
     assert members(json.loads(example)) == members(case.servers["webhook"].bodies[0])
 
 
-def test_the_end_says_how_long_it_took_and_how_many_there_were(case: AlertCase) -> None:
+def test_the_end_says_how_long_it_took_and_counts_the_jobs(case: AlertCase) -> None:
     for number in range(12):
         case.alerting.broken(problem(number, case.now, "DRIFT"))
     case.run(90 * MINUTE, MINUTE)
     case.alerting.only("DRIFT", [])
     case.run(MINUTE)
-    title = "Resolved after 1h30m: 12 jobs of nightly (acme) have overdue requirements"
-    assert case.servers["webhook"].bodies[-1]["data"]["summary"] == title
+    title = "Resolved after 1 h 30 min: no job of nightly (acme) is overdue any more"
+    assert case.servers["webhook"].bodies[-1]["data"].items() >= {"summary": title, "count": 12}.items()
     assert case.servers["slack"].texts[-1] == f"{title}\nOpen in Finality"  # type: ignore[attr-defined]
     assert case.servers["alertmanager"].bodies[-1][0]["annotations"]["summary"] == title
 

@@ -92,7 +92,7 @@ def test_each_series_without_a_contract_has_its_own_alert_until_it_recovers(site
     here.ends("billing", "SATISFIED", ago=10 * MINUTE)
     assert here.sent(MINUTE) == [], "an earlier run that arrives late is no recovery"
     here.ends("billing", "SATISFIED")
-    assert here.sent() == [("resolved", "Resolved after 1m5s: billing (acme) failed")]
+    assert here.sent() == [("resolved", "Recovered after 1 min 5 s: billing (acme) is OK again")]
     here.ends("billing", "VIOLATED", ago=20 * MINUTE)
     assert [kind for kind, _ in here.sent()] == ["opened", "resolved"], "an earlier failure is still sent"
 
@@ -150,7 +150,7 @@ def test_a_summary_survives_a_restart_resolves_last_and_hides_no_later_failure(s
     assert here.sent() == []
     here.case.alerting.outbox.succeeded(("acme", "series-11", ""), "", here.case.now, here.case.now)
     ((kind, text),) = here.sent()
-    assert (kind, text.endswith("12 series of acme failed")) == ("resolved", True)
+    assert (kind, text.endswith("12 series of acme are OK again")) == ("resolved", True)
 
 
 def test_reminders_come_until_somebody_acknowledges(site):
@@ -276,7 +276,7 @@ def test_a_failure_from_a_collector_that_catches_up_notifies_at_any_age(site, ha
 def test_the_title_does_not_say_that_an_overdue_run_has_ended(site):
     here = site()
     here.ends("billing", "", marks=["OVERDUE"])
-    assert here.sent() == [("opened", "billing (acme) did not finish in time")]
+    assert here.sent() == [("opened", "billing (acme) is overdue: it has not reported an ending")]
 
 
 def test_a_notification_of_an_unproven_run_says_what_to_send(site):

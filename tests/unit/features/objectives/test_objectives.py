@@ -120,14 +120,15 @@ def test_the_alert_opens_once_and_resolves_when_runs_recover(index):
 
     budgets = Budgets(jobs, case.alerting, case, problem_of, lambda: now[0])
     (opened,) = look()
-    assert opened["data"]["summary"] == "nightly (acme) is using its error budget too fast"
+    figures = "3 of 13 missed in 1h; 96% of the budget left"
+    assert opened["data"]["summary"] == f"nightly (acme) is using its error budget too fast: {figures}"
     assert "3 of 13 missed in 1h; 96% of the budget left" in json.dumps(opened)
     assert {row.name: row.value for row in budgets.figures()}["finality_error_budget_remaining_ratio"] == 0.9583
     budgets = Budgets(jobs, case.alerting, case, problem_of, lambda: now[0])  # after a restart
     assert look() == []
     index([(-0.2, "SATISFIED")] * 3)
     now[0] += HOUR // 4
-    assert [body["data"]["summary"][:8] for body in look()] == ["Resolved"]
+    assert [body["data"]["summary"][:9] for body in look()] == ["Recovered"]
     case.close()
 
 

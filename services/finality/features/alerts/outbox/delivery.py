@@ -57,6 +57,8 @@ def condition_backlog(alert: Standing, name: str, is_wanted: bool, is_silenced: 
         return Backlog(update_at(told, told.at, is_dependant=False) if has_news else None, alert.broke)
     if told is not None and (told.how, told.turn) == ("refused", alert.turn) and told.at >= renewed:
         return Backlog()
+    if not alert.count and alert.cause != "SYSTEM":
+        return Backlog()
     waits = alert.series or alert.is_summary or alert.cause == "BUDGET"
     return Backlog(alert.opened + GATHER_MS if waits else 0, alert.broke)
 
@@ -123,6 +125,7 @@ def _while_open(
     is_stale = 0 < rhythm.resend <= age  # Even a silenced alert must be repeated for a receiver that forgets it.
     is_outdated = 0 < rhythm.renew <= age and told.count != alert.count
     is_reminder = not (rhythm.resend or rhythm.renew or is_acknowledged) and 0 < alert.remind <= age
+    is_reminder = is_reminder and alert.count > 0  # An alert that is only held against flapping has no job left.
     if not is_stale and backlog.is_silenced:
         return None
     if not (is_update or is_stale or is_outdated or is_reminder):

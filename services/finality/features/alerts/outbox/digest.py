@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from finality.features.alerts.news import News
 from finality.features.alerts.outbox.records import Miss
 from finality.features.alerts.standing import KNOWN, NAMED_SERIES, WORST, BrokenJob, Standing, Told, short_name
-from finality.features.series.profile import Profile, combined
+from finality.features.series.profile import Profile, combined, with_texts_of
 
 __all__ = ["describe_alert", "describe_news"]
+
+_RECOVERED = ("recovered", "repaired")
 
 
 class _Digest(NamedTuple):
@@ -18,7 +22,7 @@ class _Digest(NamedTuple):
     jobs: tuple[BrokenJob, ...]
     series: tuple[str, ...]
     is_incident: bool
-    lead: Profile
+    lead: Profile  # that of the root
 
 
 def describe_alert(alert: Standing, misses: Collection[Miss]) -> None:
@@ -28,6 +32,8 @@ def describe_alert(alert: Standing, misses: Collection[Miss]) -> None:
     digest = _digest(counted, runs, lambda miss: False)
     alert.root, alert.worst = digest.root, digest.jobs
     alert.profile = combined([miss.profile for miss in counted], None if alert.is_summary else digest.lead)
+    is_own = alert.is_summary or with_texts_of(digest.lead, alert.profile) == alert.profile
+    alert.root_profile = None if is_own else replace(digest.lead, tags=())
     alert.affected, alert.affected_count = digest.series[:NAMED_SERIES], len(digest.series)
     if not alert.is_summary:
         alert.jobs = {short_name(miss.run.job): miss.fingerprint for miss in counted[-KNOWN:]}
@@ -50,6 +56,10 @@ def describe_news(news: News, alert: Standing, misses: Collection[Miss], name: s
     runs = _without_budgets(own)
     shown = [miss for miss in runs if not message.open or _counts(miss) or is_new(miss)] or runs
     digest, has_news = _digest(shown, _without_budgets(misses), is_new), any(map(is_new, own))
+    profile = combined([miss.profile for miss in runs])
+    budgets = {miss.contract: miss.run.text for miss in own if miss.cause == "BUDGET"}
+    named_budgets = tuple(sorted(budgets))[:NAMED_SERIES]
+    is_reminder = message.open and message.reminders > 0 and not has_news
     if message.labels:
         contract, cause, series = message.labels
         news = news._replace(contract=contract, cause=cause, series=series, part=alert.id)
@@ -59,12 +69,22 @@ def describe_news(news: News, alert: Standing, misses: Collection[Miss], name: s
         root=digest.root,
         affected=digest.series[:NAMED_SERIES],
         affected_count=len(digest.series),
-        budgets=tuple(sorted({miss.contract for miss in own if miss.cause == "BUDGET"}))[:NAMED_SERIES],
+        budgets=named_budgets,
+        budget_figures=tuple(budgets[name] for name in named_budgets),
+        recovered=_recovered_series(runs, misses, digest.root),
+        is_held=is_reminder and all(miss.series and miss.why in _RECOVERED for miss in runs),
         is_update=has_news and message.open and message.reminders > 0,
         is_incident=digest.is_incident,
-        profile=combined([miss.profile for miss in runs], None if alert.is_summary else digest.lead),
+        profile=profile if alert.is_summary else with_texts_of(digest.lead, profile),
         dismissal="" if message.open else max(runs, key=lambda miss: miss.ended).dismissal,
     )
+
+
+def _recovered_series(own: list[Miss], everything: Collection[Miss], root: BrokenJob) -> tuple[str, ...]:
+    """Those of the receiver's own series, and the root's, whose latest miss has recovered."""
+    runs = [*own, *(miss for miss in _without_budgets(everything) if miss.series == root.series)]
+    latest = {miss.series: miss for miss in sorted(runs, key=lambda miss: miss.missed) if miss.series}
+    return tuple(name for name, miss in latest.items() if miss.why in _RECOVERED)
 
 
 def _covered(misses: Collection[Miss], name: str, message: Told) -> Collection[Miss]:
@@ -98,9 +118,8 @@ def _digest(shown: list[Miss], everything: list[Miss], is_new: Callable[[Miss], 
     root = roots[ordered[0].incident]
     series = dict.fromkeys(miss.series for miss in ordered if miss.series)
     is_incident = any(miss.upstream or roots[miss.incident].series != miss.series for miss in shown)
-    return _Digest(
-        root.upstream or root.run, tuple(jobs.values())[:WORST], tuple(series), is_incident, ordered[0].profile
-    )
+    lead = root.upstream_profile if root.upstream else root.profile
+    return _Digest(root.upstream or root.run, tuple(jobs.values())[:WORST], tuple(series), is_incident, lead)
 
 
 def _roots(misses: list[Miss]) -> dict[str, Miss]:

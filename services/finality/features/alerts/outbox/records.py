@@ -65,6 +65,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     parent: str = ""
     links: tuple[str, ...] = ()  # Misses that share a link, such as an upstream run's key, are one incident.
     upstream: BrokenJob | None = None  # The farthest upstream run that has missed or not finished.
+    upstream_profile: Profile = NO_PROFILE
     is_explained: bool = False  # That run has missed too, or may still miss.
     is_attempt: bool = False  # It is the late report of a missed slot, or a rerun whose ending may have been lost.
     rerun: str = ""  # The latest job that an action request started for it.

@@ -12,8 +12,8 @@ from email.policy import SMTP
 from email.utils import format_datetime
 
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import News, words_of
-from finality.features.alerts.problem import NOTICES
+from finality.features.alerts.mail_text import mail_text
+from finality.features.alerts.news import News
 from finality.features.alerts.receivers.kind import Rhythm, Verdict
 
 __all__ = ["Mail"]
@@ -44,7 +44,7 @@ class Mail:
         message["Message-ID"], message["Auto-Submitted"] = own, "auto-generated"
         if own != first:
             message["In-Reply-To"] = message["References"] = first
-        message.set_content(_body(news))
+        message.set_content(mail_text(news))
         return Post(self.url, message.as_bytes(), secret=self._password)
 
     def verdict(self, answer: Answer) -> Verdict:
@@ -52,13 +52,3 @@ class Mail:
         if 200 <= answer.status < 300:
             return Verdict.TAKEN
         return Verdict.REFUSED if answer.status >= 500 and answer.status not in _OUR_SETTINGS else Verdict.LATER
-
-
-def _body(news: News) -> str:
-    parts = ["\n".join(filter(None, (news.title, *news.details, news.link)))]
-    for job in () if news.cause in NOTICES else news.jobs:
-        unmet, rest = words_of(job)
-        rows = {"Unmet": unmet, "Run": job.url, "Key": job.job}
-        lines = [*job.message.splitlines(), *(f"{name}: {text}" for name, text in rows.items() if text), rest]
-        parts.append("\n  ".join([f"{job.title} {job.what}".rstrip(), *lines]))
-    return "\n\n".join(parts)

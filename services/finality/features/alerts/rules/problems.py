@@ -23,10 +23,11 @@ from finality.features.alerts.rules.managed import ManagedMisses
 from finality.features.alerts.rules.series_facts import SeriesFacts, arrival_bound, can_recover, recovery_time
 from finality.features.alerts.rules.upstream import Upstream, upstream_of
 from finality.features.alerts.service import Alerting
-from finality.features.alerts.standing import UNFINISHED, BrokenJob, short_name
-from finality.features.alerts.wording import excerpt, what_happened
+from finality.features.alerts.standing import UNFINISHED, BrokenJob, described, short_name
+from finality.features.alerts.wording import excerpt, host_of, instance_of, state_of, what_happened, what_missed
 from finality.features.schedules.placeholders import missed_job
 from finality.features.series.labels import labels_of_run
+from finality.features.series.profile import Profile
 from finality.index.advice import what_to_send
 from finality.index.attempt_timers import overdue_attempts
 from finality.index.job_query import JobQuery
@@ -74,7 +75,11 @@ def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = 
         remind_ms=rules.remind_every // 10**6,
         is_repeat=cause in ENDINGS and _is_repeat(run),
         member=run.member.key if run.group and cause in ENDINGS else "",
-        what=what_happened(run) if cause in ENDINGS else "",
+        what=what_happened(run) if cause in (*ENDINGS, "BUDGET") else "",
+        state=state_of(run),
+        miss=what_missed(run),
+        host=host_of(run),
+        instance=instance_of(run),
     )
 
 
@@ -283,7 +288,9 @@ class Problems:
             )
         )
         miss.has_dependants = bool(downstream)
-        miss.upstream = _described(chain[0], miss.missed) if chain else None
+        if chain:
+            miss.upstream = _described(chain[0], miss.missed)
+            miss.upstream_profile = self._profile(tenant, chain[0])
         if (
             miss.upstream
             and not miss.upstream.job
@@ -291,6 +298,11 @@ class Problems:
         ):
             miss.upstream = replace(miss.upstream, what=f"is {period.kind} and had not run")
         return miss
+
+    def _profile(self, tenant: str, upstream: Upstream) -> Profile:
+        """The profile of an upstream series. If it has no run for the period, its latest run gives its contract."""
+        row = upstream.row or next(iter(self._jobs.page(JobQuery(tenant=tenant, series=upstream.series), 1)[0]), None)
+        return self._registry.describe(tenant, upstream.series, self._contract(row.run) if row else None, {})[0]
 
     def _lost_slot(self, tenant: str, run: Run, contract: Contract | None) -> str:
         """The job of a run's missed slot, if a failover has lost it but the alert for its rerun still names it."""
@@ -347,9 +359,11 @@ def _is_repeat(run: Run) -> bool:
 def _described(upstream: Upstream, since: int) -> BrokenJob:
     if upstream.row is None:
         return BrokenJob("", {}, {}, since, 0, series=upstream.series, what="had not run")
-    run = upstream.row.run
+    run = _as_failed(upstream.row.run)
     what = what_happened(run) if run.miss or run.phase in ("FAILED", "SKIPPED", "CANCELLED") else UNFINISHED
-    return BrokenJob(run.job, {}, {}, since, 0, series=upstream.series, message=error_line(run.message), what=what)
+    job = described(problem_of(run.miss, upstream.row))
+    job = replace(job, since=since, series=upstream.series, message=error_line(run.message), what=what)
+    return job if run.miss else replace(job, owed={}, got={}, lacks=0, state="", miss="")
 
 
 def _remarks(run: Run, streak: int, downstream: list[str]) -> str:
@@ -359,7 +373,6 @@ def _remarks(run: Run, streak: int, downstream: list[str]) -> str:
     remarks = (
         _latest_attempt(run),
         f"{lost} may have been lost while Finality could not receive reports" * (GAP_IN_REPORTS in run.marks),
-        run.member.title if run.split else "",
         f"at least {streak} runs in a row missed the contract" if streak > 1 else "",
         what_to_send(run.miss, run.delta, run.actual),
         run.message.partition(". ")[2] if run.reason == "NEVER_BEGAN" else "",

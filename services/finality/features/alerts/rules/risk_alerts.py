@@ -48,7 +48,17 @@ def warn_of_risks(
 def _with_forecast(problem: Problem, risk: AtRisk) -> Problem:
     expected = f"by {_minute(risk.due)}" if risk.due and not risk.item.startswith("after.") else "met"
     forecast = f"a forecast of {_minute(risk.expected_finish)}" if risk.expected_finish else "no forecast"
-    return problem._replace(owed={risk.item: expected}, got={risk.item: forecast})
+    owed = {risk.item: expected}
+    return problem._replace(owed=owed, got={risk.item: forecast}, what="is at risk", state="", miss=_forecast(risk))
+
+
+def _forecast(risk: AtRisk) -> str:
+    if not risk.due or risk.item.startswith("after."):
+        return "its upstream job has failed" if risk.reason == "upstream failed" else "its upstream job is late"
+    deadline = f"its {risk.due[11:16]} UTC deadline"
+    if risk.expected_finish[:16] > risk.due[:16]:
+        return f"it is likely to end at {risk.expected_finish[11:16]} UTC, after {deadline}"
+    return f"it is likely to miss {deadline}"
 
 
 def _minute(moment: str) -> str:

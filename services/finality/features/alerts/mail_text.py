@@ -1,0 +1,43 @@
+"""Writes the plain text of an email: the facts first, and then each run with its output."""
+
+from __future__ import annotations
+
+from textwrap import indent
+
+from finality.features.alerts.news import News, brief_of
+from finality.features.alerts.problem import NOTICES
+from finality.features.alerts.standing import BrokenJob
+from finality.features.alerts.times import moment
+
+__all__ = ["mail_text"]
+
+
+def mail_text(news: News) -> str:
+    """The body of the email."""
+    facts = news.change.lines if news.change else _lines([row for row in brief_of(news) if row[0] != "Also"])
+    links = _lines([("Runbook", news.runbook), ("Open in Finality", news.link)])
+    runs = () if news.cause in NOTICES else news.jobs
+    paragraphs = [news.title, "\n".join([*facts, *links]), *(_run(news, job) for job in runs)]
+    return "\n\n".join(filter(None, paragraphs))
+
+
+def _run(news: News, job: BrokenJob) -> str:
+    """It leaves out what the first paragraph has said about the run in the title."""
+    is_subject = news.subject is not None and job.job == news.subject.job and not news.is_summary
+    rows = [] if is_subject else [("Error", job.error), *(("Unmet", text) for text in job.unmet), *job.place]
+    rows += [
+        ("Note", "" if is_subject else job.text),
+        ("Time", moment(job.since)),
+        ("Attempt", str(job.attempts) if job.attempts and job.attempts > 1 else ""),
+        ("Run", job.url),
+        ("Key", job.job),
+        ("Proof", job.proof),
+    ]
+    lines = _lines(rows)
+    if job.error and job.message.strip() != job.error:
+        lines += ["Output:", indent(job.message, "  ")]
+    return f"{job.title} {job.what}".rstrip() + "\n" + indent("\n".join(lines), "  ")
+
+
+def _lines(rows: list[tuple[str, str]]) -> list[str]:
+    return [f"{label}: {text}" for label, text in rows if text]

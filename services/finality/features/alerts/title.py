@@ -1,0 +1,159 @@
+"""Writes the title of a notification: one sentence that says what happened.
+
+A title is a list of parts. Those at odd positions are users' text, which must not be read as markup.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from finality.core.plurals import counted
+from finality.features.alerts.problem import ENDINGS, NOTICES
+from finality.features.alerts.standing import KNOWN, BrokenJob
+from finality.features.alerts.times import moment, rounded_duration
+
+if TYPE_CHECKING:
+    from finality.features.alerts.news import News
+
+__all__ = ["title_of"]
+
+_STATES = {  # what is said of one job, and of several
+    "VIOLATED": ("missed the contract", "missed the contract"),
+    "EXPIRED": ("timed out", "timed out"),
+    "UNPROVEN": ("is unproven", "are unproven"),
+    "DRIFT": ("is overdue", "are overdue"),
+    "PROBE": ("fails its liveness probe", "fail their liveness probe"),
+    "AT_RISK": ("is at risk", "are at risk"),
+}
+_OVER = {
+    "DRIFT": "is overdue any more",
+    "PROBE": "fails its liveness probe any more",
+    "AT_RISK": "is at risk any more",
+}
+_WITHOUT_RECOVERY = {"aged": "Aged out without a recovery", "closed": "Closed by an operator"}
+
+
+def title_of(news: News) -> list[str]:
+    """The parts of the title."""
+    if news.change is not None:
+        return ["", news.change.summary, ""]
+    if news.cause == "NOT_JUDGED" and not news.is_open:
+        return _problem(news)
+    if news.is_good:
+        return _recovery(news)
+    if not news.is_open:
+        return _joined([f"{_WITHOUT_RECOVERY.get(news.why, 'Ended')}{_lasted(news)}: "], _problem(news))
+    prefix = "Update: " if news.is_update else "Still open: " if news.reminder else ""
+    return _joined([prefix], _problem(news), _after("; ", news.top_cause))
+
+
+def _problem(news: News) -> list[str]:
+    root = news.subject
+    if news.cause in NOTICES and root is not None:
+        return ["", root.text, ""]
+    if news.is_summary:
+        return [f"{news.number:,} series of ", news.tenant, " are failing" if news.is_open else " failed"]
+    if news.cause == "BUDGET":
+        figures = root.text if root and news.is_open else ""
+        return _joined(["", _contract(news), " is using its error budget too fast"], _after(": ", figures))
+    if root is not None and _is_about_one_job(news, root):
+        parts = ["", _name(news, root), f" {root.what}{_extent(news, root)}"]
+    else:
+        parts = _count(news)
+        if root is None or not (news.series or news.number == 1):
+            return parts
+        parts = _joined(parts, _after(": ", root.name if news.is_open and not news.series else ""))
+    parts = _joined(parts, _after(": ", root.reason if news.is_open or news.is_late else ""))
+    return _joined(parts, [f"; this happened at {moment(root.since)}"]) if news.is_late else parts
+
+
+def _is_about_one_job(news: News, root: BrokenJob) -> bool:
+    has_series = bool(root.series) and news.cause in ENDINGS
+    return bool(root.what) and (has_series or news.number == 1 or news.is_incident)
+
+
+def _extent(news: News, root: BrokenJob) -> str:
+    if others := news.affected_count - (root.series in news.affected):
+        return f" ({others:,} more series affected)"
+    return f" ({news.number:,} runs)" if news.number > 1 and not news.is_incident else ""
+
+
+def _count(news: News) -> list[str]:
+    jobs = counted(news.number, "run" if news.series else "job", grouped=True)
+    if news.number > KNOWN and news.cause not in ENDINGS:
+        jobs = f"more than {KNOWN:,} jobs"
+    one, several = _STATES.get(news.cause, _STATES["VIOLATED"])
+    return [f"{jobs} of ", _group(news), f" {one if news.number == 1 else several}"]
+
+
+def _recovery(news: News) -> list[str]:
+    """A condition such as AT_RISK also ends when its job misses the contract, so its ending is only "Resolved"."""
+    root = news.subject
+    if news.cause in _OVER and not news.is_summary:
+        return [f"{_lead(news, 'Resolved')}: no job of ", _group(news), f" {_OVER[news.cause]}"]
+    if news.cause == "APPROVAL" and root is not None:
+        request = root.text.rpartition(" needs approval by ")[0]
+        return [f"{_lead(news, 'Resolved')}: ", request or root.title, " no longer waits for approval"]
+    lead = _lead(news, "Recovered")
+    if news.cause == "SYSTEM" and root is not None:
+        return [f"{lead}. The problem was: ", root.text, ""]
+    if news.cause == "BUDGET" and not news.is_summary:
+        return [f"{lead}: ", _contract(news), " is no longer using its error budget too fast"]
+    parts = _joined([f"{lead}: "], _healthy(news))
+    if root is None or news.is_summary or not news.describes_failure:
+        return parts
+    what = f"was {root.what[3:]}" if root.what.startswith("is ") else root.what or "missed the contract"
+    subject = (
+        ["it"] if parts[1] == _name(news, root) and len(news.recovered) == 1 else ["", root.series or root.title, ""]
+    )
+    return _joined(parts, [f"; at {moment(root.since)} "], subject, [f" {what}"], _after(": ", root.reason))
+
+
+def _healthy(news: News) -> list[str]:
+    """Only the series that have really recovered are called OK. Others may have left the alert by ageing."""
+    root = news.subject
+    count = len(news.recovered)
+    if news.is_summary:
+        return [f"{count or news.number:,} series of ", news.tenant, f" {'is' if count == 1 else 'are'} OK again"]
+    if root is not None and news.is_incident and root.series not in news.recovered:
+        return ["the jobs that depend on ", _name(news, root), " are OK again"]
+    if not count:
+        return ["", _group(news), " is OK again" if news.series else " has a successful job again"]
+    first = root.series if root is not None and root.series in news.recovered else news.recovered[0]
+    rest = " is OK again" if count == 1 else f" and {count - 1:,} more series are OK again"
+    return ["", f"{first} ({news.tenant})", rest]
+
+
+def _lead(news: News, word: str) -> str:
+    return f"{word}, but still watched" if news.is_open else f"{word}{_lasted(news)}"
+
+
+def _lasted(news: News) -> str:
+    """It is "" if the receiver never saw the alert open, or if the alert has opened again since."""
+    lasted_ms = news.ended - news.opened
+    return f" after {rounded_duration(lasted_ms * 10**6)}" if lasted_ms > 0 and not news.is_late else ""
+
+
+def _name(news: News, job: BrokenJob) -> str:
+    return f"{job.series or job.title} ({news.tenant})"
+
+
+def _group(news: News) -> str:
+    return f"{news.series or news.contract} ({news.tenant})"
+
+
+def _contract(news: News) -> str:
+    return f"{news.contract} ({news.tenant})"
+
+
+def _after(separator: str, text: str) -> list[str]:
+    return [separator, text, ""] if text else [""]
+
+
+def _joined(*pieces: list[str]) -> list[str]:
+    """Each piece begins and ends with our own text, so neighbouring ends become one part."""
+    parts = [""]
+    for first, *rest in pieces:
+        parts[-1] += first
+        parts += rest
+    return parts

@@ -1,0 +1,142 @@
+"""What a message says about each kind of miss, from events through the real state machine, index and outbox."""
+
+import pytest
+
+from finality.features.alerts.requirements import unmet_in_words
+from finality.features.alerts.times import rounded_duration
+from finality.settings import ReceiverOptions
+from support.across_runs.dependent_runs import MINUTE, SECOND, run
+from support.across_runs.watched_site import HOUR
+from support.api.alert_case import AlertCase, problem
+from support.web.alert_receivers import SlackServer
+
+ROWS = {"targetState": {"metrics": {"rows": "> 0"}}}
+
+
+def sent(site, wait=10 * SECOND):
+    site.wait(wait)
+    site.sent()
+    return [body["data"] for body in site.bodies]
+
+
+def titles(site, wait=10 * SECOND):
+    return [data["summary"] for data in sent(site, wait)]
+
+
+def add_slack(site):
+    server = site.case.servers["slack"] = SlackServer(lambda: site.case.now)
+    site.use_receivers(slack=ReceiverOptions("slack", server.url))
+    return server.texts
+
+
+def test_a_metric_is_given_with_its_value_and_its_recovery_is_good_news(watched):
+    site = watched(load=ROWS | {"alerts": {"groupBy": "series"}})
+    site.end(site.start("load"), metrics={"rows": "0"})
+    assert titles(site) == ["load (default) failed: wrote 0 rows; the contract requires more than 0"]
+    site.end(site.start("load"), metrics={"rows": "7"})
+    (title,) = titles(site)
+    assert (title.startswith("Recovered after "), title.endswith(": load (default) is OK again")) == (True, True)
+
+
+def test_a_failed_run_has_its_host_and_no_requirement_that_only_follows(watched):
+    site = watched(load=ROWS | {"owner": "ingest", "splitBy": ["host", "db"]})
+    texts = add_slack(site)
+    site.run("load", "FAILED", "default", message="OSError: disk full", labels={"host": "pg2", "db": "shop"})
+    sent(site)
+    lines = ["load (default) failed: OSError: disk full", "Host: pg2", "Instance: db=shop", "Owner: ingest"]
+    assert [text.splitlines() for text in texts] == [[*lines, "Open in Finality"]]
+
+
+def test_a_slot_has_no_requirement_that_only_follows(watched):
+    site = watched(load=ROWS | {"limits": {"runTime": "10m"}, "expect": {"cron": "0 3 * * *", "grace": "90s"}})
+    texts = add_slack(site)
+    sent(site, 4 * HOUR)
+    assert texts == ["load (default) missed its 03:00 UTC slot: no run had started by 03:01:30 UTC\nOpen in Finality"]
+
+
+def test_a_slot_keeps_its_seconds(watched):
+    site = watched(load={"expect": {"onCalendar": "03:00:20", "grace": "15m"}})
+    assert titles(site, 4 * HOUR) == ["load (default) missed its 03:00:20 UTC slot: no run had started by 03:15:20 UTC"]
+
+
+def test_a_run_that_is_open_at_its_deadline_names_the_time(watched):
+    site = watched(load=ROWS | {"deadline": "1h"})
+    site.start("load")
+    site.wait(HOUR + MINUTE)
+    assert titles(site, 2 * MINUTE) == ["load (default) timed out: had not ended by its 01:00 UTC deadline"]
+
+
+def test_a_run_that_ended_late_says_by_how_much(watched):
+    site = watched(load={"deadline": "1h"})
+    (started,) = run("load", 0, site.time, None)
+    site.wait(64 * MINUTE + 12 * SECOND)
+    site.end(started | {"created": started["start"]})
+    assert titles(site) == ["load (default) timed out: ended 4 min after its 01:00 UTC deadline"]
+
+
+def test_an_update_keeps_the_owner_runbook_and_host_of_the_root(watched):
+    root = {"owner": "ingest", "runbook": "https://wiki.example.com/import"}
+    dependant = {"owner": "analytics", "runbook": "https://wiki.example.com/report"}
+    site = watched(**{"import": root, "report": dependant | {"after": [{"series": "import", "within": "1h"}]}})
+    texts = add_slack(site)
+    site.run("import", "FAILED", message="KeyError: 'id'", labels={"host": "etl-1"})
+    sent(site)
+    site.run("report", labels={"host": "bi-1"})
+    (update,) = sent(site, 2 * MINUTE)
+    assert update["summary"] == "Update: import (default) failed (1 more series affected): KeyError: 'id'"
+    assert update.items() >= root.items()
+    assert {"Host: etl-1", "Owner: ingest", "Affects: report"} <= set(texts[-1].splitlines())
+
+
+def test_a_root_that_has_not_finished_gives_its_own_owner(watched):
+    site = watched(**{"import": {"owner": "ingest"}, "report": {"owner": "analytics", "after": [{"series": "import"}]}})
+    site.start("import")
+    site.wait(MINUTE)
+    site.run("report")
+    (opening,) = sent(site, MINUTE)
+    assert (opening["summary"].startswith("import (default) had not finished"), opening["owner"]) == (True, "ingest")
+
+
+def test_an_alert_that_is_only_held_against_flapping_sends_no_reminder():
+    case = AlertCase("webhook")
+    for number in range(2):
+        case.alerting.broken(problem(number, case.now, "AT_RISK", remind_ms=60_000))
+        case.run(10_000)
+        case.alerting.only("AT_RISK", [])
+        case.run(10_000)
+    case.run(300_000, 10_000)
+    case.close()
+    kinds = [body["type"].rpartition(".")[2] for body in case.servers["webhook"].bodies]
+    assert kinds == ["opened", "resolved", "opened"]
+
+
+@pytest.mark.parametrize(
+    ("item", "expected", "actual", "words"),
+    [
+        ("metrics.rows", ">= 10000", "1", "wrote 1 row; the contract requires at least 10,000"),
+        ("metrics.rows", "> 0", "MISSING", "rows was not reported; the contract requires more than 0"),
+        ("metrics.auc", ">= 0.92", "0.907234981", "auc was 0.90723; the contract requires at least 0.92"),
+        ("metrics.loss", "<= 0.5", "0.50000001", "loss was 0.50000001; the contract requires at most 0.5"),
+        ("runTime", "<= 10m", "14m3s12ms", "ran 14 min; the contract allows 10 min"),
+        ("runTime", "<= 1m30s", "1m30s324ms510us", "ran 0.3 s longer than the 1 min 30 s that the contract allows"),
+        ("runTime", "<= 10m", "-3s", "its run time was -3s; the contract requires at most 10 min"),
+        ("deadline", "<= 1m30s", "1m42s324ms", "ended 12 s after its 1 min 30 s deadline"),
+        ("finishBy", "06:00", "4m2s late", "ended 4 min after its 06:00 deadline"),
+        ("retries", "<= 2", "3", "needed 3 retries; the contract allows at most 2"),
+        ("stage", "Applied", "Approved", "reached only the stage Approved; the contract requires Applied"),
+        ("predicates.few", "errors < 5", "false", "the condition few was false; the contract requires errors < 5"),
+        ("after.a%20b", "SATISFIED before this run", "VIOLATED", "it depends on a b, which had failed"),
+        ("followedBy.b", "follows within 5m", "no run followed within 5m", "no run of b followed within 5m"),
+        ("phase", "SUCCEEDED", "CONFLICT", "its reports contradict each other"),
+    ],
+)
+def test_each_requirement_has_words(item, expected, actual, words):
+    assert unmet_in_words({item: expected}, {item: actual}) == [words]
+
+
+@pytest.mark.parametrize(
+    ("seconds", "words"),
+    [(0.01, "less than 0.1 s"), (0.97, "1 s"), (59.6, "1 min"), (90.3, "1 min 30 s"), (3_590, "1 h"), (1e5, "1 d 4 h")],
+)
+def test_a_duration_is_rounded(seconds, words):
+    assert rounded_duration(int(seconds * 1e9)) == words
