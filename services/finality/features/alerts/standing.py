@@ -96,10 +96,11 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def reason(self) -> str:
-        """Why it missed: the error of a run that failed, and otherwise the value that missed."""
+        """Why it missed: the error of a run that failed, and otherwise the value that missed with any error."""
         unmet = next(iter(self.unmet), "")
-        has_failed = self.state in ("", "failed") and not (self.miss and "phase" not in self.got)
-        return (self.error or unmet) if has_failed else (unmet or self.error)
+        if self.error and self.state in ("", "failed"):
+            return self.error
+        return "; ".join(filter(None, (unmet, self.error)))
 
     @property
     def place(self) -> list[tuple[str, str]]:
