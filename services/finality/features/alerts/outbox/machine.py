@@ -207,8 +207,8 @@ class Outbox:
             self._due = dict.fromkeys(self.alerts, 0)
 
     def is_silenced(self, alert: Standing, now: int) -> bool:
-        """Whether a silence covers an alert about a condition."""
-        return bool(silence_of_alert(self._silences, alert, now, (alert.id,)))
+        """Whether a silence covers an alert about a condition, or the incident that a budget belongs to."""
+        return bool(silence_of_alert(self._silences, alert, now, (alert.id, alert.incident or alert.id)))
 
     def advance(self, now: int, guard: Callable[[str], AbstractContextManager[object]] = nullcontext) -> None:
         """Bring the alerts up to date. `guard` may contain an error in the alert with the given title."""

@@ -20,7 +20,13 @@ from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.alerts.progress import position_of
 from finality.features.alerts.rules.log_cursor import LogCursor
 from finality.features.alerts.rules.managed import ManagedMisses
-from finality.features.alerts.rules.series_facts import SeriesFacts, arrival_bound, can_recover, recovery_time
+from finality.features.alerts.rules.series_facts import (
+    SeriesFacts,
+    arrival_bound,
+    can_recover,
+    missed_limit,
+    recovery_time,
+)
 from finality.features.alerts.rules.upstream import Upstream, upstream_of
 from finality.features.alerts.service import Alerting
 from finality.features.alerts.standing import UNFINISHED, BrokenJob, described, short_name
@@ -262,7 +268,7 @@ class Problems:
         text = _remarks(run, streak, downstream := self._downstream(tenant, run.group))
         miss = miss_of(self._alerting.routed(self.problem(run.miss, row, text)))
         slot = run.slot_ns if run.slot and run.reason == "NEVER_BEGAN" else 0
-        miss.missed = arrival_bound(row, run, slot or miss.missed * 10**6)
+        miss.missed = arrival_bound(row, run, slot or missed_limit(run) or miss.missed * 10**6)
         miss.slot = run.slot_ns // 10**6
         miss.started = min(run.began // 10**6, miss.missed) if run.group else 0
         miss.entry, miss.below = position_of(row.epoch or 0, row.number), needed if streak < needed else 0
