@@ -7,6 +7,7 @@ from math import inf
 from promises.judge.case import MINUTE, SKEW_S, Violation
 from promises.judge.results import overdue
 from promises.terms import seconds
+from promises.truth import is_punctual
 
 _DAY_S = 86_400
 _AGING_S = 7 * _DAY_S
@@ -100,9 +101,16 @@ def endings_are_true(case):
             failing = [miss for miss in failing if alert.ended - miss.at < _AGING_S and _is_recurring(case, miss)]
         elif alert.why == "closed":
             failing = [miss for miss in failing if not case.is_dismissed(miss, alert.ended)]
+            failing = [miss for miss in failing if not _has_own_alert(case, miss, alert)]
         if failing:
             symptom = "false recovery" if alert.why == "recovered" else f"false ending as {alert.why}"
             yield Violation(4, symptom, failing[0].run, alert.ended, alert.receiver)
+
+
+def _has_own_alert(case, miss, closed):
+    """Whether the receiver still has the miss in another alert. Unlike a recovery, a closing then misleads no one."""
+    others = [one for one in case.alerts.on_misses if one.receiver == closed.receiver and one is not closed]
+    return any(one.opening.at < closed.ended <= one.ended and miss in one.members for one in others)
 
 
 def _due_at(case, miss, receiver):
@@ -125,6 +133,8 @@ def _due_at(case, miss, receiver):
 def _heard_at(case, miss, receiver):
     """When the receiver heard of the miss, of its root, or of its series in an alert that was rightly still open."""
     incident = (miss.run, case.root(miss.run))
+    if (upstream := miss.run.upstream) in case.reported and not is_punctual(upstream):
+        incident += (upstream,)  # Its report came so late that it was rightly taken for a miss.
     times = []
     for alert in case.alerts.on_misses:
         is_open = alert.ended > miss.known and miss in alert.members

@@ -165,12 +165,18 @@ def _error_fault(run, key, text, at):
     is_missed_slot = run.started_by("scheduler") and all(key != attempt.key for attempt in run.attempts)
     if run.redacted_at < at or is_missed_slot:
         return ""
-    started = [attempt for attempt in run.attempts if attempt.start <= at]
+    started = [attempt for attempt in run.attempts if attempt.start <= at and not _is_make_up(run, attempt, key)]
     last = started[-1] if started else None
     is_known = last in ended and last.arrival("end") + run.terms.settle + _EFFECT_S < at
     is_only_cause = last in ended and last.intent is not None and last.end < last.intent.limit and len(started) == 1
     has_error = any(attempt.error in text for attempt in ended)
     return "wrong error" if not has_error and (is_known or (is_only_cause and last.arrival("end") < at)) else ""
+
+
+def _is_make_up(run, attempt, key):
+    """A rerun that began before the run's own job had reported is an attempt of its missed slot, not of that job."""
+    own = [one for one in run.started_by("scheduler") if one.key == key]
+    return bool(own) and attempt.started_by == "action" and attempt.start < min(one.arrived for one in own[0].reports)
 
 
 def _facts(message):
