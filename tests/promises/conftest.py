@@ -21,6 +21,10 @@ STORIES = {
     "13.16": "an overdue run that fails and waits for an action, and a further attempt that hangs at a quiet site",
     "15.5": "a success between two failed reruns",
     "22.10": "an overdue run that ends after its alert, and gets an action",
+    "300001.4": "a removed contract whose series fails again",
+    "300001.15": "a budget that burns while its miss's alert is silenced",
+    "300006.6": "a success while an expired run waits for an action",
+    "300007.13": "a key that is used again after its run had come late for a slot",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -28,8 +28,8 @@ RUN_ENTRY_KINDS = ("delta", "outcome", "amendment")  # Other entries, such as co
 
 _STATES: dict[str, RunState] = {"VIOLATED": "failed", "EXPIRED": "expired", "UNPROVEN": "unproven"}
 # An entry may omit these. Every entry states the current message, so a retry clears the error of the attempt before.
-_DESCRIPTIVE: tuple[str, ...] = ("name", "series", "labels", "metrics", "parent", "slot", "url")
-_OF_ONE_RUN = ("created", "start", "attempts")
+_DESCRIPTIVE: tuple[str, ...] = ("name", "series", "labels", "url")
+_OF_ONE_RUN = ("created", "start", "attempts", "metrics", "parent", "slot")
 _SET_BY_INDEX = ("uncounted", "split", "earlier", "earlier_message", "overdue_ns", "is_overdue", "action")
 
 

@@ -281,7 +281,7 @@ class Problems:
         original = self._job_of_request(run.labels.get(ORDER_LABEL, "")) if run.uncounted else ""
         own_slot = self._facts.missed_slot(tenant, run) or self._facts.late_run(tenant, run)
         linked = self._alerting.outbox.misses.find("link", (tenant, run.job))
-        own_slot = own_slot or next((one.run.job for one in linked if _is_slot_of(one, miss)), "")
+        own_slot = own_slot or next((one.run.job for one in linked if _is_slot_of(one, miss, run)), "")
         own_slot = own_slot or self._lost_slot(tenant, run, contract)
         miss.is_attempt = bool(own_slot or (original and GAP_IN_REPORTS in run.marks))
         miss.is_explained = any(one.row and (one.row.run.miss or not one.row.run.outcome) for one in chain[:1])
@@ -354,7 +354,10 @@ def _drop_miss_of_earlier_run(run: Run, outbox: Outbox) -> None:
         outbox.misses.remove(known)
 
 
-def _is_slot_of(other: Miss, miss: Miss) -> bool:
+def _is_slot_of(other: Miss, miss: Miss, run: Run) -> bool:
+    """A slot whose miss was over before the run appeared is linked to an earlier run with the same key."""
+    if other.why and other.ended < run.appeared // 10**6:
+        return False
     return other.series == miss.series and other.run.job != miss.run.job and is_placeholder_key(other.run.job)
 
 
