@@ -130,6 +130,8 @@ class Observer:
             counts_as = row["category" if is_special else "counts_as"]
             at = datetime.fromisoformat(row["counted_at"]).timestamp()
             found += [Counted(row["job"], at, counts_as, row["outcome"])] if row["job"] else []
+            if counts_as == "not_judged" and not row["job"]:  # The report still has it after its schedule is gone.
+                self._seen.not_judged.append((row["tenant"], row["contract"], at, at))
         return found
 
     def _get(self, path, tenant="*"):

@@ -13,6 +13,7 @@ from promises.truth import Miss, Truth, truth_of
 
 MINUTE = 60
 SKEW_S = 5  # The times of the company and of Finality may differ by this much for one event.
+_ANSWER_S = 15  # for a request's backoff and the executor's answer
 _ROUNDING_S = 0.002
 
 
@@ -30,7 +31,7 @@ class Case:
     def __init__(self, company, seen):
         self.company = company
         self.seen = seen
-        self.truth = {run: self._in_log_time(truth_of(run)) for run in company.runs}
+        self.truth = {run: self._with_executor(self._in_log_time(truth_of(run))) for run in company.runs}
         self._runs = {}
         keys = [key for run in company.runs for key in {attempt.key for attempt in run.attempts}]
         self._reused_keys = {key for key in keys if key and keys.count(key) > 1}
@@ -126,6 +127,16 @@ class Case:
         if not any(self._has_left_running_first(miss) for miss in truth.misses):
             return truth
         return Truth("undecided", tuple(replace(miss, is_certain=False) for miss in truth.misses))
+
+    def _with_executor(self, truth):
+        """Only the executor knows that an action starts no rerun. While it is stopped, the contract's wait applies."""
+        misses = []
+        for miss in truth.misses:
+            terms = miss.run.terms
+            faults = self.faults(miss.known, miss.known + _ANSWER_S * terms.budget) if terms.action == "ticket" else ()
+            is_stopped = miss.run.actions and any(fault.target == "executor" for fault in faults)
+            misses.append(replace(miss, wait=miss.wait + terms.action_wait) if is_stopped else miss)
+        return truth._replace(misses=tuple(misses))
 
     def _has_left_running_first(self, miss):
         attempt = miss.attempt

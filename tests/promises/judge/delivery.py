@@ -142,6 +142,8 @@ def _heard_at(case, miss, receiver):
             named = case.named(message)
             is_named = set(named) & set(incident) and (not miss.number or message.at >= miss.at - SKEW_S)
             is_ongoing = any(one.shares_member(other) and one.due <= miss.at for one in named for other in incident)
+            is_counted = message.data["count"] > len(named) and message.at > miss.known
+            is_ongoing = is_ongoing or (is_counted and any(one.member == miss.run.member for one in named))
             is_burst = alert.is_summary and message.at < case.due(miss, 2 * MINUTE, receiver)
             if is_named or (is_open and (is_ongoing or is_burst)):
                 times.append(message.at)
