@@ -21,6 +21,7 @@ class Setup:
 
     receivers: list[Receiver] = field(default_factory=usual_receivers)
     actions: tuple[str, ...] = ("rerun", "ticket")  # "approved" is a rerun that needs approval.
+    tables: str = ""  # Further TOML, which follows the receivers.
     retention_days: int = 400
     index_url: str = ""
     memory_days: int = 30
@@ -35,7 +36,7 @@ def write_configuration(folder, sites, url, quiet, setup=None):
     text += f'[topics.registries.default]\nurl = "{url}/registry"\n[actions]\ncommands = ["{sys.executable}"]\n'
     text += f'[index]\nretention_days = {setup.retention_days}\nurl = "{setup.index_url}"\n'
     text += f'[alerts]\nheartbeat_url = "{url}/heartbeat"\n' + (f'quiet = "{quiet}"\n' if quiet else "")
-    text += "".join(receiver.table(url) for receiver in setup.receivers if receiver.until == inf)
+    text += "".join(receiver.table(url) for receiver in setup.receivers if receiver.until == inf) + setup.tables
     (folder / "actions").mkdir(exist_ok=True)
     for tenant in TENANTS:
         for name in setup.actions:

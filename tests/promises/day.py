@@ -15,7 +15,7 @@ from promises import faults, operators, reporters
 from promises.model import Attempt
 from promises.observer import Observer, Seen
 from promises.plan import GOOD, fail_with_error
-from promises.receivers import Notification, read_message
+from promises.receivers import Notification, read_messages
 
 _RETRY_S = 5
 _PATIENCE_S = 900
@@ -176,5 +176,5 @@ class Day:
             self.seen.notifications.append(Notification(now, name, headers["webhook-id"], kind, sent["data"]))
         else:
             (receiver,) = [one for one in self.company.receivers if one.name == name and one.until == inf]
-            self.seen.messages.append(read_message(receiver, body, now))
+            self.seen.messages.extend(read_messages(receiver, body, now))
         return 0 if trouble == "lost-response" else 200

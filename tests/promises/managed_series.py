@@ -14,9 +14,9 @@ from promises.virtual.substitution import load_product
 
 
 class Teams:
-    def __init__(self, folder, faults):
+    def __init__(self, folder, faults, setup=None):
         company = SimpleNamespace(seed=1, begin=installation._BEGIN, quiet="", faults=faults)
-        self.site = installation.VirtualInstallation(company, folder, False)
+        self.site = installation.VirtualInstallation(company, folder, False, setup)
         self.site.serve, self.day, self.posts, self.tokens = self._serve, Day(company, self.site, folder), [], {}
         for tenant in ("acme", "beta"):
             made = self.command("api", "token", "add", "--name", tenant, "--role", "admin", "--tenant", tenant)

@@ -94,16 +94,21 @@ class Message(NamedTuple):
     is_open: bool = False
 
 
-def read_message(receiver, body, now):
+def read_messages(receiver, body, now):
+    """One request to Alertmanager can have several alerts."""
     if receiver.kind == "email":
         mail = message_from_bytes(body, policy=policy.default)
-        return Message(now, receiver.name, f"{mail['Subject']}\n{mail.get_content()}")
+        return [Message(now, receiver.name, f"{mail['Subject']}\n{mail.get_content()}")]
     document = json.loads(body)
+    if receiver.kind == "alertmanager":
+        return [_read_alert(receiver, alert, now) for alert in document]
     text = json.dumps(document, ensure_ascii=False)
     if receiver.kind == "pagerduty":
-        return Message(now, receiver.name, text, document["dedup_key"], document["event_action"] == "trigger")
-    if receiver.kind == "alertmanager":
-        (alert,) = document
-        is_open = datetime.fromisoformat(alert["endsAt"]).timestamp() > now
-        return Message(now, receiver.name, text, json.dumps(alert["labels"], sort_keys=True), is_open)
-    return Message(now, receiver.name, text)
+        return [Message(now, receiver.name, text, document["dedup_key"], document["event_action"] == "trigger")]
+    return [Message(now, receiver.name, text)]
+
+
+def _read_alert(receiver, alert, now):
+    is_open = datetime.fromisoformat(alert["endsAt"]).timestamp() > now
+    labels = json.dumps(alert["labels"], sort_keys=True)
+    return Message(now, receiver.name, json.dumps(alert, ensure_ascii=False), labels, is_open)

@@ -21,7 +21,7 @@ from support.web.alert_receivers import (
     WebhookServer,
 )
 
-__all__ = ["HOUR", "KINDS", "MINUTE", "AlertCase", "problem"]
+__all__ = ["HOUR", "KINDS", "MINUTE", "AlertCase", "open_many", "problem"]
 
 MINUTE, HOUR = 60_000, 3_600_000
 ROUTING_KEY = "0123456789abcdef" * 2
@@ -113,3 +113,14 @@ def problem(number: int, at: int, cause: str = "VIOLATED", **more: object) -> Pr
         **more,
     }
     return Problem(cause=cause, tenant="acme", contract="nightly", since=at * 10**6, **given)  # type: ignore[arg-type]
+
+
+def open_many(alerting: Alerting, count: int, at: int, first: int = 0) -> list[Problem]:
+    """Open alerts of different tenants, so that no summary combines them. at: ms UTC."""
+    problems = [
+        problem(1, at, job=f"t{number}/canonical/prod/run/1")._replace(tenant=f"t{number}")
+        for number in range(first, first + count)
+    ]
+    for one in problems:
+        alerting.broken(one)
+    return problems

@@ -1,10 +1,11 @@
-"""Chooses the next alert message for one receiver, and records its response. It never waits."""
+"""Chooses the next alert message or batch for one receiver, and records its response. It never waits."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
-from typing import NamedTuple
+from heapq import nsmallest
+from typing import NamedTuple, cast
 
 from msgspec.structs import replace
 
@@ -12,10 +13,11 @@ from finality.clock import NS_PER_MS
 from finality.core.interfaces import Clock, Log
 from finality.features.alerts.audience import mismatch
 from finality.features.alerts.http_post import Answer, Post
+from finality.features.alerts.live_messages import Threads
 from finality.features.alerts.news import News, news_of
 from finality.features.alerts.outbox.delivery import GIVEN_UP_MS, Backlog, condition_backlog, is_repeat, next_message
-from finality.features.alerts.receivers.kind import Kind, Verdict
-from finality.features.alerts.sender import Senders, retry_pause_ms
+from finality.features.alerts.receivers.kind import BatchKind, Kind, Verdict
+from finality.features.alerts.sender import Channel, Senders, retry_pause_ms
 from finality.features.alerts.standing import Standing, Told
 from finality.outbound.route import Route
 from finality.runtime.set_aside import SetAside
@@ -23,6 +25,8 @@ from finality.settings import ReceiverOptions
 
 __all__ = ["GIVEN_UP_MS", "Line", "ReceiverHealth"]
 
+_ANALYSED = 5  # Finding a top cause can take a second, so only the first alerts of a batch get one.
+_TOO_LARGE = 413
 _CALM_S = 300.0  # A fault counts as over after this time, which is longer than any pause.
 
 
@@ -34,6 +38,7 @@ class ReceiverHealth(NamedTuple):
     failing_since: int = 0
     fault: str = ""
     is_disabled: bool = False
+    tenant: str = ""  # It is set if this is only one tenant's destination.
 
 
 class _Request(NamedTuple):
@@ -48,12 +53,14 @@ class _Pause(NamedTuple):
     until: int = 0
     identity: tuple[bool, int, int] | None = None
     was_answered: bool = False
+    batch: int = 0  # After a batch was rejected, its messages are sent in batches of this size.
 
 
 class Line:
     """The alerts of one receiver. `sent` counts the requests by result, and `senders` are those of the process.
 
     `renewed` is when its settings were last reloaded, in ms UTC. What it rejected until then is sent once more.
+    A destination brings its own `channel`, and a Slack bot its `threads`.
     """
 
     def __init__(
@@ -67,12 +74,15 @@ class Line:
         route: Route | None = None,
         top_cause: Callable[[Standing], str] = lambda alert: "",
         senders: Senders | None = None,
+        *,
+        channel: Channel | None = None,
+        threads: Threads | None = None,
     ) -> None:
         self.name = name
         self.health = ReceiverHealth(name)
         self.sent: Counter[str] = Counter()
         self.renewed = 0
-        self.channel = (senders or Senders()).channel(name, options, kind, route, clock)
+        self.channel = channel or (senders or Senders()).channel(name, options, kind, route, clock)
         self._options = options
         self._kind = kind
         self._link = link
@@ -80,7 +90,9 @@ class Line:
         self._log = log
         self._clock = clock
         self._failed = SetAside(f"the notification to {name} about", clock)
-        self._request: _Request | None = None
+        self._threads = threads
+        self._must_recall = kind.rhythm.budget is not None
+        self._requests: list[_Request] = []
         self._prepared: Post | None = None
         self._pauses: dict[str, _Pause] = {}  # They use the monotonic clock, in ms.
 
@@ -127,57 +139,52 @@ class Line:
         acknowledged: Collection[str],
         complete: Callable[[str, News, Told], News] = lambda ident, news, message: news,
     ) -> set[str]:
-        """Prepare the most urgent request. Return the key of its alert if that must be stored before `dispatch`."""
-        if self._request is not None or not self.channel.is_ready():
+        """Prepare the most urgent request. Return the keys of the alerts that must be stored before `dispatch`."""
+        if self._must_recall:
+            self._recall(alerts, now)
+        if self._requests or not self.channel.is_ready():
             return set()
-        if (request := self._most_urgent(alerts, now, backlog, acknowledged)) is None:
-            return set()
-        request = self._with_stray_request(request)
-        ident, before, message, _ = request
-        alert = alerts[ident]
-        with self._failed.guard(alert.title):
-            news = news_of(alert, message.turn, message.open, self._link)
-            top_cause = self._top_cause(alert) if message.open else ""
-            news = news._replace(reminder=message.reminders, top_cause=top_cause, is_late=message.is_late)
-            self._prepared = self._kind.post(complete(ident, news, message), now)._replace(only=message.deferred)
-            self._request = request
-            if not is_repeat(before, message):
-                alert.told[self.name] = replace(message, how="doubtful")
-                return {ident}
-            if before is not None and message.open and self._kind.rhythm.is_reopened:
-                alert.told[self.name] = replace(before, has_stray_request=True)  # The response can take this back.
-                return {ident}
-        return set()
+        requests = []
+        batch = []
+        for request in self._most_urgent(alerts, now, backlog, acknowledged):
+            alert = alerts[request.ident]
+            with self._failed.guard(alert.title):
+                news = self._news(alert, request.message, has_top_cause=len(batch) < _ANALYSED)
+                news = complete(request.ident, news, request.message)
+                self._prepared = self._post(news, now)._replace(only=request.message.deferred)
+                requests.append(self._with_stray_request(request))
+                batch.append(news)
+        if len(batch) > 1:  # Each has just been rendered alone, so none of them can make the batch fail.
+            self._prepared = cast("BatchKind", self._kind).post_all(batch, now)
+        self._requests = requests
+        return {request.ident for request in requests if self._mark_as_leaving(alerts[request.ident], request)}
 
     def dispatch(self) -> None:
         """Send the prepared request, if there is one."""
-        if self._prepared is not None and self._request is not None:
-            self.channel.give(self._prepared, self._request.attempt)
+        if self._prepared is not None and self._requests:
+            self.channel.give(self._prepared, self._requests[0].attempt)
         self._prepared = None
 
     def take(self, alerts: Mapping[str, Standing], now: int, wait_s: float = 0) -> set[str]:
-        """Record the response, if it has arrived or arrives in time. Return the key of its alert if that changed."""
+        """Record the response, if it has arrived or arrives in time. Return the keys of the alerts that changed."""
         answer = self.channel.answer(wait_s)
-        request = self._request
-        if answer is None or request is None:
+        requests = self._requests
+        if answer is None or not requests:
             return set()
-        self._request = None
+        self._requests = []
         verdict = self._kind.verdict(answer)
         is_complete = verdict is Verdict.TAKEN and not (answer.deferred or answer.rejected)
-        fault = "" if is_complete else f"{answer.status or ''} {answer.text}".strip()
-        self._count(request, answer, verdict, fault, now)
-        if (alert := alerts.get(request.ident)) is None:
+        fault = "" if is_complete else answer.fault
+        self._count(answer, verdict, fault, now)
+        if len(requests) > 1 and (verdict is Verdict.REFUSED or answer.status == _TOO_LARGE):
+            self._split(requests)
             return set()
-        known = _stored(alert, self.name)
-        alert.faults = {name: text for name, text in {**alert.faults, self.name: fault}.items() if text}
-        if verdict is Verdict.TAKEN:
-            alert.told[self.name] = replace(request.message, deferred=answer.deferred)
-        elif verdict is Verdict.REFUSED:
-            self._refused(alert, request, fault)
-        elif verdict is Verdict.GONE or not answer.arrived or answer.status == 429:  # It surely lacks the message.
-            alert.told.pop(self.name, None)
-            alert.told |= {self.name: request.before} if request.before else {}
-        return {request.ident} if known != _stored(alert, self.name) else set()
+        for request in requests:
+            self._schedule(request, answer, verdict)
+        known = [request for request in requests if request.ident in alerts]
+        if known and self._threads is not None:
+            self._threads.record(answer, now)
+        return {one.ident for one in known if self._apply(alerts[one.ident], one, answer, verdict, fault)}
 
     def forget(self, ident: str) -> None:
         """An alert no longer exists."""
@@ -190,9 +197,48 @@ class Line:
     def _tick(self) -> int:
         return self._clock.monotonic_ns() // NS_PER_MS
 
+    def _recall(self, alerts: Mapping[str, Standing], now: int) -> None:
+        """A record has only the time of its last message, so the earlier ones count as equally recent."""
+        self._must_recall = False
+        sent = [told for alert in alerts.values() if (told := alert.told.get(self.name)) is not None]
+        counts = {told.at: 1 + min(told.reminders, len(told.updates)) + (not told.open) for told in sent}
+        self.channel.recall([max(0, now - at) for at, count in counts.items() for _ in range(count)])
+
+    def _news(self, alert: Standing, message: Told, *, has_top_cause: bool) -> News:
+        news = news_of(alert, message.turn, message.open, self._link)
+        top_cause = self._top_cause(alert) if message.open and has_top_cause else ""
+        return news._replace(reminder=message.reminders, top_cause=top_cause, is_late=message.is_late)
+
+    def _post(self, news: News, now: int) -> Post:
+        return (self._threads or self._kind).post(news, now)
+
+    def _mark_as_leaving(self, alert: Standing, request: _Request) -> bool:
+        """Record that the receiver may get the message, and return whether that has changed the alert."""
+        _, before, message, _ = request
+        if not is_repeat(before, message):
+            alert.told[self.name] = replace(message, how="doubtful")
+            return True
+        if before is not None and message.open and self._kind.rhythm.is_reopened:
+            alert.told[self.name] = replace(before, has_stray_request=True)  # The response can take this back.
+            return True
+        return False
+
+    def _apply(self, alert: Standing, request: _Request, answer: Answer, verdict: Verdict, fault: str) -> bool:
+        """Record a response in an alert, and return whether that is worth a write."""
+        known = _stored(alert, self.name)
+        alert.faults = {name: text for name, text in {**alert.faults, self.name: fault}.items() if text}
+        if verdict is Verdict.TAKEN:
+            alert.told[self.name] = replace(request.message, deferred=answer.deferred)
+        elif verdict is Verdict.REFUSED:
+            self._refused(alert, request, fault)
+        elif verdict is Verdict.GONE or not answer.arrived or answer.status == 429:  # It surely lacks the message.
+            alert.told.pop(self.name, None)
+            alert.told |= {self.name: request.before} if request.before else {}
+        return known != _stored(alert, self.name)
+
     def _most_urgent(
         self, alerts: Mapping[str, Standing], now: int, backlog: Callable[[str], Backlog], acknowledged: Collection[str]
-    ) -> _Request | None:
+    ) -> list[_Request]:
         """A message that keeps failing, or that only repeats an earlier one, must not hold up the others."""
         due = []
         rhythm = self._kind.rhythm
@@ -207,10 +253,20 @@ class Line:
             pause = pause if pause.identity == message.identity else _Pause()
             if pause.until <= tick:
                 last = told.at if told is not None and told.how == "taken" and is_repeat(told, message) else 0
-                due.append(
-                    ((pause.until, last, alert.opened, ident), _Request(ident, told, message, pause.attempts + 1))
-                )
-        return min(due)[1] if due else None
+                urgency = (pause.until, last, alert.opened, ident)
+                due.append((urgency, pause.batch or rhythm.batch, _Request(ident, told, message, pause.attempts + 1)))
+        if not due:
+            return []
+        _, size, first = min(due)
+        if size == 1 or self.channel.is_within_budget(len(due)):
+            return [first]
+        return [request for _, _, request in nsmallest(size, (row for row in due if row[1] == size))]
+
+    def _split(self, requests: list[_Request]) -> None:
+        """Halving the batch finds a message that the receiver rejects, and a size that it accepts."""
+        for request in requests:
+            identity = request.message.identity
+            self._pauses[request.ident] = _Pause(0, self._tick(), identity, True, (len(requests) + 1) // 2)
 
     def _with_stray_request(self, request: _Request) -> _Request:
         """Remember from message to message that an earlier request may still arrive."""
@@ -225,24 +281,24 @@ class Line:
             before=replace(before, has_stray_request=True), message=replace(request.message, has_stray_request=True)
         )
 
-    def _count(self, request: _Request, answer: Answer, verdict: Verdict, fault: str, now: int) -> None:
+    def _count(self, answer: Answer, verdict: Verdict, fault: str, now: int) -> None:
         self.sent[verdict.value] += 1
         failing = self.health._replace(failing_since=self.health.failing_since or now, fault=fault)
         self.health = ReceiverHealth(self.name, now) if verdict is Verdict.TAKEN else failing
-        if verdict is Verdict.LATER or (verdict is Verdict.TAKEN and answer.deferred):
-            self._pause(request, answer)
-            return
-        self.forget(request.ident)
-        self._log.ends("alerts_not_sent", about=self.name)
+        if _is_retried(answer, verdict):
+            reason = f"it responded with {answer.status} {answer.text}".rstrip() if answer.status else answer.text
+            text = f"receiver {self.name} is not accepting job alerts: {reason}"
+            self._log.begins("alerts_not_sent", text, self.name, _CALM_S, receiver=self.name)
+        else:
+            self._log.ends("alerts_not_sent", about=self.name)
 
-    def _pause(self, request: _Request, answer: Answer) -> None:
-        pause = retry_pause_ms(request.attempt, answer)
+    def _schedule(self, request: _Request, answer: Answer, verdict: Verdict) -> None:
+        if not _is_retried(answer, verdict):
+            self.forget(request.ident)
+            return
+        until = self._tick() + retry_pause_ms(request.attempt, answer)
         was_answered = bool(answer.status) or not answer.arrived
-        until = self._tick() + pause
         self._pauses[request.ident] = _Pause(request.attempt, until, request.message.identity, was_answered)
-        reason = f"it responded with {answer.status} {answer.text}".rstrip() if answer.status else answer.text
-        text = f"receiver {self.name} is not accepting job alerts: {reason}"
-        self._log.begins("alerts_not_sent", text, self.name, _CALM_S, receiver=self.name)
 
     def _refused(self, alert: Standing, request: _Request, fault: str) -> None:
         """A receiver that rejects an update still needs the ending."""
@@ -250,11 +306,16 @@ class Line:
         message = request.message
         has_opening = message.reminders > 0 or (before is not None and before.open and before.how != "doubtful")
         alert.told[self.name] = replace(message, open=message.open and has_opening, how="refused", deferred=())
+        name = f'"{self.name}" --tenant {alert.tenant}' if self.channel.tenant else self.name
         text = (
             f"receiver {self.name} rejected the job alert {alert.cause} for {alert.contract}: {fault}; it will not be "
-            f"retried. Check the receiver with 'finality alerts test {self.name}'"
+            f"retried. Check the receiver with 'finality alerts test {name}'"
         )
         self._log.event("alert_refused", text, "error", receiver=self.name)
+
+
+def _is_retried(answer: Answer, verdict: Verdict) -> bool:
+    return verdict is Verdict.LATER or (verdict is Verdict.TAKEN and bool(answer.deferred))
 
 
 def _stored(alert: Standing, name: str) -> tuple[Told | None, str | None]:

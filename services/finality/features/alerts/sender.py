@@ -8,6 +8,7 @@ a system alert from leaving.
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Iterable
 from hashlib import sha256
 from threading import Lock
 
@@ -46,20 +47,26 @@ class Senders:
         self._lock = Lock()
         self._senders: dict[str, _Sender] = {}
 
-    def channel(self, name: str, options: ReceiverOptions, kind: Kind, route: Route | None, clock: Clock) -> Channel:
-        """Open a channel to a receiver. Changed settings get a new sender, which is not disabled."""
+    def channel(
+        self, name: str, options: ReceiverOptions, kind: Kind, route: Route | None, clock: Clock, tenant: str = ""
+    ) -> Channel:
+        """Open a channel to a receiver. Changed settings get a new sender, which is not disabled.
+
+        The channels of one `tenant` share a turn, so that its many destinations do not delay those of another.
+        """
         with self._lock:
             sender = self._senders.get(name)
             if sender is None or (sender.options, sender.route) != (options, route) or not sender.retain():
                 sender = _Sender(name, options, kind, route, clock)
                 self._senders[name] = sender
-            return Channel(sender)
+            return Channel(sender, tenant)
 
 
 class Channel:
     """One user's way to a receiver, with at most one request outstanding. One thread at a time may use it."""
 
-    def __init__(self, sender: _Sender) -> None:
+    def __init__(self, sender: _Sender, tenant: str = "") -> None:
+        self.tenant = tenant
         self.is_sending = False  # A request has been given, and its response has not been taken yet.
         self._sender = sender
         self._is_closed = False
@@ -76,6 +83,14 @@ class Channel:
     def is_ready(self) -> bool:
         """Return whether a request may be given now."""
         return not self.is_sending and self._sender.accepts(self)
+
+    def is_within_budget(self, count: int) -> bool:
+        """Return whether this many messages can be sent one by one. Without a budget, batches need no reason."""
+        return self._sender.free_requests() >= count
+
+    def recall(self, ages_ms: Iterable[int]) -> None:
+        """Count the requests that were sent this long ago by an earlier process, unless this one has sent any."""
+        self._sender.recall(ages_ms)
 
     def give(self, post: Post, attempt: int) -> None:
         """Send a request when it is this channel's turn. `attempt` counts the requests for the same message."""
@@ -109,7 +124,7 @@ class Channel:
 
 
 class _Sender:
-    """Sends the requests of its channels one at a time, in the order of their arrival. Times are monotonic."""
+    """Sends the requests of its channels one at a time, taking the tenants in turn. Times are monotonic."""
 
     def __init__(self, name: str, options: ReceiverOptions, kind: Kind, route: Route | None, clock: Clock) -> None:
         self.name = name
@@ -127,6 +142,20 @@ class _Sender:
         self._last_attempt = 0
         self._not_before_ms = 0
         self._has_failed = False
+        self._turns: dict[str, int] = {}  # when each tenant was last served
+        self._paces: dict[str, int] = {}  # the earliest time of the next request with each key; see `Post.pace`
+        self._sent_at: deque[int] = deque(maxlen=kind.rhythm.budget.free if kind.rhythm.budget else 0)
+
+    def free_requests(self) -> int:
+        budget = self._kind.rhythm.budget
+        with self._lock:
+            return budget.free - sum(self._now_ms() - at < budget.window for at in self._sent_at) if budget else 0
+
+    def recall(self, ages_ms: Iterable[int]) -> None:
+        with self._lock:
+            if not self._sent_at:
+                self._sent_at.extend(sorted(self._now_ms() - age for age in ages_ms))
+                self._not_before_ms = max(self._not_before_ms, self._budget_allows_at())
 
     def retain(self) -> bool:
         with self._lock:
@@ -168,7 +197,7 @@ class _Sender:
         verdict = self._kind.verdict(answer)
         self._has_failed = verdict is Verdict.LATER or (verdict is Verdict.TAKEN and bool(answer.deferred))
         if self._has_failed:
-            self._not_before_ms = self._now_ms() + self._backoff_ms(answer)
+            self._not_before_ms = max(self._now_ms() + self._backoff_ms(answer), self._budget_allows_at())
         elif verdict is Verdict.GONE:
             self.is_disabled = True
             text = f"receiver {self.name} responded with 410 Gone; it gets no more requests until its settings change"
@@ -184,10 +213,27 @@ class _Sender:
     def _send_next(self) -> None:
         while self._queue and self.is_disabled:
             self._answers[self._queue.popleft()[0]] = _GONE
-        if self._queue and not self._postman.is_away and self._now_ms() >= self._not_before_ms:
-            self._last_channel, post, self._last_attempt = self._queue.popleft()
-            self._not_before_ms = self._now_ms() + self._kind.rhythm.gap
-            self._postman.give(post)
+        now = self._now_ms()
+        if not self._queue or self._postman.is_away or now < self._not_before_ms:
+            return
+        self._paces = {key: at for key, at in self._paces.items() if at > now}
+        ready = [request for request in self._queue if request[1].pace[0] not in self._paces]
+        if not ready:
+            return
+        request = min(ready, key=lambda request: self._turns.get(request[0].tenant, 0))
+        self._queue.remove(request)
+        self._last_channel, post, self._last_attempt = request
+        self._turns[request[0].tenant] = max(self._turns.values(), default=0) + 1
+        self._paces[post.pace[0]] = now + post.pace[1]
+        self._sent_at.append(now)
+        self._not_before_ms = max(now + self._kind.rhythm.gap, self._budget_allows_at())
+        self._postman.give(post)
+
+    def _budget_allows_at(self) -> int:
+        budget = self._kind.rhythm.budget
+        if budget is None or len(self._sent_at) < budget.free:
+            return 0
+        return min(self._sent_at[0] + budget.window, self._sent_at[-1] + budget.gap)
 
     def _now_ms(self) -> int:
         return self._clock.monotonic_ns() // NS_PER_MS

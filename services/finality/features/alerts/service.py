@@ -14,30 +14,39 @@ from threading import RLock
 from time import monotonic
 from typing import Concatenate, ParamSpec, TypeVar
 
+from msgspec.structs import replace
+
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.errors import DependencyError
 from finality.core.figures import Figure
 from finality.core.interfaces import Clock
+from finality.core.note_collections import Derived
 from finality.core.notes import Followed
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS
 from finality.features.alerts.audience import route_for
+from finality.features.alerts.destination_lines import DestinationLines
 from finality.features.alerts.http_post import receiver_route
 from finality.features.alerts.line import GIVEN_UP_MS, Line, ReceiverHealth
+from finality.features.alerts.live_messages import Threads
+from finality.features.alerts.message_editor import MessageEditor
 from finality.features.alerts.news import News
-from finality.features.alerts.outbox.delivery import Backlog
+from finality.features.alerts.outbox.delivery import Backlog, condition_backlog
 from finality.features.alerts.outbox.digest import describe_news
 from finality.features.alerts.outbox.machine import Outbox
 from finality.features.alerts.outbox.receipts import Receiver
 from finality.features.alerts.outbox.records import CLOSINGS, MISSES, RETENTION_MS, miss_of
+from finality.features.alerts.outbox.team_choices import TeamChoices
 from finality.features.alerts.problem import CAUSES, ENDINGS, Problem
 from finality.features.alerts.progress import MARKS, Mark
-from finality.features.alerts.receivers.chosen import kind_of
+from finality.features.alerts.receivers.chosen import key_of, kind_of
+from finality.features.alerts.receivers.slack_bot import SlackBot
 from finality.features.alerts.redacted import redacted_news
-from finality.features.alerts.sender import Senders
+from finality.features.alerts.sender import Channel, Senders
 from finality.features.alerts.silences import Silence, silences_of
 from finality.features.alerts.standing import ALERTS, Standing, Told, short_name
+from finality.features.series.destinations import DESTINATIONS
 from finality.features.series.registry import Registry
-from finality.runtime.service_log import SERVICE_LOG
+from finality.runtime.service_log import SERVICE_LOG, ServiceLog
 from finality.runtime.set_aside import SetAside, report_item
 from finality.settings import AlertOptions
 
@@ -86,12 +95,22 @@ class Alerting:
         self._unknown: set[str] = set()  # receivers of routes that were reported as missing
         self._failed = SetAside("the alert", clock)
         self.senders = senders or Senders()
-        route = receiver_route(options)
-        kinds = {name: kind_of(name, row) for name, row in options.receivers.items()}
-        self._lines = [
-            Line(name, row, kinds[name], options.link, SERVICE_LOG, clock, route, top_cause, self.senders)
-            for name, row in options.receivers.items()
+        self._route = receiver_route(options)
+        self._top_cause = top_cause
+        self._renewed: Mapping[str, int] = {}
+        # A destination's line is made later, when its receiver's key file may no longer be readable.
+        self._keyed = {
+            name: replace(row, key=key_of(name, row), key_file="") for name, row in options.receivers.items()
+        }
+        self._kinds = {name: kind_of(name, row) for name, row in self._keyed.items()}
+        self._lines = [self._connect(name) for name in options.receivers]
+        self._destinations = DestinationLines(options.receivers, self._connect)
+        self._editors = [
+            MessageEditor(name, options.receivers[name], kind, self._channel(name), self._notes)
+            for name, kind in self._kinds.items()
+            if isinstance(kind, SlackBot)
         ]
+        self._choices = Derived(lambda notes, now: TeamChoices(DESTINATIONS.all(notes, now)), DESTINATIONS)
         self._outbox: Outbox | None = None
         self._revision = -1  # of the notes that the outbox agrees with
         self._cursors: dict[int, Mark] = {}
@@ -106,7 +125,9 @@ class Alerting:
             self._store()
             now = self._clock.wall_ns()
             stored = ALERTS.all(self._notes, now), MISSES.all(self._notes, now).values()
-            self._outbox = Outbox(self._quiet, self._receivers(), *stored, self.now())
+            self._outbox = Outbox(
+                self._quiet, self._receivers(), *stored, self.now(), self._choices.get(self._notes, now)
+            )
             self._revision = self._notes_revision()
         return self._outbox
 
@@ -118,6 +139,7 @@ class Alerting:
         """Send again what each of these receivers refused before this time in ms UTC, when its settings changed."""
         for line in self._lines:
             line.renewed = renewed.get(line.name, 0)
+        self._renewed = renewed
 
     @_locked
     def routed(self, problem: Problem) -> Problem:
@@ -191,18 +213,25 @@ class Alerting:
             self._stand_by(now)
             return
         outbox = self.outbox
-        for line in self._lines:
+        for line in self._all_lines():
             outbox.delivered(line.take(outbox.alerts, now))
+        self._destinations.count_results({line.name: line for line in self._lines})
         self._follow_disabled()
         outbox.configure(self._receivers(), self._silences(now), CLOSINGS.all(self._notes, now * 10**6))
+        outbox.choose(self._choices.get(self._notes, now * 10**6))
         outbox.advance(now, self._failed.guard)
+        alerts = {ident: alert for ident, alert in outbox.alerts.items() if alert.told or not alert.summary}
         for line in self._lines:
-            self._prepare(line, outbox, now)
+            self._prepare(line, outbox, alerts, now)
+        for line, own in self._destinations.assign(outbox, alerts):
+            self._prepare(line, outbox, own, now)
         if self._store():
             self._revision = self._notes_revision()
             self._followed.follow()
-        for line in self._lines:
+        for line in self._all_lines():
             line.dispatch()
+        for editor in self._editors:
+            editor.step(now)
         if self._followed.trouble:
             text = f"cannot write to the notes topic: {self._followed.trouble}"
             SERVICE_LOG.begins("notes_not_written", text, calm_s=_CALM_S)
@@ -212,11 +241,14 @@ class Alerting:
     @property
     def is_sending(self) -> bool:
         """Whether a receiver's response is outstanding."""
-        return any(line.is_sending for line in self._lines)
+        return any(line.is_sending for line in self._all_lines()) or any(
+            one.channel.is_sending for one in self._editors
+        )
 
     def receivers(self) -> list[ReceiverHealth]:
-        """How the delivery to each receiver is going."""
-        return [line.health._replace(is_disabled=line.is_gone) for line in self._lines]
+        """How the delivery to each receiver is going, and which tenants have a destination that fails."""
+        own = [self._destinations.health_with(line.health)._replace(is_disabled=line.is_gone) for line in self._lines]
+        return [*own, *self._destinations.problems]
 
     @_locked
     def cursors(self) -> dict[int, Mark]:
@@ -254,7 +286,9 @@ class Alerting:
         """Wait some seconds for outstanding responses, store the state, and release the connections."""
         end = monotonic() + _CLOSE_S
         outbox = self._outbox
-        for line in self._lines:
+        for editor in self._editors:
+            editor.channel.close()
+        for line in self._all_lines():
             if outbox is not None:
                 outbox.delivered(line.take(outbox.alerts, self.now(), max(0.0, end - monotonic())))
             line.close()
@@ -271,7 +305,10 @@ class Alerting:
         is_last_writer = self._revision == self._notes_revision() and self.is_sending
         outbox = self._outbox if is_last_writer else None
         end = monotonic() + _HANDOVER_S
-        for line in self._lines:
+        self._destinations.problems = []
+        for editor in self._editors:
+            editor.stand_by()
+        for line in self._all_lines():
             if outbox is None:
                 line.take({}, now)
             else:
@@ -282,20 +319,53 @@ class Alerting:
         self._cursors = {}
         self._safe_cursors = {}
 
-    def _prepare(self, line: Line, outbox: Outbox, now: int) -> None:
+    def _all_lines(self) -> list[Line]:
+        return [*self._lines, *self._destinations.lines]
+
+    def _channel(self, receiver: str, tenant: str = "") -> Channel:
+        options = self._options.receivers[receiver]
+        return self.senders.channel(receiver, options, self._kinds[receiver], self._route, self._clock, tenant)
+
+    def _connect(self, receiver: str, tenant: str = "", destination: str = "") -> Line:
+        """Return the line to a receiver's own recipients, or to a tenant's destination."""
+        name = destination or receiver
+        options = self._keyed[receiver]
+        kind = kind_of(receiver, options, destination)
+        # One team's destination must not make the validator unready, so its state goes to a separate log.
+        log = ServiceLog(SERVICE_LOG.write) if destination else SERVICE_LOG
+        line = Line(
+            name,
+            options,
+            kind,
+            self._options.link,
+            log,
+            self._clock,
+            top_cause=self._top_cause,
+            channel=self._channel(receiver, tenant),
+            threads=Threads(name, receiver, kind, self._notes) if isinstance(kind, SlackBot) else None,
+        )
+        line.renewed = self._renewed.get(receiver, 0)
+        return line
+
+    def _prepare(self, line: Line, outbox: Outbox, alerts: Mapping[str, Standing], now: int) -> None:
+        def is_dropped(ident: str) -> bool:
+            return bool(line.channel.tenant) and line.name not in outbox.destinations_of(ident)
+
         def backlog(ident: str) -> Backlog:
             if (alert := alerts[ident]).has_misses:
                 return outbox.backlogs.get(ident, {}).get(line.name, _NOTHING)
-            return line.backlog(alert, outbox.is_silenced(alert, now))
+            is_wanted = not is_dropped(ident) if line.channel.tenant else line.wants(alert)
+            return condition_backlog(alert, line.name, is_wanted, outbox.is_silenced(alert, now), line.renewed)
 
         def complete(ident: str, news: News, message: Told) -> News:
             news = describe_news(news, alerts[ident], outbox.misses.find("carrier", ident), line.name, message)
             return redacted_news(news, self._notes, now)
 
-        alerts = {ident: alert for ident, alert in outbox.alerts.items() if alert.told or not alert.summary}
         known = ACKNOWLEDGEMENTS.view(self._notes, now * 10**6)
         handled = {
-            key for key, one in alerts.items() if one.remind and one.id in known and known[one.id].covers(one.opened)
+            ident
+            for ident, alert in alerts.items()
+            if alert.remind and ((alert.id in known and known[alert.id].covers(alert.opened)) or is_dropped(ident))
         }
         outbox.changed |= line.prepare(alerts, now, backlog, handled, complete)
 

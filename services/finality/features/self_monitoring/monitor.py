@@ -111,7 +111,7 @@ class Monitor:
         """The alerts that this monitor has raised, and the times of the last deliveries."""
         counts = Counter(name for name, _ in self._published)
         found = [Figure("finality_monitor_alerts", counts[name], (name,)) for name in MONITOR_NAMES]
-        for row in self._outbox.receivers:
+        for row in [row for row in self._outbox.receivers if not row.tenant]:
             found.append(
                 Figure("finality_receiver_last_success_timestamp_seconds", row.last_success / 1e3, (row.name,))
             )
@@ -238,7 +238,7 @@ class Monitor:
     def _can_notify(self) -> bool:
         """The probe cannot see every problem, such as one paused source. Those must have reached a receiver."""
         notifier = self._notifier
-        if notifier is None or any(row.fault or row.is_disabled for row in self._receivers()):
+        if notifier is None or any((row.fault or row.is_disabled) and not row.tenant for row in self._receivers()):
             return False
         hiding = [group for group, row in notifier.current.items() if row.hides_misses and row.name != "PROBE_LOST"]
         return all(map(notifier.has_reached_anyone, hiding))

@@ -27,9 +27,11 @@ __all__ = [
     "parse_destination",
     "receiver_for",
     "require_allowed",
+    "require_room",
 ]
 
 MAX_DESTINATIONS = 10
+_MAX_OF_TENANT = 200  # An alert records what each of its destinations was sent, and must fit into one Kafka record.
 
 
 class Subject(NamedTuple):
@@ -103,6 +105,14 @@ def receiver_for(receivers: Mapping[str, ReceiverOptions], tenant: str, destinat
     return next(
         (name for name, row in receivers.items() if row.kind == kind and entry in row.allow.get(tenant, ())), ""
     )
+
+
+def require_room(notes: Notes, subject: Subject, destinations: Iterable[str], now: int) -> None:
+    """Raise `UsageError` if the subject's tenant would have too many different destinations with these."""
+    others = [choice for ident, choice in DESTINATIONS.all(notes, now).items() if ident != subject.ident]
+    used = {name for choice in others if choice.tenant == subject.tenant for name in choice.destinations}
+    if len(used.union(destinations)) > _MAX_OF_TENANT:
+        raise UsageError(f"a tenant can use {_MAX_OF_TENANT} different destinations; clear some, or use a mailing list")
 
 
 def require_allowed(receivers: Mapping[str, ReceiverOptions], tenant: str, destinations: Iterable[str]) -> None:

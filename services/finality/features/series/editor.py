@@ -23,6 +23,7 @@ from finality.features.series.destinations import (
     chosen,
     parse_destination,
     require_allowed,
+    require_room,
 )
 from finality.features.series.documents import break_document
 from finality.features.series.profile import SEVERITIES, check_labels
@@ -94,6 +95,7 @@ class Editor:
         new = tuple(sorted({parse_destination(text) for text in texts if text}))
         require_allowed(receivers, subject.tenant, [one for one in new if one not in old])
         if new != old:
+            require_room(self._registry.notes, subject, new, self._registry.now())
             shown = [{subject.kind: subject.name, "notify": ", ".join(found)} for found in (old, new)]
             change = self._change("destinations", subject.tenant, subject.name, *shown)
             self._store(DESTINATIONS, subject.ident, Choice(subject.tenant, new) if new else None, change)

@@ -6,6 +6,7 @@ alerts that it concerns, and `advance` brings those up to date.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from typing import Literal
@@ -21,11 +22,13 @@ from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.outbox.receipts import Receiver, backlog_of, receipts_of, why_unmatched
 from finality.features.alerts.outbox.records import MAX_MISSES, Closing, Miss, Receipt
 from finality.features.alerts.outbox.summaries import Bursts, drop_ended_members
+from finality.features.alerts.outbox.team_choices import NO_CHOICES, TeamChoices
 from finality.features.alerts.outbox.tenant_limits import OpenAlerts, limit_series, redundant_record
 from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.alerts.progress import Mark
 from finality.features.alerts.silences import Silence, silence_of_alert, silence_over
 from finality.features.alerts.standing import Standing, alert_id, ident_of, short_name
+from finality.features.series.destinations import is_destination
 from finality.features.series.profile import Profile
 
 __all__ = ["Outbox"]
@@ -42,8 +45,15 @@ class Outbox:
     """`changed` has the keys of the alerts that must be stored, and `backlogs` what each receiver still lacks."""
 
     def __init__(
-        self, quiet: int, receivers: list[Receiver], alerts: Mapping[str, Standing], misses: Iterable[Miss], now: int
+        self,
+        quiet: int,
+        receivers: list[Receiver],
+        alerts: Mapping[str, Standing],
+        misses: Iterable[Miss],
+        now: int,
+        choices: TeamChoices = NO_CHOICES,
     ) -> None:
+        self.choices = choices
         self.alerts = {ident: alert.copy() for ident, alert in alerts.items()}
         self.misses, self.changed = MissTable(), set[str]()
         self.backlogs: dict[str, dict[str, Backlog]] = {}
@@ -74,6 +84,7 @@ class Outbox:
             return
         first = Receipt("below_threshold" if miss.below else "pending")
         miss.receipts = {receiver.name: first for receiver in self._receivers if receiver.wants(miss)}
+        miss.receipts |= dict.fromkeys(sorted(self.choices.of_miss(miss)), first)
         miss.unmatched = "" if miss.receipts else why_unmatched(miss, self._receivers)
         miss.why = "aged" if miss.below else miss.why
         miss.ended = now if miss.why else 0
@@ -206,6 +217,18 @@ class Outbox:
             self._receivers, self._silences, self._closings = receivers, silences, closings
             self._due = dict.fromkeys(self.alerts, 0)
 
+    def choose(self, choices: TeamChoices) -> None:
+        """Take the destinations that teams have chosen."""
+        if choices != self.choices:
+            self._due = dict.fromkeys(self.alerts, 0)
+        self.choices = choices
+
+    def destinations_of(self, ident: str) -> set[str]:
+        """Return the destinations that are chosen for an alert at present."""
+        if not self.alerts[ident].has_misses:
+            return self.choices.of_condition(self.alerts[ident])
+        return {name for miss in self.misses.find("carrier", ident) for name in self.choices.of_miss(miss)}
+
     def is_silenced(self, alert: Standing, now: int) -> bool:
         """Whether a silence covers an alert about a condition, or the incident that a budget belongs to."""
         return bool(silence_of_alert(self._silences, alert, now, (alert.id, alert.incident or alert.id)))
@@ -307,7 +330,7 @@ class Outbox:
             return tuple(sorted({name for items in receipts for name, one in items if one.is_waiting}))
         about = alert.tenant, alert.contract, alert.cause, alert.receivers
         names = [one.name for one in self._receivers if one.options and not mismatch(one.name, one.options, *about)]
-        return () if self.is_silenced(alert, now) else tuple(names)
+        return () if self.is_silenced(alert, now) else (*names, *sorted(self.destinations_of(ident)))
 
     def _sweep(self, now: int) -> None:
         self._sweep_at = now + _SWEEP_MS
@@ -385,9 +408,8 @@ class Outbox:
             ids = alert.id, self.alerts.get(miss.alert, alert).id
             if silence := silence_over(self._silences, miss.tenant, miss.contract, now, miss.series, ids, miss.profile):
                 silenced[miss.key] = silence
-        removed = {name: Receiver(name, None) for name in {name for miss in misses for name in miss.receipts}}
-        receivers = removed | {receiver.name: receiver for receiver in self._receivers}
-        changes = {name: receipts_of(alert, misses, one, silenced, now, self._quiet) for name, one in receivers.items()}
+        audience = self._audience_of_misses(alert.tenant, misses)
+        changes = {one.name: receipts_of(alert, own, one, silenced, now, self._quiet) for one, own in audience}
         for name, receipts in changes.items():
             for key, receipt in receipts.items():
                 miss = self.misses.changed[key] = self.misses.all[key]
@@ -395,7 +417,22 @@ class Outbox:
                     miss.joined = now  # No earlier message has covered it.
                     self._renumber(miss, now)
                 miss.receipts[name] = receipt
-        self.backlogs[ident] = {name: backlog_of(alert, misses, name, silenced) for name in receivers if misses}
+        self.backlogs[ident] = {one.name: backlog_of(alert, own, one.name, silenced) for one, own in audience if own}
+
+    def _audience_of_misses(self, tenant: str, misses: list[Miss]) -> list[tuple[Receiver, list[Miss]]]:
+        """Return each receiver with the misses that may concern it. A destination has only a few of a large alert."""
+        concerned = defaultdict[str, list[Miss]](list)
+        for miss in misses:
+            for name in sorted(self.choices.of_miss(miss).union(miss.receipts)):
+                concerned[name].append(miss)
+        configured = {receiver.name for receiver in self._receivers}
+        audience = [(receiver, misses) for receiver in self._receivers]
+        for name, own in concerned.items():
+            if is_destination(name):
+                audience.append((self.choices.receiver(tenant, name, self._receivers), own))
+            elif name not in configured:
+                audience.append((Receiver(name, None), own))
+        return audience
 
 
 def _is_unadopted(alert: Standing) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from math import inf
 from typing import NamedTuple
 
@@ -18,15 +18,21 @@ _PENDING = Receipt("pending")
 
 
 class Receiver(NamedTuple):
-    """`options` is None for one that has been removed. `renewed` is when its settings last changed."""
+    """`options` is None for one that has been removed. `renewed` is when its settings last changed.
+
+    A team's destination has `is_chosen`, and the options of the receiver that allows it.
+    """
 
     name: str
     options: ReceiverOptions | None
     is_disabled: bool = False
     renewed: int = 0
+    is_chosen: Callable[[Miss], bool] | None = None
 
     def wants(self, miss: Miss) -> bool:
-        """Whether its filters and the contract's route select it."""
+        """Whether its filters and the contract's route select it, or else whether a team has chosen it."""
+        if self.is_chosen is not None:
+            return self.is_chosen(miss)
         return self.options is not None and any(
             not mismatch(self.name, self.options, miss.tenant, miss.contract, cause, miss.route, miss.profile)
             for cause in filter(None, (miss.cause, miss.earlier_cause))
@@ -81,6 +87,8 @@ def _decide(alert: Standing, miss: Miss, receiver: Receiver, silence: str, is_kn
             return Receipt("failed", told.at, f"it rejected the notification: {alert.faults.get(receiver.name, '')}")
     if not receiver.wants(miss):
         return Receipt("failed", detail="its settings changed before the notification was sent")
+    if receiver.options is None:
+        return Receipt("failed", detail=f"the site does not allow tenant {miss.tenant} to use this destination")
     if silence:
         return Receipt("silenced", detail=silence)
     if receiver.is_disabled:

@@ -1,6 +1,7 @@
 """Prometheus's Alertmanager, API v2. It knows an alert by its labels, and forgets one that is not sent again.
 
 So an open alert is sent every minute, each time with an end some minutes ahead, and its true end for five minutes more.
+One request carries the alerts that are due together.
 What changes stands in the annotations, never in the labels. Only a change of severity makes it a new alert there.
 
 Source: Prometheus's documents, "Alerts API" and "Sending alerts"; Alertmanager's `api/v2/openapi.yaml` (an address of
@@ -8,6 +9,8 @@ the form `uri`, 400 for alerts that it cannot take).
 """
 
 from __future__ import annotations
+
+from collections.abc import Sequence
 
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
@@ -24,13 +27,20 @@ _MINUTE = 60_000
 class Alertmanager:
     """url: its address, with the prefix of its routes if it has one."""
 
-    rhythm = Rhythm(resend=_MINUTE, keep=5 * _MINUTE)
+    rhythm = Rhythm(resend=_MINUTE, keep=5 * _MINUTE, batch=200)
 
     def __init__(self, url: str) -> None:
         self.url = url.rstrip("/").removesuffix(_PATH) + _PATH
 
     def post(self, news: News, now: int, lasts: int = 5 * _MINUTE) -> Post:
         """See `Kind`. lasts: how long an open alert stays unless it is sent again, in ms."""
+        return Post(self.url, encode([self._alert(news, now, lasts)]))
+
+    def post_all(self, batch: Sequence[News], now: int) -> Post:
+        """See `BatchKind`."""
+        return Post(self.url, encode([self._alert(news, now, 5 * _MINUTE) for news in batch]))
+
+    def _alert(self, news: News, now: int, lasts: int) -> dict[str, object]:
         lines = [f"{job.job}: {text_of(job)}" for job in news.jobs] + news.details
         labels = {
             "alertname": news.name,
@@ -43,13 +53,13 @@ class Alertmanager:
         }
         about = {"owner": news.profile.owner, "runbook_url": news.profile.runbook}
         about = {name: text for name, text in about.items() if text}
-        alert = {
+        alert: dict[str, object] = {
             "labels": labels,
             "annotations": {"summary": news.title, "description": "\n".join(lines), **about},
             "startsAt": iso(news.opened),
             "endsAt": iso(now + lasts if news.is_open else news.ended),
         }
-        return Post(self.url, encode([alert | ({"generatorURL": news.link} if news.link else {})]))
+        return alert | ({"generatorURL": news.link} if news.link else {})
 
     def verdict(self, answer: Answer) -> Verdict:
         """400 says that the alert is wrong; all else may come from something in between."""

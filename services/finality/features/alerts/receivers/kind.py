@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from enum import Enum
 from typing import NamedTuple, Protocol
 
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.news import News
 
-__all__ = ["Kind", "Rhythm", "Verdict", "verdict_of"]
+__all__ = ["BatchKind", "Budget", "Kind", "Rhythm", "Verdict", "verdict_of"]
 
 
 class Verdict(Enum):
@@ -18,6 +19,14 @@ class Verdict(Enum):
     LATER = "later"
     REFUSED = "refused"
     GONE = "gone"
+
+
+class Budget(NamedTuple):
+    """After `free` requests within `window` ms, further ones are `gap` ms apart and combine all that is due."""
+
+    free: int
+    window: int
+    gap: int
 
 
 class Rhythm(NamedTuple):
@@ -33,6 +42,8 @@ class Rhythm(NamedTuple):
     is_human: bool = False  # People read its messages, so a failure that is already over needs only one.
     shows_repeats: bool = False  # It shows every message, even one that it already has.
     is_reopened: bool = False  # A late copy of an opening opens the alert again, and it then stays open.
+    batch: int = 1  # A `BatchKind` takes this many messages in one request.
+    budget: Budget | None = None
 
 
 class Kind(Protocol):
@@ -47,6 +58,13 @@ class Kind(Protocol):
 
     def verdict(self, answer: Answer) -> Verdict:
         """What an answer means."""
+
+
+class BatchKind(Kind, Protocol):
+    """A receiver whose `rhythm.batch` is more than 1."""
+
+    def post_all(self, batch: Sequence[News], now: int) -> Post:
+        """Return one request for several messages."""
 
 
 def verdict_of(answer: Answer) -> Verdict:

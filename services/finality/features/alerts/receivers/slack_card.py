@@ -41,13 +41,13 @@ class Card(msgspec.Struct, frozen=True, omit_defaults=True):
     links: tuple[tuple[str, str], ...] = ()
 
 
-def card_of(news: News) -> Card:
+def card_of(news: News, *, shows_error: bool = True) -> Card:
     """Return the card of a message. It has no link that a job has supplied."""
     rows = [("", line) for line in news.change.lines] if news.change else brief_of(news)
     if len(rows) > _MAX_ROWS:
         rows = [*rows[:_MAX_ROWS], ("", f"and {len(rows) - _MAX_ROWS} more")]
     root = news.root or next(iter(news.jobs), None)
-    error = root.error if root is not None and not news.is_summary else ""
+    error = root.error if shows_error and root is not None and not news.is_summary else ""
     links = (_page(news), ("Runbook", news.runbook))
     return Card(
         title=news.title,

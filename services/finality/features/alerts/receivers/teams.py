@@ -3,28 +3,34 @@
 Users' text is sent as `TextRun` elements, which Teams does not read as Markdown. Like Slack, Teams has no key for
 duplicates, so a message whose response was lost arrives twice.
 
-Source: Microsoft's documents "Create Incoming Webhooks" (the envelope, 28 KB, four requests per second), and the
-Adaptive Cards schema (`RichTextBlock`, `Action.OpenUrl`).
+A workflow answers 202 before it posts the card, and never reports that Teams has throttled the post. The Flow bot may
+post 25 times in 300 seconds. Fourteen posts at full speed and one every 30 seconds after that stay below this.
+
+Source: Microsoft's documents "Create Incoming Webhooks" (the envelope, 28 KB, four requests per second),
+"Microsoft Teams connector" (throttling limits), and the Adaptive Cards schema (`RichTextBlock`, `Action.OpenUrl`).
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.news import News, brief_of
-from finality.features.alerts.receivers.kind import Rhythm, Verdict, verdict_of
+from finality.features.alerts.receivers.kind import Budget, Rhythm, Verdict, verdict_of
 
 __all__ = ["Teams"]
 
+_SUMMARY_LINES = 40
+_SUMMARY_WIDTH = 200
 _LARGEST = 20_000  # Teams adds markup of its own, which counts towards its limit.
 
 
 class Teams:
     """url: of the webhook. Whoever knows it can post there."""
 
-    rhythm = Rhythm(gap=500, is_human=True, shows_repeats=True)
+    rhythm = Rhythm(gap=500, is_human=True, shows_repeats=True, batch=1_000, budget=Budget(14, 300_000, 30_000))
 
     def __init__(self, url: str) -> None:
         self.url = url
@@ -33,24 +39,39 @@ class Teams:
         """See `Kind`."""
         title = _text(news.title, weight="Bolder", color="Attention" if news.is_open else "Good")
         jobs = list(map(_text, news.details if news.change else map(": ".join, brief_of(news))))
-        while True:
-            card = {
-                "type": "AdaptiveCard",
-                "version": "1.4",
-                "body": [title, *jobs],
-                "actions": _links(
-                    ("Open in Finality" if news.link else "Open the run", news.only_link), ("Runbook", news.runbook)
-                ),
-            }
-            attachment = {"contentType": "application/vnd.microsoft.card.adaptive", "content": card}
-            body = encode({"type": "message", "attachments": [attachment]})
-            if len(body) < _LARGEST or not jobs:
-                return Post(self.url, body, secret=self.url)
+        page = ("Open in Finality" if news.link else "Open the run", news.only_link)
+        actions = _links(page, ("Runbook", news.runbook))
+        while len(body := _message([title, *jobs], actions)) >= _LARGEST and jobs:
             jobs.pop()
+        return Post(self.url, body, secret=self.url)
+
+    def post_all(self, batch: Sequence[News], now: int) -> Post:
+        """Summarise several messages with a line for each, open alerts first. Those that do not fit are counted."""
+        still_open = sum(news.is_open for news in batch)
+        heading = f"{len(batch):,} alerts have changed: {still_open:,} open, {len(batch) - still_open:,} ended"
+        title = _text(heading, weight="Bolder", color="Attention" if still_open else "Good")
+        ordered = sorted(batch, key=lambda news: not news.is_open)[:_SUMMARY_LINES]
+        lines = [_text(_cut(news.title), color="Default" if news.is_open else "Good") for news in ordered]
+        actions = _links(("Open in Finality", batch[0].base and f"{batch[0].base}/alerts"))
+        while True:
+            rest = [_text(f"and {len(batch) - len(lines):,} more")] if len(lines) < len(batch) else []
+            if len(body := _message([title, *lines, *rest], actions)) < _LARGEST or not lines:
+                return Post(self.url, body, secret=self.url)
+            lines.pop()
 
     def verdict(self, answer: Answer) -> Verdict:
         """See `Kind`."""
         return verdict_of(answer)
+
+
+def _message(body: list[dict[str, Any]], actions: list[dict[str, str]]) -> bytes:
+    card = {"type": "AdaptiveCard", "version": "1.4", "body": body, "actions": actions}
+    attachment = {"contentType": "application/vnd.microsoft.card.adaptive", "content": card}
+    return encode({"type": "message", "attachments": [attachment]})
+
+
+def _cut(text: str) -> str:
+    return text if len(text) <= _SUMMARY_WIDTH else f"{text[: _SUMMARY_WIDTH - 1]}…"
 
 
 def _text(text: str, **style: str) -> dict[str, Any]:

@@ -1,0 +1,134 @@
+"""Keeps one Slack message for each incident and channel, and posts later notifications in its thread.
+
+A note says where the message is and what it should show, so another validator or site can continue.
+`message_editor.py` brings Slack up to date with these notes.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from finality.core.note_collections import Collection, Expiry
+from finality.core.notes import Notes, note_key
+from finality.features.alerts.http_post import Answer, Post
+from finality.features.alerts.news import News
+from finality.features.alerts.receivers.slack_bot import THREAD_ERRORS, SlackBot
+from finality.features.alerts.receivers.slack_card import Card, card_of
+from finality.features.alerts.redacted import redacted_news
+from finality.features.redaction.records import REDACTIONS, Redaction
+
+__all__ = ["MESSAGES", "LiveMessage", "Threads"]
+
+_DAY_NS = 86_400 * 10**9
+
+
+class LiveMessage(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A message in Slack. `redacted` is what it shows once one of its `jobs` is redacted, if that differs."""
+
+    tenant: str
+    receiver: str
+    channel: str
+    card: Card
+    redacted: Card | None = None
+    jobs: tuple[str, ...] = ()
+    channel_id: str = ""
+    ts: str = ""
+    alert: str = ""  # The ID, the turn and the opening time of its alert.
+    turn: int = 0
+    opened: int = 0
+    is_open: bool = False  # It heads the thread of an open incident.
+    acknowledged_by: str = ""
+    is_stale: bool = False  # Slack shows something else.
+
+
+MESSAGES = Collection(
+    "alert-message",
+    LiveMessage,
+    key="ALERT/RECEIVER[/TS]",
+    about="A message of the Slack bot that may have to be edited",
+    expiry=Expiry(
+        "7 days after the last write, or 90 days if its incident is open",
+        lambda message, now: now + (90 if message.is_open else 7) * _DAY_NS,
+    ),
+)
+
+
+class _Outstanding(NamedTuple):
+    key: str
+    head: LiveMessage  # The first message of the thread, as it should be afterwards.
+    reply: LiveMessage | None
+
+
+class Threads:
+    """The threads in one channel. `name` is that of its receipts, and `receiver` the one that has the token."""
+
+    def __init__(self, name: str, receiver: str, bot: SlackBot, notes: Notes) -> None:
+        self._name = name
+        self._receiver = receiver
+        self._bot = bot
+        self._notes = notes
+        self._outstanding: _Outstanding | None = None
+
+    def post(self, news: News, now: int) -> Post:
+        """Return the request for a notification. `now` is ms UTC."""
+        key = f"{news.id}/{self._name}"
+        known = MESSAGES.get(self._notes, key, now * 10**6)
+        head = replace(self._message(news._replace(reminder=0, is_update=False), now), is_open=news.is_open)
+        if known is None or not self._continues(known, news):
+            self._outstanding = _Outstanding(key, head, None)
+            return self._bot.message(head.card)
+        reply = self._message(news, now, shows_error=news.is_open)
+        head = replace(head, channel_id=known.channel_id, ts=known.ts, is_stale=True)
+        self._outstanding = _Outstanding(key, head, reply)
+        return self._bot.message(reply.card, known.ts)
+
+    def record(self, answer: Answer, now: int) -> None:
+        """Store what the response to the last request has changed."""
+        if self._outstanding is None:
+            return
+        key, head, reply = self._outstanding
+        self._outstanding = None
+        if answer.posted is None:
+            if reply is not None and answer.text in THREAD_ERRORS:  # The retry starts a new message.
+                MESSAGES.put(self._notes, key, head, now * 10**6)
+                self._retire(key, now)
+            return
+        channel_id, ts = answer.posted
+        if reply is None:
+            self._retire(key, now)
+            head = replace(head, channel_id=channel_id, ts=ts)
+        elif reply.redacted is not None:
+            MESSAGES.put(self._notes, f"{key}/{ts}", replace(reply, channel_id=channel_id, ts=ts), now * 10**6)
+        MESSAGES.put(self._notes, key, head, now * 10**6)
+
+    def _continues(self, known: LiveMessage, news: News) -> bool:
+        """An ending whose response was lost is repeated in the same thread."""
+        is_here = (known.receiver, known.channel) == (self._receiver, self._bot.channel)
+        return is_here and (known.is_open or (known.turn == news.turn and not news.is_open))
+
+    def _retire(self, key: str, now: int) -> None:
+        """The message gets no more replies, but it may still need an edit."""
+        if (known := MESSAGES.get(self._notes, key, now * 10**6)) is not None:
+            MESSAGES.put(self._notes, f"{key}/{known.ts}", replace(known, is_open=False), now * 10**6)
+            MESSAGES.delete(self._notes, key, now * 10**6)
+
+    def _message(self, news: News, now: int, *, shows_error: bool = True) -> LiveMessage:
+        named = {job.job for job in (news.root, *news.jobs) if job is not None}
+        jobs = tuple(sorted(job for job in named if REDACTIONS.get(self._notes, job, now * 10**6) is None))
+        card = card_of(news, shows_error=shows_error)
+        redacted = card_of(_as_if_redacted(news, jobs, now), shows_error=shows_error)
+        message = LiveMessage(
+            news.tenant, self._receiver, self._bot.channel, card, alert=news.id, turn=news.turn, opened=news.opened
+        )
+        return message if redacted == card else replace(message, redacted=redacted, jobs=jobs)
+
+
+def _as_if_redacted(news: News, jobs: tuple[str, ...], now: int) -> News:
+    """The outbox forgets what a message said, so its redacted form is prepared when it is sent."""
+    notes = Notes()
+    for job in jobs:
+        notes.say(note_key(REDACTIONS.kind, job), msgspec.to_builtins(Redaction(news.tenant)), now * 10**6, 0)
+    return redacted_news(news, notes, now)

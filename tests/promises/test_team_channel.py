@@ -1,0 +1,15 @@
+"""A team's destination and its live Slack message survive a restart and a failover."""
+
+import os
+import subprocess
+import sys
+
+from support.tree import ROOT
+
+
+def test_the_thread_of_an_incident_continues_after_a_restart_and_a_failover():
+    variables = os.environ | {"PYTHONPATH": str(ROOT / "tests"), "PYTHONHASHSEED": "0"}
+    done = subprocess.run(
+        [sys.executable, "-m", "promises.team_channel"], env=variables, capture_output=True, check=False
+    )
+    assert done.returncode == 0, done.stderr.decode()

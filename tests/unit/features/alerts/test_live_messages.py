@@ -1,0 +1,158 @@
+"""The Slack bot keeps one message for each incident. The Web API is the stand-in in `support/web/slack_api.py`."""
+
+from contextlib import closing
+
+import pytest
+
+from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS, Acknowledgement
+from finality.features.alerts.live_messages import MESSAGES
+from finality.features.redaction.records import REDACTIONS, Redaction
+from finality.features.series.profile import Profile
+from support.api.alert_case import HOUR, MINUTE
+from support.api.team_case import TeamCase
+
+RUNBOOK = "https://wiki.example.com/load"
+
+
+@pytest.fixture
+def case():
+    with closing(TeamCase(recipients=("#all",))) as case:
+        yield case
+
+
+def open_incident(case, **fields):
+    job = case.fail("load", **fields)
+    case.run(5_000)
+    (message,) = case.slack.channels["#all"]
+    return job, message
+
+
+def acknowledge(case):
+    (alert,) = case.alerting.outbox.alerts.values()
+    ACKNOWLEDGEMENTS.put(case.kept.notes, alert.id, Acknowledgement(alert.opened, "dana", case.now), case.wall_ns())
+    case.run(3_000)
+    return alert
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_one_message_follows_its_incident_and_its_thread_has_the_rest(case, restarts):
+    between = case.restart if restarts else lambda: None
+    _, message = open_incident(case, by_series=False, profile=Profile("data", runbook=RUNBOOK))
+    assert (message.colour, "OSError: disk full" in message.text) == ("red", True)
+    between()
+    alert = acknowledge(case)
+    assert (message.colour, "Acknowledged by: dana" in message.text, message.replies) == ("blue", True, [])
+    page = f"https://finality.example.com/alerts?id={alert.id}"
+    assert message.buttons == {"Open the incident": page, "Runbook": RUNBOOK}
+    between()
+    case.fail("report", by_series=False, message="KeyError: day")
+    case.run(MINUTE, 5_000)
+    (update,) = message.replies
+    assert "KeyError: day" in update.text
+    assert (message.colour, "report" in message.text, message.text.startswith("Update")) == ("blue", True, False)
+    between()
+    case.recover("load")
+    case.recover("report")
+    case.run(5_000)
+    assert (message.colour, "dana" in message.text, "Error: " in message.text) == ("green", False, True)
+    assert [reply.colour for reply in message.replies] == ["red", "green"]
+    between()
+    case.run(HOUR, 10 * MINUTE)
+    assert (case.slack.channels["#all"], message.edits, case.slack.throttled) == ([message], 3, 0)
+
+
+def test_an_incident_that_returns_gets_a_new_message_and_needs_a_new_acknowledgement(case):
+    open_incident(case)
+    acknowledge(case)
+    case.recover("load")
+    case.run(5_000)
+    case.fail("load")
+    case.run(10_000)
+    assert [message.colour for message in case.slack.channels["#all"]] == ["green", "red"]
+
+
+@pytest.mark.parametrize("is_over", [False, True])
+def test_a_redaction_edits_the_message_its_replies_and_its_note(case, is_over):
+    job, message = open_incident(case, message="login failed for hunter2", remind_ms=HOUR)
+    case.run(HOUR + MINUTE, 10 * MINUTE)
+    if is_over:
+        case.recover("load")
+        case.run(5_000)
+    case.restart()
+    assert ["hunter2" in one.text for one in (message, message.replies[0])] == [True, True]
+    REDACTIONS.put(case.kept.notes, job, Redaction("acme"), case.wall_ns())
+    case.run(10_000)
+    assert "hunter2" not in str([one.arguments for one in (message, *message.replies)])
+    assert "hunter2" not in str(MESSAGES.all(case.kept.notes, case.wall_ns()))
+    assert ("load" in message.text, message.colour) == (True, "green" if is_over else "red")
+
+
+def test_the_text_of_a_job_adds_no_mention_link_or_button(case):
+    text = "<!channel> @channel @here <@U123> <#C1> `<https://evil.example|Open>` *now* https://evil.example &lt;" * 9
+    fields = {"name": text, "message": text, "text": text, "url": "https://evil.example/run"}
+    case.fail(text, profile=Profile(text, text), **fields)
+    case.run(5_000)
+    (message,) = case.slack.channels["#all"]
+    assert "<!channel>" in message.text
+    case.recover(text)
+    case.run(5_000)
+    for one in (message, *message.replies):
+        assert one.mentions_and_links == []
+        assert list(one.buttons) == ["Open the incident"]
+    assert (message.colour, len(message.replies)) == ("green", 1)
+
+
+@pytest.mark.parametrize("fault", [429, 503, "service_unavailable", "internal_error", "token_revoked"])
+def test_posts_and_edits_are_retried_after_a_passing_fault(case, fault):
+    case.slack.faults.append(fault)
+    case.fail("load")
+    case.run(25_000)
+    assert len(case.slack.requests) == (1 if fault == 429 else 2), "Retry-After is 30 seconds"
+    case.run(15_000)
+    (message,) = case.slack.channels["#all"]
+    case.slack.faults.append(fault)
+    acknowledge(case)
+    assert message.colour == "red"
+    case.run(40_000)
+    assert (message.colour, len(case.slack.requests)) == ("blue", 4)
+
+
+def test_an_edit_that_slack_rejects_is_not_repeated_and_the_thread_continues(case):
+    _, message = open_incident(case)
+    case.slack.faults.append("edit_window_closed")
+    acknowledge(case)
+    case.run(5 * MINUTE, MINUTE)
+    assert case.slack.requests == ["chat.postMessage", "chat.update"]
+    case.recover("load")
+    case.run(5_000)
+    assert len(message.replies) == 1
+
+
+def test_the_recovery_becomes_a_new_message_if_the_first_was_deleted(case):
+    open_incident(case)
+    case.slack.channels["#all"].clear()
+    acknowledge(case)
+    assert MESSAGES.all(case.kept.notes, case.wall_ns()) == {}
+    case.recover("load")
+    case.run(5_000)
+    assert [message.colour for message in case.slack.channels["#all"]] == ["green"]
+
+
+def test_a_channel_without_threads_gets_the_recovery_as_a_message(case):
+    open_incident(case)
+    case.slack.faults.append("restricted_action_non_threadable_channel")
+    case.recover("load")
+    case.run(15_000)
+    assert [message.colour for message in case.slack.channels["#all"]] == ["green", "green"]
+
+
+def test_a_busy_bot_stays_within_the_limits_for_posts_and_edits(case):
+    tenants = [f"t{number}" for number in range(60)]
+    for tenant in tenants:
+        case.fail("load", tenant=tenant)
+    case.run(70_000, 500)
+    for alert in case.alerting.outbox.alerts.values():
+        ACKNOWLEDGEMENTS.put(case.kept.notes, alert.id, Acknowledgement(alert.opened, "dana", case.now), case.wall_ns())
+    case.run(100_000, 500)
+    assert [message.colour for message in case.slack.channels["#all"]] == ["blue"] * 60
+    assert case.slack.throttled == 0
