@@ -76,6 +76,11 @@ class Channel:
         """Whether the receiver has responded with 410 Gone to any request."""
         return self._sender.is_disabled
 
+    @property
+    def awaits_response(self) -> bool:
+        """Whether its request has left. One that waits for its turn or for a rate limit has not."""
+        return self.is_sending and not self._sender.is_queued(self)
+
     def disable(self) -> None:
         """Send nothing more to this receiver, on any channel."""
         self._sender.is_disabled = True
@@ -145,6 +150,10 @@ class _Sender:
         self._turns: dict[str, int] = {}  # when each tenant was last served
         self._paces: dict[str, int] = {}  # the earliest time of the next request with each key; see `Post.pace`
         self._sent_at: deque[int] = deque(maxlen=kind.rhythm.budget.free if kind.rhythm.budget else 0)
+
+    def is_queued(self, channel: Channel) -> bool:
+        with self._lock:
+            return any(request[0] is channel for request in self._queue)
 
     def free_requests(self) -> int:
         budget = self._kind.rhythm.budget

@@ -241,9 +241,8 @@ class Alerting:
     @property
     def is_sending(self) -> bool:
         """Whether a receiver's response is outstanding."""
-        return any(line.is_sending for line in self._all_lines()) or any(
-            one.channel.is_sending for one in self._editors
-        )
+        channels = [line.channel for line in self._all_lines()] + [editor.channel for editor in self._editors]
+        return any(channel.awaits_response for channel in channels)
 
     def receivers(self) -> list[ReceiverHealth]:
         """How the delivery to each receiver is going, and which tenants have a destination that fails."""
