@@ -32,7 +32,7 @@ def play(teams):
     assert teams.command("series", "set", "load", "--notify", "#data")["notify"] == ["#data"]
     teams.command("contracts", "set", "load", "--notify", "#all")
     assert site.command("series", "set", "load", "--notify", "#other")[0] == 2
-    assert "also notifies #all" in site.command("series", "show", "load")[1]
+    assert "#all, through the contract load" in site.command("series", "show", "load")[1]
     assert teams.command("alerts", "test", "#data", "--tenant", "acme")["answers"][0]["is_taken"]
     assert site.command("alerts", "test", "#data", "--tenant", "acme")[0] == 2
     job = teams.run("acme", "load", 1, "FAILED", message="login failed for hunter2")

@@ -8,13 +8,13 @@ import msgspec
 import typer
 
 from finality.api.declarations import destinations as operations
-from finality.cli.output import note, plain, show_json, show_table
+from finality.cli.output import plain, show_json, show_table
 from finality.cli.target import Target, with_target
 from finality.core.errors import Failed, UsageError
 from finality.features.alerts.try_receivers import Tried
 from finality.features.series.documents import SeriesSettings
 
-__all__ = ["Notify", "note_destinations", "set_contract", "try_destination"]
+__all__ = ["Notify", "set_contract", "show_destinations", "try_destination"]
 
 Notify = Annotated[
     list[str] | None,
@@ -50,13 +50,13 @@ def set_contract(
         typer.echo(plain(f"contract {name} notifies {names or 'only the matching receivers'}"))
 
 
-def note_destinations(target: Target, series: SeriesSettings) -> None:
-    """Mention the destinations that a series has through its contract, and those that get no messages."""
+def show_destinations(target: Target, series: SeriesSettings) -> None:
+    """Print the destinations that a series has through its contract, and those that get no messages."""
     for row in target.run(operations.show_destinations, series.tenant, series.name).destinations:
         if row.contract:
-            note(plain(f"its contract {row.contract} also notifies {row.destination}"))
+            typer.echo(plain(f"notify       {row.destination}, through the contract {row.contract}"))
         if row.problem:
-            note(plain(f"{row.destination}: {row.problem}"))
+            typer.echo(plain(f"problem      {row.destination}: {row.problem}"))
 
 
 def try_destination(target: Target, tenant: str, destination: str, as_json: bool) -> None:

@@ -11,7 +11,7 @@ import typer
 from finality.api.declarations import series as operations
 from finality.api.documents import Series, SeriesPage
 from finality.api.documents.series import SeriesStatus
-from finality.cli.destinations import Notify, note_destinations
+from finality.cli.destinations import Notify, show_destinations
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.target import Target, routed, with_target
 from finality.client import Finality
@@ -85,7 +85,7 @@ def show(target: Target, name: _Name, tenant: _Tenant = "", as_json: _Json = Fal
     series = target.run(operations.show_series, tenant, name)
     _show(series, as_json)
     if not as_json:
-        note_destinations(target, series)
+        show_destinations(target, series)
 
 
 @app.command("set")

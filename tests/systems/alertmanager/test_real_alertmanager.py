@@ -6,15 +6,21 @@ import json
 import shutil
 import time
 from contextlib import closing, contextmanager, suppress
+from datetime import datetime
 from urllib.request import urlopen
 
+import pytest
 from aiosmtpd.controller import Controller
 
+from finality.clock import SystemClock
 from finality.features.alerts.news import iso
 from finality.features.alerts.receivers import alertmanager as receiver
+from finality.features.alerts.service import Alerting
 from finality.lab.stack.tcp_ports import choose_ports
-from finality.settings import ReceiverOptions
+from finality.settings import AlertOptions, ReceiverOptions
 from support.across_runs.pipeline_day import PipelineDay
+from support.api.alert_case import open_many
+from support.api.kept_notes import KeptNotes
 from support.command import finality
 from support.engine.installing import install_packages
 from support.servers.environments import clean_variables
@@ -84,3 +90,39 @@ def test_an_incident_gives_alertmanager_a_mail_server_and_a_webhook_one_opening_
     assert "import (default) failed" in alerts[0]["annotations"]["summary"]
     assert [message["Subject"].split()[1] for message in mail.handler.messages] == ["import", "Update:", "Recovered"]
     assert hooks == ["opened", "reminder", "reminder", "resolved"]
+
+
+def seconds_left(url):
+    """For each alert that Alertmanager regards as firing, the time until it would expire."""
+    with urlopen(f"{url}/api/v2/alerts", timeout=60) as response:
+        alerts = json.load(response)
+    return [datetime.fromisoformat(alert["endsAt"]).timestamp() - time.time() for alert in alerts]
+
+
+@pytest.mark.parametrize("watch_s", [100, pytest.param(600, marks=pytest.mark.chaos)])
+def test_none_of_5000_open_alerts_expires(tmp_path, watch_s):
+    """An alert lasts five minutes, so the short watch shows only that every alert is renewed."""
+    with alertmanager(tmp_path, group_interval="1h") as (url, _):
+        options = AlertOptions(receivers={"cluster": ReceiverOptions("alertmanager", url)})
+        with closing(Alerting(options, KeptNotes(), SystemClock())) as alerting:
+
+            def step_for(seconds):
+                """A validator takes four steps a second. Two cost less, and make it harder to keep up."""
+                end = time.monotonic() + seconds
+                while time.monotonic() < end:
+                    alerting.step()
+                    time.sleep(0.5)
+
+            def has_all():
+                step_for(10)
+                return len(seconds_left(url)) == 5_000
+
+            open_many(alerting, 5_000, alerting.now())
+            until(has_all, "all alerts at Alertmanager", patience_s=120)
+            start = time.time()
+            while time.time() - start < watch_s:
+                step_for(20)
+                left = seconds_left(url)
+                assert len(left) == 5_000
+                assert min(left) > 120, "no alert comes close to its end between two checks"
+            assert time.time() + min(left) - 300 > start, "every alert has been sent again"

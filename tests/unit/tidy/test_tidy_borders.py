@@ -54,6 +54,8 @@ THREADS = {
     "tests/stack/kafka/test_offset_lookup.py": "lookups continue while the test stops brokers",
     "tests/support/crashes/watch.py": "a lock: tests start services from several threads",
     "kafka/lease.py": "a lock: any thread may ask who holds the lease",
+    "features/alerts/try_destination.py": "a lock only: two requests must not both pass the rate limit",
+    "tests/support/web/slack_api.py": "the stand-in responds while the test steps the sender",
     "features/drills/witness.py": "the receiver responds while the drill waits for a server",
     "components/site_upkeep.py": "its work waits for other sites, and alerts must not",
     "kafka/client/reader.py": "closing a client that has stopped fetching may never return",

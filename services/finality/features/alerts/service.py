@@ -358,6 +358,9 @@ class Alerting:
 
         def complete(ident: str, news: News, message: Told) -> News:
             news = describe_news(news, alerts[ident], outbox.misses.find("carrier", ident), line.name, message)
+            closing = None if news.is_open else CLOSINGS.get(self._notes, news.id, now * 10**6)
+            if closing is not None and closing.opened == news.opened and news.why == "closed" and not news.dismissal:
+                news = news._replace(dismissal=closing.comment)
             return redacted_news(news, self._notes, now)
 
         known = ACKNOWLEDGEMENTS.view(self._notes, now * 10**6)

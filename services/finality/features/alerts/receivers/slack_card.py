@@ -46,14 +46,14 @@ def card_of(news: News, *, shows_error: bool = True) -> Card:
     rows = [("", line) for line in news.change.lines] if news.change else brief_of(news)
     if len(rows) > _MAX_ROWS:
         rows = [*rows[:_MAX_ROWS], ("", f"and {len(rows) - _MAX_ROWS} more")]
-    root = news.root or next(iter(news.jobs), None)
+    root = news.subject
     error = root.error if shows_error and root is not None and not news.is_summary else ""
     links = (_page(news), ("Runbook", news.runbook))
     return Card(
         title=news.title,
         notification=title_markup(news)[:_MAX_NOTIFICATION],
         colour=_colour(news),
-        error="" if error in news.title else _cut(error),
+        error="" if any(error in text for _, text in (("", news.title), *rows)) else _cut(error),
         rows=tuple((label, _cut(text)) for label, text in rows),
         links=tuple(link for link in links if link[1]),
     )
@@ -61,7 +61,7 @@ def card_of(news: News, *, shows_error: bool = True) -> Card:
 
 def content_of(card: Card, acknowledged_by: str = "") -> dict[str, Any]:
     """Return the arguments that `chat.postMessage` and `chat.update` have in common."""
-    colour = _BLUE if acknowledged_by else card.colour
+    colour = _BLUE if acknowledged_by and card.colour != _GREEN else card.colour
     rows = [("Acknowledged by", _cut(acknowledged_by))] if acknowledged_by else []
     elements = [{"type": "rich_text_preformatted", "elements": [_text(card.error)]}] if card.error else []
     elements += [_row(label, text) for label, text in (*rows, *card.rows) if text]
@@ -86,8 +86,10 @@ def _page(news: News) -> tuple[str, str]:
 def _colour(news: News) -> str:
     if news.change or news.mark:
         return _GREY
+    if news.is_good:
+        return _GREEN
     if not news.is_open:
-        return _GREEN if news.why == "recovered" else _GREY
+        return _GREY
     severity = news.severity("warning" if news.cause in _WARNINGS else "error")
     return _RED if severity in ("critical", "error") else _AMBER
 
