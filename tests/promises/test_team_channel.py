@@ -8,7 +8,8 @@ from support.tree import ROOT
 
 
 def test_the_thread_of_an_incident_continues_after_a_restart_and_a_failover():
-    variables = os.environ | {"PYTHONPATH": str(ROOT / "tests"), "PYTHONHASHSEED": "0"}
+    paths = os.pathsep.join(str(ROOT / name) for name in ("services", "tests"))
+    variables = os.environ | {"PYTHONPATH": paths, "PYTHONHASHSEED": "0"}
     done = subprocess.run(
         [sys.executable, "-m", "promises.team_channel"], env=variables, capture_output=True, check=False
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
+from functools import partial
 from heapq import nsmallest
 from typing import NamedTuple, cast
 
@@ -158,6 +159,27 @@ class Line:
             self._prepared = cast("BatchKind", self._kind).post_all(batch, now)
         self._requests = requests
         return {request.ident for request in requests if self._mark_as_leaving(alerts[request.ident], request)}
+
+    def show_recoveries(
+        self,
+        alerts: Mapping[str, Standing],
+        now: int,
+        is_held: Callable[[str], bool],
+        complete: Callable[[str, News, Told], News],
+    ) -> None:
+        """Keep the live messages of open alerts current when their jobs recover before the alert can end."""
+
+        def current(ident: str, told: Told) -> News:
+            return complete(ident, self._news(alerts[ident], told, has_top_cause=False), told)
+
+        if self._threads is None:
+            return
+        leaving = {request.ident for request in self._requests}
+        for ident, alert in alerts.items():
+            told = alert.told.get(self.name)
+            if alert.is_open and told is not None and told.open and ident not in leaving:
+                with self._failed.guard(alert.title):
+                    self._threads.follow(alert.id, is_held(ident), partial(current, ident, told), now)
 
     def dispatch(self) -> None:
         """Send the prepared request, if there is one."""

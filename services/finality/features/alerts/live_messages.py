@@ -6,6 +6,7 @@ A note says where the message is and what it should show, so another validator o
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import NamedTuple
 
 import msgspec
@@ -40,6 +41,7 @@ class LiveMessage(msgspec.Struct, frozen=True, omit_defaults=True):
     turn: int = 0
     opened: int = 0
     is_open: bool = False  # It heads the thread of an open incident.
+    is_held: bool = False  # The incident is open, but the jobs that this channel has heard of have recovered.
     acknowledged_by: str = ""
     is_stale: bool = False  # Slack shows something else.
 
@@ -76,11 +78,11 @@ class Threads:
         """Return the request for a notification. `now` is ms UTC."""
         key = f"{news.id}/{self._name}"
         known = MESSAGES.get(self._notes, key, now * 10**6)
-        head = replace(self._message(news._replace(reminder=0, is_update=False), now), is_open=news.is_open)
+        head = self._head(news, now)
         if known is None or not self._continues(known, news):
             self._outstanding = _Outstanding(key, head, None)
             return self._bot.message(head.card)
-        reply = self._message(news, now, shows_error=news.is_open)
+        reply = self._message(news, now, shows_error=not news.is_good)
         head = replace(head, channel_id=known.channel_id, ts=known.ts, is_stale=True)
         self._outstanding = _Outstanding(key, head, reply)
         return self._bot.message(reply.card, known.ts)
@@ -103,6 +105,21 @@ class Threads:
         elif reply.redacted is not None:
             MESSAGES.put(self._notes, f"{key}/{ts}", replace(reply, channel_id=channel_id, ts=ts), now * 10**6)
         MESSAGES.put(self._notes, key, head, now * 10**6)
+
+    def follow(self, alert: str, is_held: bool, current: Callable[[], News], now: int) -> None:
+        """Show that an open alert's jobs have recovered, or that they fail again. This notifies nobody."""
+        key = f"{alert}/{self._name}"
+        known = MESSAGES.get(self._notes, key, now * 10**6)
+        if known is not None and known.is_open and known.is_held != is_held:
+            head = self._head(current()._replace(is_held=is_held), now)
+            head = replace(
+                head, receiver=known.receiver, channel=known.channel, channel_id=known.channel_id, ts=known.ts
+            )
+            MESSAGES.put(self._notes, key, replace(head, is_stale=True), now * 10**6)
+
+    def _head(self, news: News, now: int) -> LiveMessage:
+        message = self._message(news._replace(reminder=0, is_update=False), now)
+        return replace(message, is_open=news.is_open, is_held=news.is_open and news.is_held)
 
     def _continues(self, known: LiveMessage, news: News) -> bool:
         """An ending whose response was lost is repeated in the same thread."""

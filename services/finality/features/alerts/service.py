@@ -56,6 +56,7 @@ _CURSOR_NS = 5 * 10**9
 _CLOSE_S = 5.0
 _HANDOVER_S = 2.0
 _CALM_S = 30.0
+_RECOVERIES_MS = 5_000  # How often the live messages of open alerts are compared with their misses.
 _NOTHING = Backlog()
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
@@ -97,6 +98,7 @@ class Alerting:
         self.senders = senders or Senders()
         self._route = receiver_route(options)
         self._top_cause = top_cause
+        self._last_step = 0
         self._renewed: Mapping[str, int] = {}
         # A destination's line is made later, when its receiver's key file may no longer be readable.
         self._keyed = {
@@ -232,6 +234,7 @@ class Alerting:
             line.dispatch()
         for editor in self._editors:
             editor.step(now)
+        self._last_step = now
         if self._followed.trouble:
             text = f"cannot write to the notes topic: {self._followed.trouble}"
             SERVICE_LOG.begins("notes_not_written", text, calm_s=_CALM_S)
@@ -369,6 +372,8 @@ class Alerting:
             for ident, alert in alerts.items()
             if alert.remind and ((alert.id in known and known[alert.id].covers(alert.opened)) or is_dropped(ident))
         }
+        if now // _RECOVERIES_MS != self._last_step // _RECOVERIES_MS:
+            line.show_recoveries(alerts, now, lambda ident: outbox.has_recovered_for(ident, line.name), complete)
         outbox.changed |= line.prepare(alerts, now, backlog, handled, complete)
 
     def _receivers(self) -> list[Receiver]:

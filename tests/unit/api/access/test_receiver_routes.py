@@ -77,7 +77,7 @@ def test_other_tenants_and_their_receivers_stay_hidden(site):
 
 @pytest.mark.parametrize(("status", "accepted", "undelivered"), [(0, True, 0), (400, False, 1), (503, None, 1)])
 def test_the_last_delivery_is_that_of_the_callers_tenant(site, status, accepted, undelivered):
-    site.alerts.restart(kind="slack")  # A webhook is retried after any status, so it never rejects a message.
+    site.alerts.restart(kind="slack", key="")  # A webhook is retried after any status, so it never rejects a message.
     site.kept.notes = site.alerts.kept.notes
     site.server.faults.extend([Fault(status)] * bool(status))
     site.alerts.alerting.broken(problem(1, site.alerts.now))

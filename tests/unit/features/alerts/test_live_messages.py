@@ -156,3 +156,19 @@ def test_a_busy_bot_stays_within_the_limits_for_posts_and_edits(case):
     case.run(100_000, 500)
     assert [message.colour for message in case.slack.channels["#all"]] == ["blue"] * 60
     assert case.slack.throttled == 0
+
+
+def test_a_message_turns_green_while_its_alert_stays_open_for_another_team(case):
+    case.notify("load", "#data")
+    case.fail("invoices", by_series=False)
+    _, everything = open_incident(case, by_series=False)
+    (own,) = case.slack.channels["#data"]
+    case.recover("load")
+    case.run(10_000)
+    assert (own.colour, own.text.startswith("Recovered"), own.replies, everything.colour) == ("green", True, [], "red")
+    case.fail("load", by_series=False, message="KeyError: day")
+    case.run(10_000)
+    assert (own.colour, "KeyError: day" in own.text) == ("red", True)
+    edits = own.edits
+    case.run(MINUTE)
+    assert own.edits <= edits + 1

@@ -6,7 +6,7 @@ import pytest
 
 from finality.core.notes import Notes
 from finality.features.alerts import sender
-from finality.features.alerts.http_post import Answer
+from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.receivers.kind import Rhythm, Verdict, verdict_of
 from finality.features.alerts.sender import Senders
 from finality.settings import ReceiverOptions
@@ -33,7 +33,7 @@ class Receiver:
         return Verdict.GONE if answer.status == 410 else verdict_of(answer)
 
     def give(self, post):
-        self.posts.append((self.now_ms, post))
+        self.posts.append((self.now_ms, post.url))
         self.is_away = True
 
     def answer(self, wait_s):
@@ -65,14 +65,14 @@ def test_a_busy_channel_shares_the_rate_limit_and_starves_no_other(case):
             channel = getattr(case, name)
             channel.answer()
             if channel.is_ready():
-                channel.give(name, 1)
+                channel.give(Post(name, b""), 1)
     assert case.receiver.posts == [(0, "jobs"), (1_000, "system"), (2_000, "jobs"), (3_000, "system")]
 
 
 def test_a_channel_that_is_not_polled_holds_up_no_other_and_keeps_its_response(case):
     case.receiver.answers = [Answer(201, "for jobs")]
-    case.jobs.give("jobs", 1)
-    case.system.give("system", 1)
+    case.jobs.give(Post("jobs", b""), 1)
+    case.system.give(Post("system", b""), 1)
     case.receiver.now_ms = GAP_MS
     assert [case.system.answer(), case.system.answer()] == [None, Answer(200, "")]
     assert case.jobs.answer() == Answer(201, "for jobs")
@@ -80,7 +80,7 @@ def test_a_channel_that_is_not_polled_holds_up_no_other_and_keeps_its_response(c
 
 def test_a_requested_delay_holds_back_every_channel(case):
     case.receiver.answers = [Answer(429, "", after_s=30)]
-    case.jobs.give("jobs", 1)
+    case.jobs.give(Post("jobs", b""), 1)
     case.jobs.answer()
     case.receiver.now_ms = 29_999
     assert not case.system.is_ready()
@@ -90,8 +90,8 @@ def test_a_requested_delay_holds_back_every_channel(case):
 
 def test_after_a_410_nothing_is_sent_by_any_channel_or_process_until_the_settings_change(case):
     case.receiver.answers = [Answer(410, "")]
-    case.jobs.give("jobs", 1)
-    case.system.give("already queued", 1)
+    case.jobs.give(Post("jobs", b""), 1)
+    case.system.give(Post("already queued", b""), 1)
     case.receiver.now_ms = 10 * GAP_MS
     assert case.system.answer().status == 410
     assert (case.receiver.posts, case.system.is_ready()) == ([(0, "jobs")], False)

@@ -229,6 +229,19 @@ class Outbox:
             return self.choices.of_condition(self.alerts[ident])
         return {name for miss in self.misses.find("carrier", ident) for name in self.choices.of_miss(miss)}
 
+    def has_recovered_for(self, ident: str, name: str) -> bool:
+        """Whether all jobs of an open alert that concern this receiver have recovered."""
+        alert = self.alerts[ident]
+        if not alert.has_misses:
+            return not alert.count
+        misses = (
+            self.misses.find("carrier", ident) if alert.is_summary else self.misses.find("alert", (ident, alert.turn))
+        )
+        own = [
+            miss for miss in misses if miss.cause != "BUDGET" and name in miss.receipts and miss.receipts[name].reaches
+        ]
+        return bool(own) and all(miss.series and miss.why in ("recovered", "repaired") for miss in own)
+
     def is_silenced(self, alert: Standing, now: int) -> bool:
         """Whether a silence covers an alert about a condition, or the incident that a budget belongs to."""
         return bool(silence_of_alert(self._silences, alert, now, (alert.id, alert.incident or alert.id)))
