@@ -45,7 +45,6 @@ def play(teams):
     # The reload restarts the validator, and takes one channel away from the tenant.
     site.setup.tables = BOT + '["#data"]\n'
     site.reload(["bot"])
-    site.sites["dr"].adopt(site.context, ["bot"])
     site.wait(60)
     assert site.command("alerts", "acknowledge", receipts[0]["alert"])[0] == 0
     site.wait(20)

@@ -189,9 +189,10 @@ class VirtualInstallation:
         """Take the new settings of these receivers as `finality serve` does, which rebuilds the validator."""
         self._write_configuration()
         self.context = load_context(self._config)
-        for service in self._active.named("validator"):
-            self._stop(service)
-        self._active.adopt(self.context, receivers)
+        for site in self.sites.values():
+            for service in site.named("validator"):
+                self._stop(service)
+            site.adopt(self.context, receivers)
 
     def jump(self, seconds):
         """Suspend all machines. The reconciler then restarts, so that it accepts the new time."""

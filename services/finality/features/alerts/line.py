@@ -146,7 +146,7 @@ class Line:
         if self._requests or not self.channel.is_ready():
             return set()
         requests = []
-        batch = []
+        batch: list[News] = []
         for request in self._most_urgent(alerts, now, backlog, acknowledged):
             alert = alerts[request.ident]
             with self._failed.guard(alert.title):
