@@ -8,7 +8,7 @@ INSTALL := $(BIN)/pip install --quiet --disable-pip-version-check
 LOCKED := --require-hashes -r
 RARELY_IMPORTED := site-packages/(faker|mypyc?|pip|setuptools|pygments/lexers|holidays/countries)/
 
-.PHONY: setup demo test lint promises bench chaos release-check dist screenshots clean
+.PHONY: setup demo test lint promises bench chaos release-check dist screenshots gallery clean
 
 setup: $(READY)
 
@@ -70,6 +70,9 @@ dist: $(STAMP)
 
 screenshots: $(STAMP)
 	@$(BIN)/python tests/manual/screenshots.py
+
+gallery: $(READY)
+	@PYTHONPATH=tests $(BIN)/python -m manual.gallery
 
 clean:
 	@test ! -x $(BIN)/finality || $(BIN)/finality stack down || true

@@ -14,7 +14,7 @@ from functools import lru_cache
 from itertools import takewhile
 from typing import NamedTuple
 
-__all__ = ["OMITTED", "FoundError", "error_line", "find_error", "in_original_order"]
+__all__ = ["OMITTED", "FoundError", "error_line", "find_error", "in_original_order", "without_colours"]
 
 OMITTED = "[…]"  # This line stands for the lines that an excerpt leaves out.
 _LONGEST = 200  # characters of the result
@@ -50,7 +50,7 @@ _PYTHON_FRAME = re.compile(r'\s*File ".*", line \d+')
 _FRAME = re.compile(r"\s+at \S.*(?:\)|:\d+)(?: \{| ~?\[.*\])?,?$|\s+\.\.\. \d+ (?:more|common frames|lines matching)")
 _MARKER = re.compile(r"\s*[~^]+\s*$")
 _NOISE = re.compile(
-    r"[\W\d_]*$|.*Traceback \(most recent call last\):$|During handling of the above|The above exception was"
+    r"[\W\d_]*$|.*Traceback(?: \(most recent call last\):)?$|During handling of the above|The above exception was"
     r"|\s*(?:DETAIL|HINT|CONTEXT|QUERY|STATEMENT|LINE \d+|[Nn]ote|[Hh]int|help|Suppressed):|\s+Caused by: "
     r"|Node\.js v\d|\(Use `node |goroutine \d+ .*\]:$|created by \S|\[signal SIG|stack backtrace:|runtime stack:"
     r"|[\w./*()\[\]-]+\((?:[^ ]*|.*0x.*)\)$|\t/|\s+\d+: \S+$|\s*compiled code at |Try '.* --help'|\++ "
@@ -90,7 +90,7 @@ _FILE = re.compile(r" \(\S+\.(?:sql|yml|py|csv)\)$")
 
 def error_line(message: str) -> str:
     """The line that says what went wrong, printable and at most 200 characters long. It is "" for a blank message."""
-    line = _cached_line(message) if "\n" in message else _COLOUR.sub("", message).strip()
+    line = _cached_line(message) if "\n" in message else without_colours(message).strip()
     if not line.isprintable():
         line = "".join(letter if letter.isprintable() else " " for letter in line[: _LONGEST + 1])
     return line if len(line) <= _LONGEST else line[: _LONGEST - 1] + "…"
@@ -100,6 +100,11 @@ def in_original_order(message: str) -> str:
     """Earlier releases stored a script's last line above its other output. This moves it back."""
     last, separator, earlier = message.partition(_EARLIER)
     return f"{earlier}\n{last}" if separator and "\n" not in last else message
+
+
+def without_colours(text: str) -> str:
+    """The text without a terminal's escape sequences."""
+    return _COLOUR.sub("", text)
 
 
 def find_error(output: list[str]) -> FoundError:
@@ -128,7 +133,7 @@ def _cached_line(message: str) -> str:
 
 
 def _without_margins(line: str) -> str:
-    line = _COLOUR.sub("", line[:_EXAMINED]).rstrip().rpartition("\r")[2]
+    line = without_colours(line[:_EXAMINED]).rstrip().rpartition("\r")[2]
     margin = _GROUP_MARGIN.match(line) or _TIMESTAMP.match(line)
     if margin is None:
         return line

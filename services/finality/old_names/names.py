@@ -23,6 +23,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "ValidatorOptions": "finality.components.validator:ValidatorOptions",
         "ValidatorService": "finality.components.validator:ValidatorService",
     },
+    "finality.features.alerts.news": {"KNOWN": "finality.features.alerts.standing:KNOWN", "UTC": "datetime:UTC"},
     "finality.core.results.achievement": {
         "BUILT_IN": "finality.core.contracts.document:BUILT_IN",
         "verdict_of": "finality.old_names.achievement:verdict_of",

@@ -6,6 +6,8 @@ import pytest
 
 from finality.core.error_excerpt import end_with_error, start_with_error
 from finality.core.error_line import OMITTED, error_line, in_original_order
+from finality.core.event import MAX_MESSAGE, Event
+from finality.sources.event_rules import EventRules, RuleSettings
 
 FOLDER = Path(__file__).parents[2] / "data" / "error-output"
 EXPECTED = {
@@ -96,3 +98,9 @@ def test_an_excerpt_keeps_the_error_and_the_order_of_the_lines(name, limit, shor
 )
 def test_other_messages(message, expected):
     assert error_line(message) == expected
+
+
+def test_ingest_keeps_the_error_of_a_long_traceback():
+    message = "Traceback (most recent call last):\n" + '  File "job.py", line 1, in f\n    f()\n' * 100 + "KeyError: 1"
+    event = EventRules("canonical", RuleSettings()).apply(Event(job="a/b/c/d/e", phase="FAILED", message=message))
+    assert (len(event.message) <= MAX_MESSAGE, error_line(event.message)) == (True, "KeyError: 1")

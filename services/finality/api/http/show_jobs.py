@@ -204,5 +204,5 @@ def history_entry(one: CertifiedEntry) -> HistoryEntry:
         kind=str(document["kind"]),
         time=time_of(str(document.get("time", ""))),
         entry=document,
-        error=error_line(document.get("message", "")),
+        error=error_line(str(document.get("message", ""))),
     )

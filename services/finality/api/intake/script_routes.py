@@ -32,6 +32,7 @@ from finality.api.intake.routes import Accepted, body_of
 from finality.api.intake.script_runs import RUN_ID, ScriptReport, record_of
 from finality.api.visitor import Visitor
 from finality.core.error_excerpt import end_with_error, tail_of
+from finality.core.error_line import without_colours
 from finality.core.event import MAX_MESSAGE
 from finality.core.job_key import tenant_fault
 from finality.core.scrubber import Scrubber
@@ -128,7 +129,7 @@ def _reports_in(body: bytes, scrub: Scrubber) -> list[ScriptReport]:
 
 def _message_of(output: str, scrub: Scrubber) -> str:
     """The part of the output that is stored. It is scrubbed before the last cut, which could hide a secret's start."""
-    scrubbed = scrub(end_with_error(output.replace("\r\n", "\n").strip(), _TAIL))
+    scrubbed = scrub(end_with_error(without_colours(output).replace("\r\n", "\n").strip(), _TAIL))
     return end_with_error(scrubbed.strip(), MAX_MESSAGE)
 
 

@@ -100,7 +100,8 @@ class News(NamedTuple):
     @property
     def facts(self) -> list[tuple[str, str]]:
         """What it affects, and who is responsible. Each row is a label and users' text."""
-        others = [name for name in self.affected if self.is_summary or not self.root or name != self.root.series]
+        named = self.root.series if self.root and not self.is_summary and self.cause != "NOT_JUDGED" else None
+        others = [name for name in self.affected if name != named]
         count = self.affected_count - (len(self.affected) - len(others))
         budgets = [f"{name}: {text}" for name, text in zip(self.budgets, self.budget_figures, strict=False)]
         is_one_run = self.subject is not None and not self.is_summary and self.cause not in (*NOTICES, "BUDGET")
@@ -195,18 +196,29 @@ def brief_of(news: News) -> list[tuple[str, str]]:
     """The lines below a title on a phone. Each is a label and users' text."""
     subject = news.subject
     if subject is not None and news.cause == "NOT_JUDGED" and news.is_open:
-        return [*news.facts, ("Next step", "Check whether these runs took place. No action was started.")]
-    if subject is None or not news.jobs or news.cause in NOTICES or news.is_summary:
+        return [*news.facts, ("Next step", subject.error)]
+    if subject is not None and news.cause == "APPROVAL" and news.is_open:
+        return [row for row in (("Error", subject.error), *subject.place, *news.facts) if row[1]]
+    if not news.is_open and news.why == "aged":
+        return [*news.facts, ("Note", "Finality no longer expects the failed job to run again.")]
+    if not news.is_open and news.why == "recovered" and news.cause in ("AT_RISK", "DRIFT"):
+        return [*news.facts, ("Note", "If a job has missed its contract since then, it has its own alert.")]
+    if subject is None or not news.jobs or news.cause in NOTICES:
         return news.facts
+    if news.is_summary:
+        return [("For example", _sentence(subject)), *news.facts]
     if news.cause == "BUDGET":
         return [("Latest miss", _sentence(subject)), *news.facts]
     title = news.title
     rows = [("Run", "" if subject.title in title else subject.title)]
     rows += [("Error", subject.error)] if subject.error not in title else []
     rows += [("Unmet", clause) for clause in subject.unmet if clause not in title]
-    rows += [("Note", subject.text)]
+    note, _, downstream = subject.text.partition("affects downstream: ")
+    rows += [("Note", note.removesuffix("; "))]
     rows += [("Also", _sentence(job)) for job in _other_jobs(news, subject)]
-    return [row for row in (*rows, *news.facts) if row[1]]
+    facts = news.facts
+    rows += [] if "Affects" in dict(facts) else [("Needed by", downstream)]
+    return [row for row in (*rows, *facts) if row[1]]
 
 
 def _other_jobs(news: News, subject: BrokenJob) -> list[BrokenJob]:

@@ -87,9 +87,8 @@ def _clause(item: str, expected: str, actual: str, has_ended: bool, deadline_ns:
     if group in ("after", "followedBy"):
         return _neighbour(group, unquote(name), expected, actual)
     if actual in _NO_VALUE:
-        return (
-            f"{_SUBJECTS.get(item, name or item)} {_NO_VALUE[actual]}; the contract requires {_bound(item, expected)}"
-        )
+        subject = f"the metric {name}" if group == "metrics" else _SUBJECTS.get(name or item, name or item)
+        return f"{subject} {_NO_VALUE[actual]}; the contract requires {_bound(item, expected)}"
     with suppress(ValueError):  # A wrong clock can give a negative duration.
         if item in _TIME_LIMITS:
             return _lateness(item, expected, actual, has_ended, deadline_ns)

@@ -23,6 +23,7 @@ from finality.core.error_line import error_line
 from finality.core.note_collections import Collection, Expiry
 from finality.features.alerts.problem import ENDINGS, NOTICES, Problem
 from finality.features.alerts.requirements import unmet_in_words
+from finality.features.alerts.times import readable_times
 from finality.features.alerts.wording import excerpt, one_line
 from finality.features.series.profile import NO_PROFILE, Profile, combined, with_texts_of
 
@@ -381,6 +382,8 @@ def _newest(row: BrokenJob) -> tuple[int, int, str]:
 
 def described(problem: Problem) -> BrokenJob:
     """A problem as short, printable text."""
+    if problem.cause == "NOT_JUDGED":
+        problem = problem._replace(text=readable_times(problem.text), message=readable_times(problem.message))
     kept = sorted(problem.owed, key=lambda name: name not in ("phase", "deadline"))[:_ITEMS]
     names = [name for name in problem.owed if name in kept]
     return BrokenJob(

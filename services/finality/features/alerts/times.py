@@ -7,18 +7,24 @@ from datetime import UTC, datetime
 
 from finality.core.contracts.quantity import format_duration
 
-__all__ = ["clock_time", "exact_duration", "moment", "rounded_duration"]
+__all__ = ["clock_time", "exact_duration", "moment", "readable_times", "rounded_duration"]
 
 _SECOND = 10**9
 _MINUTE = 60 * _SECOND
 _HOUR = 60 * _MINUTE
 _STEPS = ((_SECOND, _SECOND // 10), (3 * _MINUTE, _SECOND), (6 * _HOUR, _MINUTE))  # below each length, its precision
+_ISO_MINUTE = re.compile(r"(\d{4}-\d\d-\d\d)T(\d\d:\d\d)Z")
 _PART = re.compile(r"(\d+)([a-z]+)")
 
 
 def moment(at: int) -> str:
     """A date and time, given in ms UTC."""
     return datetime.fromtimestamp(at / 1000, UTC).strftime("%Y-%m-%d %H:%M UTC")
+
+
+def readable_times(text: str) -> str:
+    """The text with each time of the form `2026-05-04T03:00Z` written as `moment` does."""
+    return _ISO_MINUTE.sub(r"\1 \2 UTC", text)
 
 
 def clock_time(at_ns: int, with_seconds: bool = False) -> str:

@@ -9,7 +9,7 @@ from finality.core.contracts.finish_time import finish_time
 from finality.core.contracts.quantity import parse_duration
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.error_excerpt import end_with_error
-from finality.core.error_line import in_original_order
+from finality.core.error_line import in_original_order, without_colours
 from finality.core.event import MAX_MESSAGE
 from finality.features.alerts.requirements import unmet_in_words
 from finality.features.alerts.times import clock_time, exact_duration
@@ -100,6 +100,6 @@ def one_line(text: str, longest: int) -> str:
 
 def excerpt(message: str) -> str:
     """The part of an error message that an alert keeps: printable lines in their original order, with the error."""
-    lines = in_original_order(message).expandtabs(4).strip("\n").split("\n")
-    text = "\n".join(one_line(line, MAX_MESSAGE).rstrip() for line in lines).rstrip()
+    lines = without_colours(in_original_order(message)).expandtabs(4).strip("\n").split("\n")
+    text = "\n".join(one_line(line.rstrip().rpartition("\r")[2], MAX_MESSAGE).rstrip() for line in lines).rstrip()
     return end_with_error(text, MAX_MESSAGE)

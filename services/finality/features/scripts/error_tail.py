@@ -16,6 +16,7 @@ import termios
 from contextlib import suppress
 
 from finality.core.error_excerpt import tail_of
+from finality.core.error_line import without_colours
 from finality.features.scripts.background import Background
 
 __all__ = ["ErrorTail"]
@@ -61,7 +62,7 @@ class ErrorTail:
         kept = self._kept[-_KEPT:]
         text = kept.decode(errors="replace")
         text = tail_of(text, len(text) - 1) if len(kept) == _KEPT else text
-        text = re.sub(r"\x1b\[[0-?]*[ -/]*[@-~]", "", text)
+        text = without_colours(text)
         lines = [line.rstrip("\r").rpartition("\r")[2] for line in text.split("\n")]
         return re.sub(r"[\x00-\x08\x0b-\x1f\x7f]", "", "\n".join(lines)).strip()
 

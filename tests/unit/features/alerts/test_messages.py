@@ -86,7 +86,8 @@ def test_the_end_says_how_long_it_took_and_counts_the_jobs(case: AlertCase) -> N
     case.run(MINUTE)
     title = "Resolved after 1 h 30 min: no job of nightly (acme) is overdue any more"
     assert case.servers["webhook"].bodies[-1]["data"].items() >= {"summary": title, "count": 12}.items()
-    assert case.servers["slack"].texts[-1] == f"{title}\nOpen in Finality"  # type: ignore[attr-defined]
+    note = "Note: If a job has missed its contract since then, it has its own alert."
+    assert case.servers["slack"].texts[-1] == f"{title}\n{note}\nOpen in Finality"  # type: ignore[attr-defined]
     assert case.servers["alertmanager"].bodies[-1][0]["annotations"]["summary"] == title
 
 

@@ -1,13 +1,18 @@
 """What a message says about each kind of miss, from events through the real state machine, index and outbox."""
 
+import re
+
 import pytest
 
+from finality.core.error_line import error_line
 from finality.features.alerts.requirements import unmet_in_words
+from finality.features.alerts.standing import described
 from finality.features.alerts.times import rounded_duration
 from finality.settings import ReceiverOptions
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.watched_site import HOUR
 from support.api.alert_case import AlertCase, problem
+from support.tree import ROOT
 from support.web.alert_receivers import SlackServer
 
 ROWS = {"targetState": {"metrics": {"rows": "> 0"}}}
@@ -97,6 +102,31 @@ def test_a_root_that_has_not_finished_gives_its_own_owner(watched):
     assert (opening["summary"].startswith("import (default) had not finished"), opening["owner"]) == (True, "ingest")
 
 
+@pytest.mark.parametrize("path", sorted((ROOT / "tests/data/error-output").glob("*.txt")), ids=lambda path: path.stem)
+def test_the_stored_excerpt_of_real_output_has_the_same_error(path):
+    output = path.read_text()
+    assert described(problem(1, 0, message=output)).error == error_line(output)
+
+
+def test_an_error_budget_in_an_incident_has_its_figures(watched):
+    site = watched(load={"objective": {"met": "95%"}})
+    texts = add_slack(site)
+    site.run("load", "FAILED")
+    sent(site)
+    sent(site, 2 * MINUTE)
+    assert re.search(r"Error budget: load: 1 of 1 missed in \w+; 0% of the budget left", "\n".join(texts))
+
+
+def test_a_summary_gives_an_example_of_the_error(watched):
+    site = watched(load={})
+    texts = add_slack(site)
+    for number in range(12):
+        site.event(site.start(f"copy-{number}", "default") | {"phase": "FAILED", "message": "disk full"})
+    sent(site, MINUTE)
+    title, example, *_ = texts[0].splitlines()
+    assert (title, example.endswith(" failed: disk full")) == ("12 series of default are failing", True)
+
+
 def test_an_alert_that_is_only_held_against_flapping_sends_no_reminder():
     case = AlertCase("webhook")
     for number in range(2):
@@ -114,7 +144,7 @@ def test_an_alert_that_is_only_held_against_flapping_sends_no_reminder():
     ("item", "expected", "actual", "words"),
     [
         ("metrics.rows", ">= 10000", "1", "wrote 1 row; the contract requires at least 10,000"),
-        ("metrics.rows", "> 0", "MISSING", "rows was not reported; the contract requires more than 0"),
+        ("metrics.rows", "> 0", "MISSING", "the metric rows was not reported; the contract requires more than 0"),
         ("metrics.auc", ">= 0.92", "0.907234981", "auc was 0.90723; the contract requires at least 0.92"),
         ("metrics.loss", "<= 0.5", "0.50000001", "loss was 0.50000001; the contract requires at most 0.5"),
         ("runTime", "<= 10m", "14m3s12ms", "ran 14 min; the contract allows 10 min"),

@@ -77,6 +77,12 @@ def test_the_end_of_a_body_becomes_the_message(case):
     assert MAX_MESSAGE - 20 < len(case.events[0].message) <= MAX_MESSAGE
 
 
+def test_a_body_loses_its_colours_and_keeps_an_error_far_above_its_end(case):
+    with client_of(case) as client:
+        client.post("backup/1", content=b"\x1b[31mERROR: the disk is full\x1b[0m\n" + b"INFO removed a file\n" * 1_500)
+    assert case.events[0].message.startswith("ERROR: the disk is full\nINFO removed a file\n")
+
+
 def test_invalid_pings_are_explained_and_store_nothing(case, monkeypatch):
     monkeypatch.setitem(vars(STARTS), "limit", STARTS.limit._replace(maximum=0))
     with client_of(case) as client:

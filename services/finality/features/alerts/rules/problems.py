@@ -396,7 +396,7 @@ def _latest_attempt(run: Run) -> str:
         return "its rerun was cancelled" if run.outcome and not run.is_repeating else "its rerun is still running"
     if run.is_repeating and run.is_overdue:
         return "a further attempt is still open beyond its time limit"
-    return "" if run.outcome else "still open beyond its time limit"
+    return ""
 
 
 def _longest_wait(compensation: Compensation) -> int:

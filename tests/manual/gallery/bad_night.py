@@ -1,0 +1,135 @@
+"""The jobs of a small company fail in each way that causes a message. The errors are real output."""
+
+from __future__ import annotations
+
+import json
+import secrets
+import time
+
+from manual.gallery.page import KINDS, titles
+from support.tree import ROOT
+from support.waiting import until
+
+_ROWS = {"metrics": {"rows": "> 0"}}
+_AFTER_IMPORT = {"after": [{"series": "orders-import", "within": "6h"}]}
+_AFTER_LEDGER = {"after": [{"series": "ledger-close", "within": "6h"}]}
+_OWNERS = {"data": "ingest", "finance": "accounting", "ops": "platform"}
+_PATIENCE_S = 240
+
+
+def play(site):
+    """It takes about six minutes, because updates, reminders and slots have to become due."""
+    minute = int(time.time()) // 60 + 1
+    _apply_contracts(site, minute)
+    _fail(site)
+    _await(site, "Failed", "Incident with dependants", "Needs approval", "Summary")
+    _run(site, "data", "sales-report", rows=0)
+    _fail_and_close(site)
+    _await(site, "Update", "Reminder", "Missed", "At risk", "Error budget", "Overdue", "Aged out", "System alert")
+    _recover(site)
+    _await(site, "Recovery", "Recovery of an incident", "Recovery of a summary", "End of a warning")
+    _miss_slot_during_outage(site)
+    _await(site, *KINDS)
+
+
+def _apply_contracts(site, minute):
+    by_series = {"groupBy": "series"}
+    rerun = {"on": "VIOLATED", "action": "rerun", "expires": "1h"}
+    contracts = [
+        ("data", "orders-import", {"targetState": _ROWS}),
+        ("data", "sales-report", {**_AFTER_IMPORT, "owner": "analytics"}),
+        ("data", "customer-export", {"targetState": _ROWS, "alerts": by_series | {"remindEvery": "1m"}}),
+        ("data", "stock-sync", {"targetState": _ROWS}),
+        ("data", "search-index", {"deadline": "30m"}),
+        ("data", "train-ranker", {"deadline": "1h", "alerts": by_series | {"atRisk": True}}),
+        ("finance", "ledger-close", {"severity": "critical", "description": "Closes the books for the day"}),
+        ("finance", "invoices", _AFTER_LEDGER),
+        ("finance", "payouts", _AFTER_LEDGER),
+        ("finance", "fx-rates", {"compensations": [rerun]}),
+        ("ops", "backup", {"limits": {"runTime": "10m"}, "expect": _daily(minute + 1)}),
+        ("ops", "vacuum", {"limits": {"runTime": "20m"}, "splitBy": ["host"]}),
+        ("ops", "cleanup", {"objective": {"met": "95%", "over": "30d"}, "alerts": {"failureThreshold": 10}}),
+        ("ops", "log-shipper", {}),
+        ("ops", "migration", {"alerts": {"groupBy": "contract"}}),
+    ]
+    _apply(site, contracts)
+
+
+def _daily(minute):
+    return {"cron": f"{minute % 60} {minute // 60 % 24} * * *", "grace": "20s"}
+
+
+def _apply(site, contracts):
+    documents = []
+    for tenant, name, terms in contracts:
+        spec = {"selector": {"series": name}, "settle": "none", "alerts": {"groupBy": "series"}}
+        spec |= {"owner": _OWNERS[tenant], "runbook": f"https://wiki.example.com/{name}"}
+        head = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob"}
+        documents.append(json.dumps(head | {"metadata": {"name": name, "tenant": tenant}, "spec": spec | terms}))
+    (site.folder / "contracts.yaml").write_text("\n---\n".join(documents))
+    site.command("contracts", "apply", "contracts.yaml")
+
+
+def _fail(site):
+    _run(site, "data", "orders-import", error="python-key")
+    _run(site, "data", "customer-export", rows=0)
+    _run(site, "data", "stock-sync")
+    _run(site, "data", "search-index", took_s=34 * 60 + 12)
+    _run(site, "data", "train-ranker", took_s=50 * 60, is_open=True, ident="night")
+    _run(site, "finance", "ledger-close", error="psql-transaction", host="db-1", ago_s=5)
+    _run(site, "finance", "invoices", took_s=1)
+    _run(site, "finance", "payouts", took_s=1)
+    _run(site, "finance", "fx-rates", error="node-type")
+    _run(site, "ops", "vacuum", took_s=20 * 60 - 5, is_open=True, host="db-2")
+    _run(site, "ops", "migration", error="dbt-model")
+    for number in range(20):
+        _run(site, "ops", "cleanup", error="shell-trace" if number >= 17 else "", ago_s=60 - number * 3, took_s=1)
+    for number in range(14):
+        _run(site, "fleet", f"snapshot-{number + 1}", error="go-log", host="store-3")
+
+
+def _fail_and_close(site):
+    _run(site, "ops", "log-shipper", error="java-cause")
+    _await(site, "Failed, with a long stack trace")
+    alerts = json.loads(site.command("alerts", "list", "--json"))["alerts"]
+    (ident,) = [alert["id"] for alert in alerts if alert.get("series") == "log-shipper"]
+    site.command("alerts", "close", ident, "--comment", "the job was switched off")
+
+
+def _recover(site):
+    _run(site, "data", "customer-export", rows=48_210, took_s=1)
+    _run(site, "data", "train-ranker", took_s=53 * 60, ident="night")
+    _run(site, "finance", "ledger-close", host="db-1", took_s=1, ago_s=5)
+    _run(site, "finance", "invoices", took_s=1)
+    _run(site, "finance", "payouts", took_s=1)
+    for number in range(14):
+        _run(site, "fleet", f"snapshot-{number + 1}", host="store-3", took_s=1)
+
+
+def _miss_slot_during_outage(site):
+    minute = (int(time.time()) + 20) // 60 + 1
+    _apply(site, [("ops", "certificates", {"expect": _daily(minute)})])
+    time.sleep(max(0, minute * 60 - 10 - time.time()))
+    site.stop()
+    time.sleep(max(0, minute * 60 + 5 - time.time()))
+    site.start()
+
+
+def _run(site, tenant, name, *, error="", rows=None, host="etl-1", took_s=2, ago_s=0, is_open=False, ident=""):
+    """Report a run as `finality exec` does."""
+    end = time.time_ns() - ago_s * 10**9
+    report = {"name": name, "id": ident or secrets.token_hex(8), "host": host, "start": end - took_s * 10**9}
+    report |= {"phase": "RUNNING"} if is_open else {"phase": "SUCCEEDED", "end": end}
+    if error:
+        output = (ROOT / "tests/data/error-output" / f"{error}.txt").read_text()
+        report |= {"phase": "FAILED", "reason": "ERROR", "message": output}
+    if rows is not None:
+        report["metrics"] = {"rows": str(rows)}
+    site.post(f"script-runs?tenant={tenant}", [report])
+
+
+def _await(site, *kinds):
+    def lacking():
+        return [kind for kind in kinds if not all(any(map(KINDS[kind].match, sent)) for sent in titles(site))]
+
+    until(lambda: not lacking(), lambda: f"{lacking()} among {titles(site)}", patience_s=_PATIENCE_S)
