@@ -1,6 +1,7 @@
 """Stores when open attempts become overdue. The state machine has no timer for them, so no entry will say so.
 
-Few jobs have such a timer at a time, so each is a row of the table `facts`, named after its job's ID.
+Few jobs have such a timer at a time, so each is a row of the table `facts`, named after its job's ID. So is each job
+that waits for an action.
 """
 
 from __future__ import annotations
@@ -12,9 +13,10 @@ from finality.index.members import DAY
 from finality.index.past_entries import set_fact
 from finality.index.rows import LATEST, Row, read_rows
 
-__all__ = ["drop_timer", "due_timers", "is_expired", "overdue_attempts", "set_timer"]
+__all__ = ["drop_timer", "due_timers", "is_expired", "overdue_attempts", "set_timer", "set_waiting", "waiting_runs"]
 
 _PREFIX = "attempt "
+_WAITING = "waiting "
 _KEPT_NS = 3 * DAY  # Alerting finds an overdue attempt for this long. Its record there lasts longer.
 
 
@@ -44,7 +46,17 @@ def overdue_attempts(base: Database) -> list[Row]:
     return [row for row in _with_timers(base, 2**63) if row.run.is_overdue]
 
 
-def _with_timers(base: Database, until_ns: int) -> list[Row]:
-    timers = base.execute("select name, text from facts where name like ?", (f"{_PREFIX}%",)).fetchall()
-    ids = [(int(name.removeprefix(_PREFIX)),) for name, due_ns in timers if int(due_ns) <= until_ns]
+def set_waiting(base: Database, job_id: int, is_waiting: bool) -> None:
+    """Note whether a job waits for an action."""
+    set_fact(base, f"{_WAITING}{job_id}", "1" if is_waiting else "")
+
+
+def waiting_runs(base: Database) -> list[Row]:
+    """The jobs that wait for an action."""
+    return _with_timers(base, 1, _WAITING)
+
+
+def _with_timers(base: Database, until_ns: int, prefix: str = _PREFIX) -> list[Row]:
+    timers = base.execute("select name, text from facts where name like ?", (f"{prefix}%",)).fetchall()
+    ids = [(int(name.removeprefix(prefix)),) for name, due_ns in timers if int(due_ns) <= until_ns]
     return [row for found in base.execute_each(f"{LATEST} where id = ?", ids) for row in read_rows(base, found)]

@@ -20,7 +20,7 @@ from finality.index.members import DAY, is_placeholder_key
 if TYPE_CHECKING:
     from finality.index.runs import Run
 
-__all__ = ["EarlierResult", "apply_earlier_result", "inherit_result", "is_reopened", "overdue_time"]
+__all__ = ["EarlierResult", "apply_earlier_result", "inherit_result", "is_reopened", "overdue_time", "pending_cause"]
 
 _SECOND = 10**9
 _ENDING_WAIT = 60 * _SECOND  # for the ending of an attempt that is already overdue when it is reported
@@ -151,7 +151,7 @@ def _own_result(run: Run) -> EarlierResult | None:
     has_ended = bool(run.outcome) or run.phase in ENDED
     if not (has_ended or run.marks or "deadline" in run.delta) or run.carried_miss is not None or is_reopened(run):
         return None
-    cause = run.miss or _pending_cause(run)
+    cause = run.miss or pending_cause(run)
     if not (cause or run.outcome):
         return None
     is_empty_slot = is_placeholder_key(run.job) and not run.start
@@ -160,7 +160,7 @@ def _own_result(run: Run) -> EarlierResult | None:
     return EarlierResult(cause, bool(run.miss), missed_ns, run.time_ns, run.attempts or 1, len(run.reruns), **fields)
 
 
-def _pending_cause(run: Run) -> str:
+def pending_cause(run: Run) -> str:
     """The outcome for which an open job would get an action. One that is only late by its own times has no delta."""
     if run.outcome or run.phase == "CANCELLED":
         return ""

@@ -8,7 +8,7 @@ from typing import Protocol, runtime_checkable
 from finality.core.contracts.contract import Contract
 from finality.core.event import ENDED, ORDER_LABEL
 from finality.core.results.achievement import Achieved
-from finality.index.attempt_timers import drop_timer, due_timers, is_expired, set_timer
+from finality.index.attempt_timers import drop_timer, due_timers, is_expired, set_timer, set_waiting
 from finality.index.attempts import apply_earlier_result, overdue_time
 from finality.index.changes import Change, Ended, Mark, change_of, count_ended, ended_of, remembered
 from finality.index.database import Database
@@ -239,6 +239,8 @@ class _Classifier:
         if (known := batch.get(run.job)) is not None:
             run.inherit(before := known.run)
             self._follow_attempts(known, run, change.changed * 10**6)
+            if before.action:
+                set_waiting(self._base, known.id, False)
             is_own_miss = bool(before.miss) and before.carried_miss is None
             if (before.outcome or is_own_miss) and known.entry.number < change.number:
                 batch.keep_as_past(known)
@@ -255,6 +257,7 @@ class _Classifier:
     def note_compensation(self, request: Run) -> None:
         if (job := self.batch.get(request.job)) is not None and job.run.await_action(request):
             self.batch.put(job.run, job.place, job.entry)
+            set_waiting(self._base, job.id, True)
 
     def note_request(self, change: Change) -> None:
         """A job lists an operator's rerun only when that has ended. Until then, the request identifies it.

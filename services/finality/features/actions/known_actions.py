@@ -25,9 +25,10 @@ LOADED = "loaded"  # the ID of the only note
 
 
 class KnownAction(msgspec.Struct, frozen=True, omit_defaults=True):
-    """approval_s: how long a request waits for approval, or 0 if it needs none."""
+    """approval_s: how long a request waits for approval, or 0 if it needs none. rerun: whether it starts one."""
 
     approval_s: int = 0
+    rerun: bool = True
 
 
 class KnownActions(msgspec.Struct, frozen=True):

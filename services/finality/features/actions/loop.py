@@ -414,5 +414,5 @@ class Executor:
 def _known(actions: Mapping[tuple[str, str], Action]) -> KnownActions:
     tenants: dict[str, dict[str, KnownAction]] = {}
     for (tenant, name), action in actions.items():
-        tenants.setdefault(tenant, {})[name] = KnownAction(action.approval_ns // 10**9)
+        tenants.setdefault(tenant, {})[name] = KnownAction(action.approval_ns // 10**9, action.spec.rerun)
     return KnownActions(tenants)

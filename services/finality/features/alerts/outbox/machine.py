@@ -310,9 +310,12 @@ class Outbox:
     def _revise(self, known: Miss, miss: Miss, now: int) -> None:
         """A run stays one miss, in one alert, whatever its later entries say."""
         if miss.entry > known.entry:
-            was_settling = known.is_settling
+            was_settling = known.is_settling or known.is_provisional
             with self.misses.editing(known):
-                known.run, known.entry, known.missed = miss.run, miss.entry, max(known.missed, miss.missed)
+                known.run = miss.run
+                known.entry = miss.entry
+                known.missed = miss.missed if known.is_provisional else max(known.missed, miss.missed)
+                known.is_provisional = miss.is_provisional
                 known.links = tuple(dict.fromkeys((*miss.links, *known.links)))[:_MAX_LINKS]
                 known.upstream, known.profile = known.upstream or miss.upstream, miss.profile
                 known.rerun = miss.rerun

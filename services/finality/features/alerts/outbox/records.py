@@ -71,6 +71,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     rerun: str = ""  # The latest job that an action request started for it.
     is_skipped: bool = False
     is_open: bool = False  # Its run has no outcome yet.
+    is_provisional: bool = False  # Its outcome is certain but waits for an action, so `missed` may be too late.
     has_dependants: bool = False
     profile: Profile = NO_PROFILE
     dismissal: str = ""  # The excuse, pause, retirement or removal that has closed it.

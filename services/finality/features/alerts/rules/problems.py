@@ -13,11 +13,13 @@ from finality.core.event import DELAYED, ENDED, ORDER_LABEL
 from finality.core.interfaces import Clock
 from finality.core.job_key import parse_job_key
 from finality.core.jobs.marks import GAP_IN_REPORTS, HISTORY, is_history
+from finality.features.actions.known_actions import actions_in
 from finality.features.alerts.outbox.grouping import absent_link, overlaps
 from finality.features.alerts.outbox.machine import Outbox
 from finality.features.alerts.outbox.records import Miss, miss_of
 from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.alerts.progress import position_of
+from finality.features.alerts.rules.awaited_actions import certain_misses
 from finality.features.alerts.rules.log_cursor import LogCursor
 from finality.features.alerts.rules.managed import ManagedMisses
 from finality.features.alerts.rules.series_facts import (
@@ -47,7 +49,7 @@ __all__ = ["Problems", "problem_of", "said_of"]
 _LINKS = 3  # upstream runs that a miss remembers
 _MAX_ADOPTED = 2_000
 _COUNTING_NS = 5 * 10**9  # Another partition has this long to count a failed rerun as an attempt.
-_OVERDUE_NS = 5 * 10**9  # Overdue attempts have no new entry, so they are looked up this often.
+_OVERDUE_NS = 5 * 10**9  # Misses that have no new entry are looked up this often.
 ContractOf = Callable[[str, str, str], Contract | None]  # by tenant, name and version
 
 
@@ -115,7 +117,7 @@ class Problems:
         self._uncounted: dict[str, int] = {}  # until when each failed rerun waits
         self._jobs, self._alerting, self._facts = jobs, alerting, SeriesFacts(jobs)
         self._registry = alerting.registry
-        self._overdue: set[tuple[str, int]] = set()  # the jobs and entries that the outbox has got as overdue
+        self._overdue: set[tuple[str, int]] = set()  # the jobs and entries of those misses that the outbox has got
         self._overdue_at_ns = 0
         self._managed = ManagedMisses(jobs, alerting, self.problem, SetAside("the owner of job", clock))
 
@@ -143,15 +145,18 @@ class Problems:
         for job in [job for job, row in again.items() if row is None or job not in self._failed]:
             del retries[job]
         self._cursor.passed(rows)
-        self._take_overdue_attempts()
+        self._take_misses_without_entry()
         self._managed.step()
         return len(rows)
 
-    def _take_overdue_attempts(self) -> None:
+    def _take_misses_without_entry(self) -> None:
+        """These are overdue attempts, and runs whose outcome waits for an action that cannot repair them."""
         if (now_ns := self._clock.monotonic_ns()) < self._overdue_at_ns:
             return
         self._overdue_at_ns = now_ns + _OVERDUE_NS
-        found = {(row.run.job, row.number): row for row in self._jobs.ask(overdue_attempts)}
+        actions = actions_in(self._registry.notes, self._clock.wall_ns())
+        rows = (*self._jobs.ask(overdue_attempts), *certain_misses(self._jobs, actions, self._contract))
+        found = {(row.run.job, row.number): row for row in rows}
         self._overdue &= found.keys()
         for entry, row in found.items():
             if entry not in self._overdue:
@@ -277,6 +282,7 @@ class Problems:
         miss.is_recurring = bool(run.group) and (bool(is_scheduled) or self._facts.is_recurring(tenant, run.group))
         miss.parent, miss.rerun = run.parent, run.reruns[-1] if run.reruns else ""
         miss.is_open = not run.outcome
+        miss.is_provisional = bool(run.outcome and run.action)
         miss.is_skipped = run.phase in ("SKIPPED", "CANCELLED") or run.reason == "UPSTREAM_FAILED"
         original = self._job_of_request(run.labels.get(ORDER_LABEL, "")) if run.uncounted else ""
         own_slot = self._facts.missed_slot(tenant, run) or self._facts.late_run(tenant, run)

@@ -8,6 +8,7 @@ from finality.api.http.show_jobs import job_of
 from finality.core.event import ORDER_LABEL
 from finality.core.hashing import encode
 from finality.core.records import COMMAND
+from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
 from finality.features.objectives.accounting import ContractRuns
 from finality.index.period_jobs import PeriodJobs
 from support.across_runs.dependent_runs import MINUTE, SECOND
@@ -193,3 +194,16 @@ def test_a_success_that_started_before_a_further_attempt_was_overdue_is_no_recov
     site.run("db")
     site.wait(6 * MINUTE)
     assert site.sent() == ["EXPIRED"]
+
+
+@pytest.mark.parametrize(("is_rerun", "at_once", "later"), [(False, ["VIOLATED"], []), (True, [], ["VIOLATED"])])
+def test_only_an_action_that_starts_a_rerun_delays_the_notification(watched, is_rerun, at_once, later):
+    site = watched(db=RERUN | BY_SERIES)
+    known = KnownActions({"default": {"again": KnownAction(rerun=is_rerun)}})
+    ACTIONS.put(site.case.kept.notes, LOADED, known, site.time)
+    assert not site.run("db", "FAILED", message="KeyError: 'id'").outcome
+    assert site.sent() == at_once
+    site.wait(6 * MINUTE)
+    assert site.sent() == later
+    site.run("db")
+    assert site.sent() == ["recovered"]
