@@ -142,7 +142,10 @@ class Job:
         design = self.contract.design
         is_selected = self.contract.terms and not (design.selector == "narrow" and "instance" in details)
         terms = self.contract.terms if is_selected else Terms(self.series.tenant)
-        details = {"id": f"r{len(player.company.runs)}", "names_slot": design.names_slot} | details
+        details = {
+            "id": f"r{1 + max((int(run.id[1:]) for run in player.company.runs), default=-1)}",
+            "names_slot": design.names_slot,
+        } | details
         run = Run(series=self.series, due=due, attempts=[], version=terms, rerun_endings=fate.reruns, **details)
         run.labels = TEAM_LABEL | {"host": run.host} | (_MANY_LABELS if design.has_many_labels else {}) | run.labels
         run.labels |= {} if self.series.is_named else {"job": self.series.name}
