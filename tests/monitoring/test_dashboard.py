@@ -64,7 +64,7 @@ def test_an_incident_leads_the_overview_and_is_handled_as_a_whole(tmp_path: Path
 
 def test_causes_lead_to_their_runs_and_a_run_shows_where_its_time_went(tmp_path: Path) -> None:
     with served_incident(tmp_path, "pair") as address:
-        assert visited("causes", address) == []
+        assert visited("causes", address, tmp_path) == []
 
 
 def test_a_late_run_shows_what_it_endangers_and_a_report_leads_to_its_runs(tmp_path: Path) -> None:
@@ -84,6 +84,12 @@ def test_a_contract_is_checked_and_previewed_before_an_operator_applies_it(tmp_p
 
 @pytest.mark.parametrize("name", ["team_day", "team_series", "settings", "audit"])
 def test_a_team_does_its_work_in_the_browser(name: str, tmp_path: Path) -> None:
+    with served_virtual_site(tmp_path) as address:
+        assert visited(name, address, tmp_path) == []
+
+
+@pytest.mark.parametrize("name", ["recovery", "missed_values"])
+def test_the_pages_show_what_is_broken_now(name: str, tmp_path: Path) -> None:
     with served_virtual_site(tmp_path) as address:
         assert visited(name, address, tmp_path) == []
 

@@ -17,6 +17,8 @@ def causes(browser: Browser, base: str) -> list[str]:
         page = visitor.page
         visitor.open("/causes")
         visitor.look()
+        expect(page.locator("main h2").first).to_have_text("Most frequent errors")
+        page.screenshot(path=f"causes-{width}.png", full_page=True, caret="initial")
         top = page.locator("#causes tbody tr").first
         missed = int(top.locator("[data-head=Missed]").inner_text().split()[0])
         top.get_by_role("link", name="image=v2 and zone=b").click()

@@ -21,6 +21,7 @@ def on_call(browser: Browser, base: str) -> list[str]:
     expect(page.locator(".chart text.limit")).to_have_text(["Limit 45 min", "Deadline 2 h", "Required >= 40000"])
     page.get_by_role("link", name="View this run").click()
     expect(page.locator(".result")).to_contain_text("port 5432 failed")
+    expect(page.locator("#failed-children a")).to_have_text(["load_invoices"])
     expect(page.get_by_role("link", name="Open in openlineage.example.com")).to_be_visible()
     steps = [f"Attempt {attempt} {step}" for attempt in (1, 2) for step in ("started", "failed")]
     expect(page.locator("#history .timeline > li")).to_contain_text(steps)

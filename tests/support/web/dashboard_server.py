@@ -75,6 +75,8 @@ class _Handler(BaseHTTPRequestHandler):
             self._stream()
         elif path == "/api/v1/jobs" and "ungrouped=" in self.path:
             self._api("/jobs?ungrouped")
+        elif path == "/api/v1/job-alerts" and "ended=" in self.path and not self.server.down:
+            self._answer(200, b"[]", {"content-type": "application/json"})
         elif path.startswith("/api/v1/"):
             self._api(unquote(path.removeprefix("/api/v1")))
         else:

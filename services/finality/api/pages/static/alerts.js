@@ -1,23 +1,31 @@
-// All open job alerts and silences, or one incident with everything that it affects.
+// The open job alerts, the silences, and the alerts that ended in the last seven days, or one incident with everything that it affects.
 
-import { alertActions, alertList, button, byImpact, causeWord, isOperator, receiverNotice } from './shared/alerts.js'
-import { askAll, pathOf, query, Refused, seriesPath } from './shared/api.js'
+import { alertActions, alertList, button, byImpact, causeWord, happened, isOperator, receiverNotice } from './shared/alerts.js'
+import { ask, askAll, pathOf, query, Refused, seriesPath } from './shared/api.js'
 import { element, notice, section, table, users } from './shared/elements.js'
 import { filterForm, selectFilter, textFilter } from './shared/filters.js'
 import { hasProfile, mayCover } from './shared/profile.js'
+import { rerunActions, rerunButton } from './shared/reruns.js'
+import { errorText } from './shared/result.js'
 import { run } from './shared/run.js'
-import { count, plural, relative } from './shared/words.js'
+import { count, found, plural, relative, required } from './shared/words.js'
 
 const PAGE = 100
+const ENDED = 10 // The list of open alerts is followed by this many that have ended.
+const MAX_ENDED = 500 // The API returns no more.
+const KEPT = 60_000 // The ended alerts are requested again after this long, or when the open ones change.
 const STATES = {
-  '': ['All', () => true],
-  new: ['Unhandled', (alert) => !alert.acknowledged && !alert.silence],
+  '': ['Open', () => true],
+  new: ['Unhandled', (alert) => !alert.acknowledged && !alert.silence && !alert.recovered],
   acknowledged: ['Acknowledged', (alert) => alert.acknowledged],
   silenced: ['Silenced', (alert) => alert.silence],
+  recovered: ['Recovered', (alert) => alert.recovered],
 }
 
 const asked = new URLSearchParams(location.search)
 const filters = Object.fromEntries(['state', 'cause', 'tenant', 'text', 'owner', 'label'].map((name) => [name, asked.get(name) ?? '']))
+const ident = asked.get('id')
+let recent = null
 const first = Math.max(0, Number.parseInt(asked.get('from')) || 0)
 const here = (changes) => `/alerts${query({ ...filters, ...changes })}`
 const empty = (text, more) => element('div', { class: 'empty card' }, element('p', {}, element('strong', {}, text)), more ? element('p', {}, more) : null)
@@ -31,41 +39,70 @@ function matches(alert) {
 const choices = (name, options) => element('nav', { class: 'choices', 'aria-label': `Filter by ${name}` }, options.map(([value, ...words]) =>
   element('a', { href: here({ [name]: value }), 'aria-current': filters[name] === value ? 'true' : null }, words)))
 
-function toolbar(alerts, matching, silences) {
+function toolbar(alerts, matching, silences, ended) {
   const causes = [...new Set(alerts.map((alert) => alert.cause))].sort()
   return element('div', { class: 'toolbar', 'data-key': 'toolbar', 'data-state': '' },
-    choices('state', Object.entries(STATES).map(([state, [word, test]]) => [state, word, ' ', element('span', {}, count(matching.filter(test).length))])),
+    choices('state', [...Object.entries(STATES).map(([state, [word, test]]) => [state, word, matching.filter(test).length]), ['ended', 'Ended', ended.length]]
+      .map(([state, word, number]) => [state, word, ' ', element('span', {}, count(number))])),
     causes.length > 1 || filters.cause ? choices('cause', [['', 'Any cause'], ...causes.map((cause) => [cause, causeWord(cause)])]) : null,
     filterForm('/alerts', { state: filters.state, cause: filters.cause, tenant: filters.tenant }, textFilter('text', 'Find an alert', filters.text),
       selectFilter('owner', [...alerts.map((alert) => alert.owner), ...silences.map((silence) => silence.series_owner)], filters.owner), textFilter('label', 'Label=value', filters.label, 'text')))
 }
 
-function listPart({ alerts, silences, session }) {
+function endedPart(ended, matching, session) {
+  if (ended instanceof Refused) return notice('The ended alerts are unavailable', ended.detail)
+  const shown = filters.state === 'ended' ? matching : matching.slice(0, ENDED)
+  return section('ended', 'Ended in the last 7 days', alertList(shown, [], session) ?? element('p', {}, ended.length ? 'No ended alert matches this filter.' : 'No alert has ended.'),
+    shown.length < matching.length ? element('p', {}, element('a', { href: here({ state: 'ended' }) }, `Show all ${count(matching.length)}`)) : null,
+    ended.length >= MAX_ENDED ? element('p', { class: 'note' }, `Only the latest ${MAX_ENDED} ended alerts are listed and searched.`) : null)
+}
+
+function listPart({ alerts, silences, session, ended }) {
+  const allEnded = ended instanceof Refused ? [] : ended
+  const matchingEnded = allEnded.filter(matches)
   // A search also finds the alerts that are sent as part of another one.
   const matching = alerts.filter((alert) => (!alert.merged_into || filters.text || filters.cause) && matches(alert))
   const shown = matching.filter(STATES[Object.hasOwn(STATES, filters.state) ? filters.state : ''][1]).sort(byImpact)
   const scope = { ...filters, tenant: filters.tenant || (matching[0]?.tenant ?? session.tenants?.[0] ?? 'default') }
+  const tools = alerts.length || silences.length || allEnded.length ? toolbar([...alerts, ...allEnded], matching, silences, matchingEnded) : null
+  if (filters.state === 'ended') return [tools, endedPart(ended, matchingEnded, session)]
   return [
-    alerts.length || silences.length ? toolbar(alerts, matching, silences) : null,
+    tools,
     element('div', { id: 'alerts' }, alertList(shown.slice(first, first + PAGE), [], session) ?? (alerts.length ? empty('No alert matches this filter.', showAll()) : empty('No alert is open.'))),
     shown.length > PAGE ? element('nav', { class: 'turn', 'aria-label': 'More alerts' }, first ? element('a', { href: here() }, 'First page') : null,
       first + PAGE < shown.length ? element('a', { href: here({ from: first + PAGE }), rel: 'next' }, 'Next page') : null) : null,
     silences.length ? section('silences', 'Silences', alertList([], silences.filter((one) => mayCover(one, filters)), session) ?? element('p', {}, 'No silence matches this filter.')) : null,
     isOperator(session) ? element('p', {}, button('silenceGroup', 'Silence by owner or label…', scope)) : null,
+    filters.state ? null : endedPart(ended, matchingEnded, session),
   ]
 }
 
-function incidentPart({ alerts, silences, session }) {
-  const alert = alerts.find((one) => one.id === asked.get('id'))
-  if (!alert) return empty('This alert is not open. It may have recovered or been closed.', showAll())
+/** The requirements that the root run missed, with their values. A failure explains the others, and so does a missed slot. */
+function missedPart({ root, cause }) {
+  if (!root || cause === 'NOT_JUDGED' || root.state === 'missed' || root.got.phase === 'FAILED') return null
+  const items = Object.keys(root.owed)
+  return items.length ? section('missed', 'What missed', table('The requirements that the run did not meet', ['Requirement', 'Expected', 'Actual'], items.map((item) =>
+    [`missed ${item}`, [element('code', {}, users(item)), users(required(root.owed[item])), users(found(root.got[item] ?? 'unknown', root.owed[item]))]]))) : null
+}
+
+/** A run can be rerun once it has an outcome. */
+const canRerun = ({ closable, cause, root, recovered, ended }) => closable && cause !== 'NOT_JUDGED' && root?.job && root.state !== 'overdue' && !recovered && !ended
+
+function incidentPart({ alerts, silences, session, ended, actions }) {
+  const alert = alerts.find((one) => one.id === ident) ?? (ended instanceof Refused ? null : ended[0])
+  if (!alert) return empty('This alert is not open, and it did not end in the last 7 days.', showAll())
+  const { root } = alert
+  const rerun = canRerun(alert) ? rerunButton(root.job, actions.filter((action) => action.tenant === alert.tenant)) : null
   const merged = alerts.filter((one) => one.merged_into === alert.id)
   const unlisted = alert.affected_count - alert.affected.length
   const runs = alert.cause === 'NOT_JUDGED' ? [] : alert.worst.map((job) =>
-    [job.job, [element('a', { href: pathOf(job.job) }, users(job.name || job.series || job.job)), users(job.what || job.text || ''), relative(job.since)]])
+    [job.job, [element('a', { href: pathOf(job.job) }, users(job.name || job.series || job.job)), [users(happened(job) || job.text || ''), job.error ? element('span', { class: 'cause note' }, users(job.error)) : null], relative(job.since)]])
   return [
-    element('div', { id: 'alerts' }, alertList([alert], silences.filter((silence) => silence.id === alert.silence), session)),
+    element('div', { id: 'alerts' }, alertList([alert], silences.filter((silence) => silence.id === alert.silence), session, rerun)),
     alert.description ? element('p', { class: 'description' }, users(alert.description)) : null,
-    alert.root?.message ? section('error', 'Error', element('pre', { tabindex: '0' }, element('code', {}, alert.root.message))) : null,
+    missedPart(alert),
+    root?.message && root.state !== 'missed' ? section('error', 'Error', errorText(root)) : null,
+    root?.text && root.text !== alert.title && happened(root) ? element('p', { id: 'remarks' }, 'Note: ', users(root.text)) : null,
     alert.affected.length ? section('affected', 'Affected series', element('ul', { class: 'affected card' },
       [...alert.affected].sort().map((name) => element('li', {}, element('a', { href: seriesPath(alert.tenant, name) }, users(name)))),
       unlisted > 0 ? element('li', {}, `and ${count(unlisted)} more`) : null)) : null,
@@ -78,13 +115,40 @@ function incidentPart({ alerts, silences, session }) {
 const draw = (data) => [
   receiverNotice(data.summary),
   data.summary.alerts?.length ? notice(`Finality itself has ${plural(data.summary.alerts.length, 'system alert')}`, element('a', { href: '/sites' }, 'see the sites')) : null,
-  asked.get('id') ? incidentPart(data) : listPart(data),
+  ident ? incidentPart(data) : listPart(data),
 ]
+
+/** Finding the ended alerts is more work for the API than listing the open ones, so the page asks less often. */
+async function endedAlerts(alerts) {
+  const open = alerts.map((alert) => alert.id).join()
+  if (ident && alerts.some((alert) => alert.id === ident)) return []
+  if (recent?.open !== open || Date.now() - recent.at > KEPT) {
+    recent = { open, at: Date.now(), alerts: await orRefused(`/job-alerts${query({ ended: true, alert: ident })}`) }
+  }
+  return recent.alerts
+}
+
+const orRefused = (path) => ask(path).catch((error) => (error instanceof Refused && error.status !== 401 ? error : Promise.reject(error)))
+
+/** A link in a chat message can ask for a dialog with `do`. Nothing changes until the person confirms it. */
+function openRequestedDialog() {
+  const wanted = asked.get('do')
+  if (!ident || !['acknowledge', 'silence', 'rerun'].includes(wanted)) return
+  asked.delete('do')
+  history.replaceState(null, '', `?${asked}`)
+  document.querySelector(`#alerts button[data-do=${wanted}]`)?.click()
+}
 
 async function load() {
   const [alerts, silences, session, summary] = await askAll('/job-alerts', '/silences', '/session', '/summary?broken=false')
   for (const part of [alerts, silences]) if (part instanceof Refused) throw part
-  return { alerts, silences, session, summary }
+  const [ended, actions] = await Promise.all([endedAlerts(alerts), ident && isOperator(session) ? orRefused('/actions') : []])
+  return { alerts, silences, session, summary, ended, actions: actions instanceof Refused ? [] : actions }
 }
 
-const page = run({ load, draw, actions: alertActions(() => page.reload()) })
+function afterRerun() {
+  document.getElementById('title').after(element('p', { class: 'notice', role: 'status' }, 'The rerun is requested. The run’s page shows its progress.'))
+  page.reload()
+}
+
+const page = run({ load, draw, drawn: openRequestedDialog, actions: { ...alertActions(() => page.reload()), ...rerunActions(afterRerun) } })

@@ -1,10 +1,10 @@
-// What the runs that missed their contract have in common: ranked causes, a heat map, and the drift patterns.
+// What the runs that missed their contract have in common: their errors, ranked causes, a heat map, and the drift patterns.
 
 import { ask, partsOf, pathOf, query } from './shared/api.js'
 import { element, notice, section, table, users } from './shared/elements.js'
 import { heatMap } from './shared/heat_map.js'
 import { run } from './shared/run.js'
-import { count, plural, time } from './shared/words.js'
+import { count, minute, plural, time } from './shared/words.js'
 import { writeErrorMap } from './nodes/write_errors.js'
 
 const DAY = 86_400_000
@@ -52,11 +52,14 @@ function form() {
     element('p', { class: 'field' }, element('button', { type: 'submit' }, 'Analyse'))))
 }
 
+/** The API's text has a time window in UTC and to the second. The page shows it in the reader's zone. */
+const causeText = ({ text, when }) => users(when.since ? text.replace(/between \S+ and \S+$/, `between ${minute(when.since)} and ${minute(when.until)}`) : text)
+
 function ranked(report, since) {
   const rows = report.causes.map((cause) => {
     const href = pathOfCause(cause, since)
     return [cause.text, [
-      [href ? element('a', { href }, users(cause.text)) : users(cause.text), element('span', { class: 'place' }, 'Examples: ', runLinks(cause.examples))],
+      [href ? element('a', { href }, causeText(cause)) : causeText(cause), element('span', { class: 'place' }, 'Examples: ', runLinks(cause.examples))],
       share(cause.share), `${count(cause.missed)} of ${count(cause.jobs)}`, rate(cause.miss_rate), rate(cause.miss_rate_without),
       `${count(Math.round(10 * cause.risk_ratio) / 10)}×`, time(cause.began),
     ]]
@@ -94,10 +97,10 @@ function draw({ report, since }) {
   return [
     element('p', { class: 'card lead' }, users(report.summary)),
     report.truncated ? notice(`Only the newest ${plural(report.jobs, 'run')} were analysed`, 'Choose a shorter range, a contract or a series.') : null,
+    element('div', { class: 'near' }, groups('errors', 'Most frequent errors', 'Error', report.errors), groups('by-series', 'Series with the most misses', 'Series', report.series)),
     report.causes.length ? ranked(report, since) : null,
     report.missed ? [map(report, since), patterns(report)] : null,
     report.write_errors ? section('write-errors', 'Failed writes by node and series', writeErrorMap(report.write_errors)) : null,
-    element('div', { class: 'near' }, groups('by-series', 'Series with the most misses', 'Series', report.series), groups('errors', 'Most frequent errors', 'Error', report.errors)),
   ]
 }
 

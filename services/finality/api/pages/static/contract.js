@@ -5,6 +5,7 @@ import { button } from './shared/alerts.js'
 import { askAll, query, Refused } from './shared/api.js'
 import { compliance } from './shared/compliance.js'
 import { lastSelected, objective, requirements, rules, schedule, selects } from './shared/contract_terms.js'
+import { destinationActions, destinationPart, loadDestinations } from './shared/destinations.js'
 import { element, facts, heading, notice, section, users } from './shared/elements.js'
 import { jobTable } from './shared/job_rows.js'
 import { prefixed } from './shared/prefix.js'
@@ -45,11 +46,12 @@ function runPart(runs) {
     element('p', {}, element('a', { href: `/jobs${query(scope)}` }, 'Search and export all runs'))) : null
 }
 
-const draw = ({ row, runs, rollouts, session, report }) => [
+const draw = ({ row, runs, rollouts, session, report, destinations }) => [
   row ? termPart(row) : element('div', { class: 'empty card' }, element('p', {}, element('strong', {}, 'This contract is not applied. It may have been removed.')),
     element('p', {}, element('a', { href: '/contracts' }, 'Show all contracts'))),
   rolloutCards((rollouts.rollouts ?? []).filter((one) => one.tenant === tenant && one.name === name), session),
   runPart(runs),
+  row ? destinationPart(scope, destinations, session) : null,
   compliance(scope, report),
 ]
 
@@ -57,7 +59,7 @@ async function load() {
   const [list, runs, rollouts, session] = await askAll(`/contracts/search${query({ tenant, name })}`, `/jobs${query({ ...scope, order: 'time', limit: RUNS })}`, '/rollouts', '/session')
   if (list instanceof Refused) throw list
   applied = list.contracts[0]
-  return { row: applied, runs, rollouts, session, report: counted }
+  return { row: applied, runs, rollouts, session, report: counted, destinations: applied && await loadDestinations(scope) }
 }
 
 async function report() {
@@ -66,4 +68,4 @@ async function report() {
 }
 
 const edit = contractEditor(() => page.reload())
-const page = run({ load, draw, concerns: (job) => job.tenant === tenant && job.contract === name, actions: { report, rollout: changeRollout(() => page.reload()), edit: () => edit(applied?.document, tenant) } })
+const page = run({ load, draw, concerns: (job) => job.tenant === tenant && job.contract === name, actions: { ...destinationActions(scope, () => page.reload()), report, rollout: changeRollout(() => page.reload()), edit: () => edit(applied?.document, tenant) } })

@@ -14,7 +14,7 @@ import { run } from './shared/run.js'
 import { excuseActions, excuseButton } from './shared/series_controls.js'
 import { badge, isProblem } from './shared/states.js'
 import { children, timeline } from './shared/timeline.js'
-import { count, duration, found, mark, plural, time, verdict } from './shared/words.js'
+import { count, duration, found, mark, plural, required, time, verdict } from './shared/words.js'
 
 const CHILDREN = 100
 
@@ -54,8 +54,8 @@ function otherRun(state, item) {
 }
 
 function requirements(state) {
-  const rows = Object.keys(state.expected).map((item) => [item, [element('code', {}, users(item)), users(state.expected[item]),
-    state.actual[item] === undefined ? 'unknown' : [users(found(state.actual[item])), otherRun(state, item)], judged(state, item)]])
+  const rows = Object.keys(state.expected).map((item) => [item, [element('code', {}, users(item)), users(required(state.expected[item])),
+    state.actual[item] === undefined ? 'unknown' : [users(found(state.actual[item], state.expected[item])), otherRun(state, item)], judged(state, item)]])
   return section('contract', 'Requirements',
     rows.length ? table(['Version ', element('code', {}, users(state.contract[1])), ' of the contract'], ['Requirement', 'Expected', 'Actual', 'Verdict'], rows) : element('p', {}, 'No requirement is recorded for this job.'),
     state.marks.length ? element('ul', {}, state.marks.map((one) => element('li', {}, mark(one)))) : null)
@@ -131,7 +131,7 @@ function draw({ state, history, orders, explained, family, alerts, silences, ses
   const told = isProblem(state.state) ? alertList(known(alerts).filter((alert) => isAbout(alert, subject(state))), known(silences), session) : null
   heading(state.display_name, origin(state))
   return [
-    result(state, rerunButton(key, known(actions).filter((action) => action.tenant === tenant)), excuseButton(state, session)), about(state),
+    result(state, family.jobs ?? [], rerunButton(key, known(actions).filter((action) => action.tenant === tenant)), excuseButton(state, session)), about(state),
     riskPart(risks.filter((risk) => risk.key === key)),
     waiting.length ? section('approvals', 'Waiting for approval', approvalList(waiting, session)) : null,
     told ? section('alerts', 'Alerts', told) : null,

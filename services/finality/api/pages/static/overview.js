@@ -33,17 +33,18 @@ const isRecent = (job) => !job.outcome || Date.now() - Date.parse(job.ended) < D
 
 /** The state of Finality itself, as a state and a sentence. */
 function health({ summary }) {
-  if (summary instanceof Refused) return ['unproven', 'Pipeline health is unknown']
-  if (summary.alerts.length) return ['failed', plural(summary.alerts.length, 'system alert')]
+  if (summary instanceof Refused) return ['unproven', 'Finality’s own health is unknown']
+  if (summary.alerts.length) return ['failed', `Finality itself has ${plural(summary.alerts.length, 'system alert')}`]
   const isKnown = summary.sites.length && summary.sites.every((site) => !site.unreachable.length)
-  return isKnown ? ['succeeded', 'Pipeline healthy'] : ['unproven', 'Pipeline health is unknown']
+  return isKnown ? ['succeeded', 'Finality itself is healthy'] : ['unproven', 'Finality’s own health is unknown']
 }
 
 /** The worst that is true. The page is green only if everything is known to be well. */
 function headline(data) {
-  const { list, others, alerts } = data
+  const { list, others } = data
+  const alerts = data.alerts.filter((alert) => !alert.recovered)
   const [failing, late] = [list.counts.failing - list.unproven, list.counts.late]
-  const problems = [[failing, 'failing'], [late, 'late'], [list.unproven, 'unproven']].filter(([series]) => series)
+  const problems = [[failing, 'failing'], [late, 'missing or overdue'], [list.unproven, 'unproven']].filter(([series]) => series)
   const words = problems.map(([series, word], at) => `${count(series)}${at ? '' : ' series'} ${are(series)} ${word}`).join(', ')
   if (filters.retired) return ['cancelled', `${count(total(list))} series ${are(total(list))} retired`]
   if (words) return [failing ? 'failed' : late ? 'missed' : 'unproven', words]
@@ -51,7 +52,7 @@ function headline(data) {
   if (others.some((job) => isProblem(job.state) && !job.excuse && isRecent(job))) return ['failed', 'Recent jobs need attention']
   if (alerts.length) return ['overdue', `${plural(alerts.length, 'job alert')} ${are(alerts.length)} open`]
   if (list.catching_up || data.trouble || health(data)[0] !== 'succeeded') return ['unproven', 'No known failures, but results may be delayed']
-  return ['succeeded', total(list) ? 'No series is failing or late' : 'No job failed in the last 24 hours']
+  return ['succeeded', total(list) ? 'No series is failing, missing or overdue' : 'No job failed in the last 24 hours']
 }
 
 function head(data) {
@@ -91,7 +92,7 @@ function seriesRow(series, alerts, showsTenant) {
       showsTenant ? element('span', { class: 'tag' }, users(series.tenant)) : null, handled ? element('span', { class: 'tag' }, handled) : null,
       series.owner && !filters.owner ? element('span', { class: 'tag', title: `Owner: ${series.owner}` }, users(series.owner)) : null,
       series.member && isProblem(last.state) ? element('span', { class: 'tag' }, users(series.member)) : null,
-      cause(last) ? element('a', { class: 'cause', href: pathOf(last.key), title: last.message || null }, cause(last)) : null),
+      cause(last) ? element('a', { class: 'cause', href: pathOf(last.key), title: last.error || null }, cause(last)) : null),
     seriesBadge(series), strip(series.runs),
     series.success_rate === null ? none() : percent(series.success_rate),
     [trend(series.runs), element('span', {}, series.typical_duration_s === null ? none() : seconds(series.typical_duration_s))],
@@ -114,17 +115,18 @@ function seriesPart({ list, alerts }) {
 }
 
 /** An incident also concerns a team if it affects one of the team's series but began in another. */
-const isRelevant = (alert, list) => hasProfile(alert, filters) || list.series.some((series) => series.tenant === alert.tenant && alert.affected.includes(series.name))
+const isRelevant = (alert, list) => (!filters.tenant || alert.tenant === filters.tenant) &&
+  (hasProfile(alert, filters) || list.series.some((series) => series.tenant === alert.tenant && alert.affected.includes(series.name)))
 
 function incidentPart({ list, alerts, session }) {
-  const incidents = alerts.filter((alert) => isIncident(alert) && (!filters.tenant || alert.tenant === filters.tenant) && isRelevant(alert, list)).sort(byImpact)
+  const incidents = alerts.filter((alert) => isIncident(alert) && !alert.recovered && isRelevant(alert, list)).sort(byImpact)
   if (!incidents.length || filters.text || filters.status || filters.retired || cursor) return null
   return section('incidents', plural(incidents.length, 'open incident'), alertList(incidents.slice(0, INCIDENTS), [], session),
     incidents.length > INCIDENTS ? element('p', {}, element('a', { href: alertsPath }, `Show all ${count(incidents.length)}`)) : null)
 }
 
 function alertPart({ alerts, silences, session }) {
-  const others = alerts.filter((alert) => !isIncident(alert) && !alert.merged_into && alert.cause !== 'APPROVAL' && hasProfile(alert, filters))
+  const others = alerts.filter((alert) => (!isIncident(alert) || alert.recovered) && !alert.merged_into && alert.cause !== 'APPROVAL' && hasProfile(alert, filters)).sort(byImpact)
   if (!others.length && !silences.length) return null
   return section('alerts', 'Other alerts and silences', alertList(others.slice(0, ALERTS), silences.slice(0, ALERTS), session),
     Math.max(others.length, silences.length) > ALERTS ? element('p', {}, element('a', { href: alertsPath }, 'Show all alerts and silences')) : null)

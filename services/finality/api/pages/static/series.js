@@ -1,8 +1,9 @@
-// One series: its latest result, alerts, calendar, charts, runs and actions.
+// One series: its latest result, alerts, runs, calendar, charts and actions.
 
-import { alertActions, alertList, isAbout, isOperator, silenceButton, silencesPath } from './shared/alerts.js'
-import { askAll, contractPath, pathOf, query, Refused } from './shared/api.js'
+import { alertActions, alertList, byImpact, isAbout, isOperator, silenceButton, silencesPath } from './shared/alerts.js'
+import { askAll, contractPath, partsOf, pathOf, query, Refused, seriesPath } from './shared/api.js'
 import { calendar, chart, strip } from './shared/charts.js'
+import { destinationActions, destinationPart, loadDestinations } from './shared/destinations.js'
 import { element, facts, heading, notice, section, table, users } from './shared/elements.js'
 import { cause, runTable } from './shared/job_rows.js'
 import { prefixed } from './shared/prefix.js'
@@ -16,11 +17,13 @@ import { minute, percent, plural, relative, seconds } from './shared/words.js'
 const CHARTED = 60 // runs
 const LISTED = 15
 const METRICS = 8 // charts
-const MOMENT = /_at$|^finality\./ // These metrics are points in time, which make no useful chart.
+const UNCHARTED = /_at$|^finality\.|^exit_code$/ // Points in time and codes make no useful chart.
+const CHILDREN = 100
 
 const asked = new URLSearchParams(location.search)
 const [tenant, name] = [asked.get('tenant') || 'default', asked.get('name') ?? '']
 const zone = Intl.DateTimeFormat().resolvedOptions().timeZone
+const ownScope = { tenant, series: name }
 let current
 if (!name) location.replace(prefixed('/'))
 heading(name, ['Series', tenant === 'default' ? null : [' of tenant ', users(tenant)]])
@@ -45,7 +48,7 @@ function alertPart({ detail: { series }, alerts, silences, session }) {
   const isAffected = isProblem(last.state) || series.runs.some((one) => isProblem(one.state))
   const own = alerts.filter((alert) => isAbout(alert, last) && (alert.series || isAffected || ['PROBE', 'AT_RISK', 'BUDGET'].includes(alert.cause)))
   const scope = { tenant, contract: last.contract, series: last.contract === 'default' ? name : '' }
-  return section('alerts', 'Alerts', alertList(own, silences instanceof Refused ? [] : silences, session) ??
+  return section('alerts', 'Alerts', alertList(own.sort(byImpact), silences instanceof Refused ? [] : silences, session) ??
     element('ul', { class: 'alerts card' }, element('li', {}, element('div', {}, 'No alert is open.'), isOperator(session) ? silenceButton(scope) : null)))
 }
 
@@ -57,10 +60,23 @@ function memberPart({ members }) {
   return section('members', 'Where it runs', table('Each fails and recovers by itself', ['Instance and labels', 'Status', 'Run', 'Problem'], members.map(row)))
 }
 
+/** Names a run's values of the labels in `splitBy`, and its instance if the series runs in several. */
+function placeAmong(members) {
+  const labels = [...new Set(members.flatMap((member) => Object.keys(member.labels)))]
+  const instances = new Set(members.map((member) => member.instance).filter(Boolean))
+  return (job) => [instances.size > 1 && instances.has(partsOf(job.key).instance) ? partsOf(job.key).instance : '',
+    ...labels.filter((label) => Object.hasOwn(job.labels, label)).map((label) => `${label}=${job.labels[label]}`)].filter(Boolean).join(', ')
+}
+
+const successorNotice = ({ successor }) => (successor
+  ? notice('This job may have been renamed', ['the new series ', element('a', { href: seriesPath(tenant, successor) }, users(successor)),
+    ' runs at the times that this one is missing. If it is the same job, change the contract’s selector and retire this series.'])
+  : null)
+
 function charts({ days, zone: used, limits }, jobs) {
   const runs = jobs.toReversed()
   const limited = limits.filter((limit) => limit.item.startsWith('metrics.')).map((limit) => limit.item.slice('metrics.'.length))
-  const metrics = [...new Set([...limited, ...jobs.flatMap((job) => Object.keys(job.metrics)).filter((metric) => !MOMENT.test(metric))])]
+  const metrics = [...new Set([...limited, ...jobs.flatMap((job) => Object.keys(job.metrics)).filter((metric) => !UNCHARTED.test(metric))])]
   const times = limits.filter((limit) => !limit.item.startsWith('metrics.'))
     .map(({ item, value }) => ({ value, label: `${item === 'deadline' ? 'Deadline' : 'Limit'} ${seconds(value)}` }))
   const metricChart = (metric) => chart(users(metric), runs, (job) => (Object.hasOwn(job.metrics, metric) ? Number(job.metrics[metric]) : null),
@@ -75,17 +91,18 @@ function draw(data) {
   const { detail, jobs } = data
   const last = statusRun(detail.series)
   return [
-    element('div', {}, stateNotice(detail.series)),
+    element('div', {}, stateNotice(detail.series) ?? successorNotice(detail)),
     figures(detail),
     settingsCard(detail.series, data.session),
-    isProblem(last.state) ? section('latest', detail.series.status_run ? 'Run that needs attention' : 'Latest run', result(last, element('a', { class: 'button', href: pathOf(last.key) }, 'View this run'), excuseButton(last, data.session))) : null,
+    isProblem(last.state) ? section('latest', detail.series.status_run ? 'Run that needs attention' : 'Latest run', result(last, data.children, element('a', { class: 'button', href: pathOf(last.key) }, 'View this run'), excuseButton(last, data.session))) : null,
     memberPart(detail),
     riskPart(data.risks),
     alertPart(data),
+    section('runs', 'Runs', runTable('Newest first', jobs.slice(0, LISTED), placeAmong(detail.members)),
+      element('p', {}, element('a', { href: `/jobs${query({ tenant, series: name })}` }, 'Search and export all runs'))),
+    destinationPart(ownScope, data.destinations, data.session),
     dependencyPart(tenant, name, data.graph),
     charts(detail, jobs),
-    section('runs', 'Runs', runTable('Newest first', jobs.slice(0, LISTED)),
-      element('p', {}, element('a', { href: `/jobs${query({ tenant, series: name })}` }, 'Search and export all runs'))),
     detail.actions.length ? section('actions', 'Actions', actionList(detail.actions)) : null,
   ]
 }
@@ -95,10 +112,12 @@ async function load() {
     `/jobs${query({ tenant, series: name, order: 'time', limit: CHARTED })}`, '/job-alerts', '/session',
     `/at-risk${query({ tenant, series: name })}`, `/series/dependencies${query({ tenant, name })}`)
   for (const part of [detail, runs]) if (part instanceof Refused) throw part
-  const [silences] = await askAll(silencesPath(statusRun(detail.series)))
+  const last = statusRun(detail.series)
+  const childPaths = isProblem(last.state) ? [`/jobs${query({ parent: last.key, order: 'time', limit: CHILDREN })}`] : []
+  const [[silences, family], destinations] = await Promise.all([askAll(silencesPath(last), ...childPaths), loadDestinations(ownScope)])
   current = detail.series
-  return { detail, jobs: runs.jobs, alerts, silences, session, risks, graph }
+  return { detail, jobs: runs.jobs, children: family?.jobs ?? [], alerts, silences, session, risks, graph, destinations }
 }
 
 const reload = () => page.reload()
-const page = run({ load, draw, concerns: (job) => job.tenant === tenant && job.group === name, actions: { ...alertActions(reload), ...excuseActions(reload), ...seriesActions(() => current, reload) } })
+const page = run({ load, draw, concerns: (job) => job.tenant === tenant && job.group === name, actions: { ...alertActions(reload), ...excuseActions(reload), ...destinationActions(ownScope, reload), ...seriesActions(() => current, reload) } })

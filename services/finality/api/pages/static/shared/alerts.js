@@ -3,8 +3,8 @@
 import { ask, partsOf, pathOf, query, Refused, seriesPath } from './api.js'
 import { element, notice, users } from './elements.js'
 import { labelTexts, parseLabels, runbookLink, splitList } from './profile.js'
-import { badge } from './states.js'
-import { count, plural, relative, time } from './words.js'
+import { badge, STATES } from './states.js'
+import { count, duration, plural, relative, time, timeOfDay } from './words.js'
 
 const CAUSES = {
   VIOLATED: ['failed', 'Failed'],
@@ -17,6 +17,7 @@ const CAUSES = {
   APPROVAL: ['overdue', 'Needs approval'],
   NOT_JUDGED: ['unproven', 'Not judged'],
 }
+const ENDINGS = { recovered: ['succeeded', 'Recovered'], aged: ['cancelled', 'Aged out'], closed: ['cancelled', 'Closed'] }
 const PERIODS = [[60, '1 hour'], [240, '4 hours'], [720, '12 hours'], [1440, '1 day'], [4320, '3 days'], [10_080, '1 week']]
 
 export const causeWord = (cause) => CAUSES[cause]?.[1] ?? cause
@@ -24,8 +25,9 @@ export const alertPath = (id) => `/alerts${query({ id })}`
 export const isIncident = (alert) => alert.closable && !alert.merged_into && alert.cause !== 'NOT_JUDGED'
 const isHandled = (alert) => Boolean(alert.acknowledged || alert.silence)
 
-/** Sorts unhandled alerts first, and then those that affect the most series. */
-export const byImpact = (one, other) => isHandled(one) - isHandled(other) || other.affected_count - one.affected_count || other.jobs - one.jobs
+/** Sorts what still fails before what has recovered, then unhandled alerts first, and then those that affect the most series. */
+export const byImpact = (one, other) => Boolean(one.recovered) - Boolean(other.recovered) ||
+  isHandled(one) - isHandled(other) || other.affected_count - one.affected_count || other.jobs - one.jobs
 
 export const receiverNotice = (summary) => (summary.has_receivers === false
   ? notice('No alert receiver is configured', ['failures notify nobody. Add one under ', element('code', {}, 'alerts.receivers'), ' in the configuration.'])
@@ -45,6 +47,30 @@ export const dataOf = (pressed) => JSON.parse(decodeURIComponent(pressed.dataset
 /** The button that silences a series, or a whole contract if `series` is empty. */
 export const silenceButton = ({ tenant, contract, series }) => button('silence', 'Silence…', series ? { tenant, series } : { tenant, contract })
 
+/** What happened to a run of an alert, with the value that missed if there is one. */
+export const happened = (job) => job.miss || job.what || ''
+
+const isOver = (alert) => Boolean(alert.recovered || alert.ended)
+
+/** An alert on misses has the word of its root run, so that a run that never started is "Missed" on every page. */
+function alertBadge({ cause, root, closable, summary, recovered, ended, why }) {
+  if (recovered || ended) return badge(...ENDINGS[why || 'recovered'])
+  if (closable && !summary && cause !== 'NOT_JUDGED' && Object.hasOwn(STATES, root?.state ?? '')) return badge(root.state)
+  return badge(CAUSES[cause]?.[0] ?? 'failed', causeWord(cause))
+}
+
+/** What was wrong, once it is over. */
+function pastProblem({ cause, root, closable, error }) {
+  const what = closable && root && cause !== 'NOT_JUDGED' && happened(root)
+  return what ? ['Earlier, it ', users(what), error ? [': ', users(error)] : null] : ['Earlier: ', causeWord(cause).toLowerCase()]
+}
+
+/** When an alert recovered and will close, or when it ended. */
+function progress({ recovered, closes, opened, ended, dismissal }) {
+  if (ended) return ['Ended ', relative(ended), ` after ${duration(Math.max(Date.parse(ended) - Date.parse(opened), 0))}`, dismissal ? [', because ', users(dismissal)] : null, '.']
+  return ['Recovered ', relative(recovered), '; closes ', Date.parse(closes) > Date.now() ? ['at ', timeOfDay(closes)] : 'in a moment', ' unless it fails again.']
+}
+
 /** An incident is named by its root run, and any other alert by its series or contract. */
 function subjectOf(alert) {
   const { tenant, contract, series, root } = alert
@@ -53,26 +79,29 @@ function subjectOf(alert) {
   if (alert.cause === 'APPROVAL' && root) return element('a', { href: pathOf(root.job) }, users(alert.title))
   if (alert.closable && root && (alert.affected_count || alert.jobs === 1)) {
     return [element('a', { href: pathOf(root.job) }, element('strong', {}, users(root.series || root.name || partsOf(root.job).id))),
-      root.series ? null : [' of ', users(series || contract)], root.what && root.what !== 'failed' ? [' ', users(root.what)] : null]
+      root.series ? null : [' of ', users(series || contract)], isOver(alert) || !happened(root) || happened(root) === 'failed' ? null : [' ', users(happened(root))]]
   }
   return [alert.cause === 'BUDGET' ? null : `${plural(alert.jobs, 'run')} of `, series ? element('a', { href: seriesPath(tenant, series) }, users(series))
     : ['contract ', element('a', { href: `/jobs${query({ tenant, contract, unmet: true })}` }, users(contract))]]
 }
 
-function alertItem(alert, session) {
+function alertItem(alert, session, more) {
   const { id, tenant, notified, acknowledged: taken, affected_count: affected } = alert
-  return element('li', { 'data-key': `alert ${id}`, 'data-state': alert.jobs },
-    element('div', {}, badge(CAUSES[alert.cause]?.[0] ?? 'failed', causeWord(alert.cause)), ' · ', subjectOf(alert), alert.severity ? element('span', { class: 'tag' }, users(alert.severity)) : null,
+  return element('li', { 'data-key': `alert ${id} ${alert.ended}`, 'data-state': `${alert.jobs} ${alert.recovered}` },
+    element('div', {}, alertBadge(alert), ' · ', subjectOf(alert), alert.severity ? element('span', { class: 'tag' }, users(alert.severity)) : null,
       alert.silence ? element('span', { class: 'tag' }, 'Silenced') : null,
-      alert.error ? element('span', { class: 'cause' }, users(alert.error)) : null,
-      element('span', { class: 'place' }, element('a', { href: alertPath(id) }, affected ? `${count(affected)} series affected` : 'Details'),
+      isOver(alert) ? [element('span', { class: 'progress' }, progress(alert)), element('span', { class: 'cause note' }, pastProblem(alert))]
+        : alert.error ? element('span', { class: 'cause' }, users(alert.error)) : null,
+      element('span', { class: 'place' }, element('a', { href: alertPath(id) }, affected && !isOver(alert) ? `${count(affected)} series affected` : 'Details'),
+        alert.root?.host ? [' · host ', users(alert.root.host)] : null,
         alert.runbook ? [' · ', runbookLink(alert.runbook, 'Runbook')] : null, alert.owner ? [' · owner ', users(alert.owner)] : null,
         ' · opened ', relative(alert.opened), tenant === 'default' ? null : [' · tenant ', users(tenant)], ' · ',
         alert.merged_into ? element('a', { href: alertPath(alert.merged_into) }, 'part of another alert') : notified.length ? ['notified ', users(notified.join(', '))] : 'nobody notified',
         taken ? [' · acknowledged by ', users(taken.owner), ' ', relative(taken.at), taken.comment ? [': ', users(taken.comment)] : null] : null)),
-    isOperator(session) ? element('div', { class: 'buttons' },
+    isOperator(session) && !alert.ended ? element('div', { class: 'buttons' },
       taken ? button('withdraw', 'Unacknowledge', id) : button('acknowledge', 'Acknowledge', id),
       alert.silence ? null : alert.summary || affected > 1 ? button('silence', 'Silence…', { tenant, alert: id }) : silenceButton(alert),
+      more,
       alert.closable ? button('close', 'Close…', id) : null) : null)
 }
 
@@ -84,9 +113,9 @@ const silenceItem = (silence, session) => element('li', { 'data-key': `silence $
       silence.ends ? [' · until ', time(silence.ends)] : null)),
   isOperator(session) ? element('div', { class: 'buttons' }, button('unsilence', 'End silence', silence.id)) : null)
 
-/** Alerts and silences in one list, or null if there are none. */
-export const alertList = (alerts, silences, session) => (alerts.length || silences.length
-  ? element('ul', { class: 'alerts card' }, alerts.map((alert) => alertItem(alert, session)), silences.map((silence) => silenceItem(silence, session)))
+/** Alerts and silences in one list, or null if there are none. more: a further button, for a list of one alert. */
+export const alertList = (alerts, silences, session, more = null) => (alerts.length || silences.length
+  ? element('ul', { class: 'alerts card' }, alerts.map((alert) => alertItem(alert, session, more)), silences.map((silence) => silenceItem(silence, session)))
   : null)
 
 /** The silences that cover a job's contract or series. */

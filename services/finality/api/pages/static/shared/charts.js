@@ -16,6 +16,9 @@ const unseen = (text) => element('span', { class: 'unseen' }, text)
 const describe = (run) => `${STATES[run.state][0]}, ${minute(run.time)}${run.duration_s === null ? '' : `, ${seconds(run.duration_s)}`}`
 const date = (at, zone) => new Date(at).toLocaleDateString('en-US', { month: 'short', day: 'numeric', timeZone: zone })
 
+/** A time at one end of an axis. An axis of less than three days also needs the time of day. */
+const axisTime = (at, span) => (span < 3 * 86_400_000 ? `${date(at)}, ${minute(at).slice(-5)}` : date(at))
+
 /** The last runs as ticks, with the newest on the right. runs: newest first. */
 export function strip(runs) {
   const counts = {}
@@ -69,7 +72,8 @@ export function chart(title, runs, valueOf, limits, isDuration = false) {
     isDuration
       ? element('rect', { x: x(at, 0.15), width: `${0.7 * step}%`, y: Math.min(y(value), y(0) - 2), height: Math.max(y(0) - y(value), 2), rx: 1.5 })
       : element('circle', { cx: x(at), cy: y(value), r: isProblem(run.state) ? 5 : 3 }))
-  const label = (at, anchor) => element('text', { x: x(at, anchor === 'end' ? 1 : 0), y: TOP + HEIGHT + 17, 'text-anchor': anchor }, runs[at].time ? date(runs[at].time) : '')
+  const span = Date.parse(runs.at(-1).time) - Date.parse(runs[0].time)
+  const label = (at, anchor) => element('text', { x: x(at, anchor === 'end' ? 1 : 0), y: TOP + HEIGHT + 17, 'text-anchor': anchor }, runs[at].time ? axisTime(runs[at].time, span) : '')
   return element('figure', { class: 'chart card' },
     element('figcaption', {}, element('strong', {}, title),
       element('span', {}, `Latest ${show(values.at(-1))}, from ${show(Math.min(...values))} to ${show(Math.max(...values))}`,

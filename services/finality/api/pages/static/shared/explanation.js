@@ -42,19 +42,21 @@ function graph({ key, nodes, stretches, usual_runs: usualRuns }) {
   ]
 }
 
-function gap(one) {
-  const verdict = one.verdict === 'drift' ? element('strong', { class: 'missed' }, `Scheduling drift, ${one.kind}`) : element('strong', {}, 'Scheduling drift is unknown')
-  return element('li', {}, verdict, `: ${one.text}${one.seconds === null ? '' : ` took ${took(one.seconds)}`}; `, users(one.evidence), '.')
-}
+const gap = (one) => [`${one.text}${one.seconds === null ? '' : ` took ${took(one.seconds)}`}; `, users(one.evidence), '.']
+const drift = (one) => element('li', {}, element('strong', { class: 'missed' }, `Scheduling drift, ${one.kind}`), ': ', gap(one))
 
 /** The section of the run page. */
 export function explanation(found) {
-  const gaps = found.scheduling.filter((one) => one.verdict !== 'none')
+  const drifts = found.scheduling.filter((one) => one.verdict === 'drift')
+  const unknown = [...new Map(found.scheduling.filter((one) => one.verdict === 'unknown').map((one) => [`${one.text} ${one.evidence}`, one])).values()]
   return section('explanation', 'Where the time went', element('div', { class: 'card' },
     element('p', {}, users(found.summary)),
     found.stretches.length ? graph(found) : null,
-    gaps.length ? element('ul', { class: 'lacks' }, gaps.map(gap)) : element('p', {}, `No wait after a scheduling decision was longer than ${took(found.threshold_s)}.`),
+    drifts.length ? element('ul', { class: 'lacks' }, drifts.map(drift)) : null,
+    drifts.length || unknown.length ? null : element('p', {}, `No wait after a scheduling decision was longer than ${took(found.threshold_s)}.`),
     element('details', {}, element('summary', {}, 'Moments, and what is unknown'),
       found.nodes.length ? element('dl', { class: 'pairs' }, found.nodes.map((node) => [element('dt', {}, time(node.time)), element('dd', {}, users(node.text))])) : null,
+      unknown.length ? [element('p', { class: 'note' }, 'Scheduling drift is unknown for these waits:'),
+        element('ul', { class: 'lacks note' }, unknown.map((one) => element('li', {}, gap(one))))] : null,
       found.unknown.map((line) => element('p', { class: 'note' }, line)))))
 }

@@ -16,7 +16,7 @@ export function origin(job) {
 export function cause(job) {
   if (job.state === 'missed') return 'The expected run never started.'
   if (job.state === 'succeeded' || job.state === 'running') return null
-  if (job.message) return users(job.message.trim().split('\n')[0])
+  if (job.error) return users(job.error)
   if (job.state === 'cancelled') return null
   if (job.phase === 'FAILED' && job.state === 'failed') return 'Reported a failure, without an error message.'
   const items = Object.keys(job.delta)
@@ -33,9 +33,9 @@ export const jobTable = (caption, jobs) => table(caption, ['Job', 'Result', 'Pro
   runBadge(job), details(job), time(job.time), took(job),
 ]]), 'cards jobs')
 
-/** A table of the runs of one series. */
-export const runTable = (caption, jobs) => table(caption, ['Started', 'Result', 'Details', '#Duration'], jobs.map((job) => [job.key, [
-  element('a', { class: 'job', href: pathOf(job.key) }, time(job.time)), runBadge(job),
+/** A table of the runs of one series. placeOf: where a run ran, or "". */
+export const runTable = (caption, jobs, placeOf = () => '') => table(caption, ['Started', 'Result', 'Details', '#Duration'], jobs.map((job) => [job.key, [
+  [element('a', { class: 'job', href: pathOf(job.key) }, time(job.time)), placeOf(job) ? element('span', { class: 'place' }, users(placeOf(job))) : null], runBadge(job),
   [details(job), job.attempts > 1 ? element('span', { class: 'tag' }, `Attempt ${job.attempts}`) : null,
     ['manual', 'backfill'].includes(job.labels.trigger) ? element('span', { class: 'tag' }, job.labels.trigger) : null].filter(Boolean),
   took(job),

@@ -2,10 +2,12 @@
 
 import { pathOf } from './api.js'
 import { element, safeUrl, users } from './elements.js'
+import { cause } from './job_rows.js'
 import { excuseNote } from './series_controls.js'
-import { runBadge, STATES } from './states.js'
+import { isProblem, runBadge, STATES } from './states.js'
 import { count, time, unmet } from './words.js'
 
+const CHILDREN = 3 // failed ones that a result names
 const ACTION_STATES = {
   begun: 'is running',
   done: 'succeeded',
@@ -32,15 +34,31 @@ function explanation({ state, outcome, phase, contract }) {
   return STATES[state][1]
 }
 
-/** How a run ended and why. job: a job or its contract state. more: further buttons. */
-export function result(job, ...more) {
-  const message = job.state === 'missed' ? '' : job.message
+/** The line that names the error, and below it the stored text in its original order if that says more. */
+export function errorText({ error, message }) {
+  const text = message?.trim() === error ? '' : message
+  return [error ? element('p', { class: 'error' }, element('code', {}, users(error))) : null,
+    text ? element('pre', { class: 'message', tabindex: '0', dir: 'auto' }, element('code', {}, text)) : null]
+}
+
+/** A parent such as a DAG run often reports only that a task failed, so the errors of its children stand beside it. */
+function failedChildren(children) {
+  const failed = children.filter((child) => isProblem(child.state)).toReversed().sort((one, other) => !one.error - !other.error)
+  if (!failed.length) return null
+  return element('ul', { class: 'lacks', id: 'failed-children' }, failed.slice(0, CHILDREN).map((child) =>
+    element('li', {}, element('a', { href: pathOf(child.key) }, users(child.display_name)), ': ', cause(child) ?? STATES[child.state][0])),
+  failed.length > CHILDREN ? element('li', {}, `and ${count(failed.length - CHILDREN)} more`) : null)
+}
+
+/** How a run ended and why. job: a job or its contract state. children: its child jobs. more: further buttons. */
+export function result(job, children, ...more) {
   const items = job.due && !['missed', 'cancelled'].includes(job.state) ? Object.keys(job.delta).filter((item) => item !== 'phase' || job.phase !== 'FAILED') : []
   const buttons = [...more, sourceLink(job.url)].filter(Boolean)
   return element('div', { class: `result card ${job.state}`, 'data-key': 'result', 'data-state': job.state },
     element('p', {}, runBadge(job), ' ', explanation(job)),
     excuseNote(job),
-    message ? element('pre', { class: 'message', tabindex: '0', dir: 'auto' }, element('code', {}, message)) : null,
+    failedChildren(children),
+    job.state === 'missed' ? null : errorText(isProblem(job.state) ? job : { message: job.message }),
     items.length ? element('ul', { class: 'lacks' }, items.map((item) => element('li', {}, unmet(job, item)))) : null,
     job.advice ? element('p', { class: 'note' }, 'Evidence is missing: ', users(job.advice), '.') : null,
     buttons.length ? element('div', { class: 'buttons' }, buttons) : null)

@@ -14,7 +14,7 @@ export const STATES = {
   succeeded: ['Succeeded', 'This run met its contract.'],
 }
 
-export const STATUSES = { failing: 'Failing', late: 'Late', running: 'Running', ok: 'OK' }
+export const STATUSES = { failing: 'Failing', late: 'Missed or overdue', running: 'Running', ok: 'OK' }
 
 const ICONS = {
   failed: 'M5 5l6 6M11 5l-6 6',
@@ -50,7 +50,7 @@ export function seriesBadge(series) {
   if (series.retired) return badge('cancelled', 'Retired')
   if (status === 'ok' && series.paused) return badge('cancelled', 'Paused')
   if (status === 'ok' && run.excuse) return badge('cancelled', 'Excused')
-  if (note || status === 'running') return runBadge(run)
+  if (note || status === 'running' || status === 'late') return runBadge(run)
   return badge(run.state, STATUSES[status])
 }
 

@@ -26,11 +26,11 @@ function unmetList(entry, omitsPhase = false) {
 const sentBy = ({ sender, arrived }) => (sender ? element('p', { class: 'note' }, 'Sent by ', users(sender), '; arrived ', time(iso(arrived))) : null)
 
 /** What one entry adds, as {state, title, more, at}. Without `at`, only the time at which it was recorded is known. */
-function stepOf({ kind, entry }, phaseBefore, isRetried, isNewAttempt) {
+function stepOf({ kind, entry, error }, phaseBefore, isRetried, isNewAttempt) {
   const [state, title] = entry.reason === 'NEVER_BEGAN' ? ['missed', 'Declared missed'] : ENDINGS[entry.outcome] ?? ['running', entry.outcome]
   const hasFailed = entry.phase === 'FAILED' && state !== 'missed'
   const failure = isRetried && entry.attempts ? `Attempt ${entry.attempts} failed` : 'Failed'
-  const message = entry.message && state !== 'succeeded' ? element('span', { class: 'cause' }, users(entry.message)) : null
+  const message = error && state !== 'succeeded' ? element('span', { class: 'cause' }, users(error)) : null
   const ending = { state, title: hasFailed && state === 'failed' ? failure : title, at: iso(entry.end), more: [message, state === 'missed' ? null : unmetList(entry, hasFailed)] }
   switch (kind) {
     case 'outcome':

@@ -58,6 +58,9 @@ export function relative(text) {
   return element('time', { datetime: text, title: `${minute(text)} (${text})` }, ahead > 0 ? `in ${span}` : `${span} ago`)
 }
 
+/** The time of day in the reader's zone, to the minute. It has its date unless that is today. */
+export const timeOfDay = (text) => element('time', { datetime: text, title: text }, day(new Date(text)) === day(new Date()) ? minute(text).slice(-5) : minute(text))
+
 /** The current time of day. */
 export const now = () => clock(new Date())
 
@@ -84,8 +87,23 @@ export const mark = (name) => [MARKS[name] ?? 'See the manual for this flag.', '
 const VERDICTS = { UNMET: 'Not met', UNKNOWN: 'Unknown', ERROR: 'Cannot be evaluated' }
 const MISSING = { MISSING: 'not reported', CONFLICT: 'contradictory' }
 
-/** The actual value of a requirement. A duration such as 3h59m47s229ms491us is cut to three units. */
-export const found = (actual) => (Object.hasOwn(MISSING, actual) ? MISSING[actual] : actual.replace(/^((?:\d+(?:[mun]s|[dhms])){3})(?:\d+(?:[mun]s|s))+$/, '$1…'))
+const UNIT_MS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1, us: 1e-3, ns: 1e-6 }
+const DURATION = /^(?:\d+(?:[mun]s|[dhms]))+$/
+
+/** A duration as contracts write it, such as 1m30s324ms, in milliseconds. */
+const millisecondsOf = (text) => [...text.matchAll(/(\d+)([mun]s|[dhms])/g)].reduce((sum, [, number, unit]) => sum + number * UNIT_MS[unit], 0)
+
+/** The actual value of a requirement. A duration is rounded. If it then looks equal to its limit, the excess is added. */
+export function found(actual, expected = '') {
+  if (Object.hasOwn(MISSING, actual)) return MISSING[actual]
+  const limit = expected.replace(/^<= ?/, '')
+  if (!DURATION.test(actual) || !DURATION.test(limit)) return actual
+  const [took, allowed] = [millisecondsOf(actual), millisecondsOf(limit)]
+  return took > allowed && duration(took) === duration(allowed) ? `${duration(took)} (${duration(Math.max(took - allowed, 1), 1)} over)` : duration(took)
+}
+
+/** What a requirement expects, with a duration in the same words as in `found`. */
+export const required = (expected) => expected.replace(/^(<= ?)(.+)$/, (whole, sign, limit) => (DURATION.test(limit) ? sign + duration(millisecondsOf(limit), 4) : whole))
 
 /** The verdict on one requirement. */
 export const verdict = (code) => VERDICTS[code] ?? code
@@ -94,5 +112,5 @@ export const verdict = (code) => VERDICTS[code] ?? code
 export function unmet({ expected, actual, delta }, item) {
   const name = element('code', {}, users(item))
   if (expected?.[item] === undefined) return [name, `: ${verdict(delta[item]).toLowerCase()}`]
-  return [name, actual?.[item] === undefined ? ' is unknown' : [' is ', users(found(actual[item]))], ', expected ', users(expected[item])]
+  return [name, actual?.[item] === undefined ? ' is unknown' : [' is ', users(found(actual[item], expected[item]))], ', expected ', users(required(expected[item]))]
 }

@@ -1,0 +1,69 @@
+// The Slack channels and mail addresses that a team has chosen for a series or a contract, with their form and their test.
+
+import { button, dataOf, dialog, field, isOperator } from './alerts.js'
+import { ask, contractPath, Refused } from './api.js'
+import { element, notice, section, users } from './elements.js'
+import { badge } from './states.js'
+
+const tests = new Map() // The result of the latest test of each destination on this page.
+
+const post = (operation, body) => ask(`/destinations/${operation}`, { method: 'POST', body })
+const isOwn = (scope, { contract }) => Boolean(scope.contract) || !contract
+
+/** The destinations of a scope, which is a tenant with a series or a contract, or else the `Refused`. */
+export const loadDestinations = (scope) => post('show', scope).catch((error) => (error instanceof Refused && error.status !== 401 ? error : Promise.reject(error)))
+
+function testResult(test) {
+  if (!test) return null
+  if (test.isRunning) return 'Sending a test…'
+  return [test.accepted ? badge('succeeded', 'Test accepted') : badge('failed', 'Test failed'), ' ', users(test.answer)]
+}
+
+function item(scope, row, session) {
+  const { destination, contract, problem } = row
+  return element('li', { 'data-key': `destination ${contract} ${destination}` },
+    element('div', {}, element('strong', {}, users(destination)),
+      isOwn(scope, row) ? null : element('span', { class: 'place' }, 'From the contract ', element('a', { href: contractPath(scope.tenant, contract) }, users(contract))),
+      problem ? element('div', {}, badge('failed', 'Not delivered'), ' ', users(problem)) : null,
+      element('div', { role: 'status' }, testResult(tests.get(destination)))),
+    isOperator(session) ? element('div', { class: 'buttons' }, button('testDestination', 'Send a test', destination)) : null)
+}
+
+/** The section of a series' or a contract's page. found: the result of `loadDestinations`. */
+export function destinationPart(scope, found, session) {
+  if (found instanceof Refused) return found.status === 404 ? null : section('destinations', 'Destinations', notice('The destinations are unavailable', found.detail))
+  const { destinations, allowed_channels: channels, allowed_domains: domains } = found
+  const isOffered = channels.length + domains.length > 0
+  const own = destinations.filter((row) => isOwn(scope, row)).map((row) => row.destination)
+  const remark = !isOffered ? 'This site allows no Slack channel or mail domain for your tenant. Its operators can add them to the configuration.'
+    : destinations.length ? 'Alerts go to these in addition to the site’s receivers.' : 'No channel or address is chosen, so alerts go only to the site’s receivers.'
+  return section('destinations', 'Destinations', element('ul', { class: 'alerts card' }, destinations.map((row) => item(scope, row, session)),
+    element('li', {}, element('div', { class: 'note' }, remark),
+      isOperator(session) && (isOffered || own.length) ? element('div', { class: 'buttons' }, button('editDestinations', 'Edit destinations…', { own, channels, domains })) : null)))
+}
+
+/** What the buttons do, for `run`. `done` is called after each change. */
+export const destinationActions = (scope, done) => ({
+  editDestinations: (pressed) => {
+    const { own, channels, domains } = dataOf(pressed)
+    const allowed = (title, names) => (names.length ? element('p', { class: 'note' }, title, users(names.join(', '))) : null)
+    dialog(['Destinations of ', users(scope.series ?? scope.contract)], [
+      field('notify', 'Slack channels and mail addresses, one on each line', 'textarea', { rows: 4, maxlength: 3000, spellcheck: 'false', autocapitalize: 'off' }, own.join('\n')),
+      allowed('Allowed channels: ', channels), allowed('Allowed mail domains: ', domains),
+      field('reason', 'Reason (optional)', 'input', { maxlength: 200, autocomplete: 'off' }),
+    ], 'Save', ({ notify, reason }) => post('set', { ...scope, notify: notify.split(/[\s,]+/).filter(Boolean), reason }), done)
+  },
+  testDestination: async (pressed) => {
+    const destination = dataOf(pressed)
+    if (tests.get(destination)?.isRunning) return
+    tests.set(destination, { isRunning: true })
+    done()
+    try {
+      tests.set(destination, await post('test', { tenant: scope.tenant, destination }))
+    } catch (error) {
+      if (!(error instanceof Refused)) throw error
+      tests.set(destination, { accepted: false, answer: error.detail || error.message })
+    }
+    done()
+  },
+})

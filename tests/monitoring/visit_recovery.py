@@ -1,0 +1,108 @@
+"""What is broken now comes first, at the site of `support/web/virtual_site.py`. It saves screenshots."""
+
+from __future__ import annotations
+
+import re
+
+from playwright.sync_api import Browser, expect
+from visit_team import Member
+
+TRACEBACK = """Traceback (most recent call last):
+  File "load.py", line 8, in <module>
+    row["<b>id"]
+    ~~~^^^^^^^^^
+KeyError: '<b>id'"""
+ERROR = "KeyError: '<b>id'"
+
+
+def _look(user: Member, name: str) -> None:
+    user.look_at_both_widths(name)
+    user.page.emulate_media(color_scheme="dark")
+    user.look_at_both_widths(f"{name}-dark")
+    user.page.emulate_media(color_scheme="light")
+
+
+def recovery(browser: Browser, base: str) -> list[str]:
+    """One job is broken, one has flapped and recovered, and the alert of a third has ended."""
+    user = Member(browser, base)
+    page = user.page
+    user.apply("flaky")
+    user.report("backup", "1", message=TRACEBACK, host="db1")
+    for number, phase in enumerate(("FAILED", "SUCCEEDED", "FAILED", "SUCCEEDED")):
+        user.report("flaky", str(number), phase, message="connection reset")
+    user.report("vacuum", "1", message="lock timeout")
+    user.report("vacuum", "2", "SUCCEEDED")
+
+    user.open("/")
+    expect(page.locator("#incidents li strong")).to_have_text(["backup"])
+    expect(page.locator("#incidents .cause")).to_have_text(ERROR)
+    expect(page.locator(".overview .cause")).to_have_text([ERROR])
+    user.sees("#alerts li", re.compile(r"Recovered .* ago; closes at .*\d\d:\d\d unless it fails again"))
+    user.sees("#health", "Finality")
+    _look(user, "overview")
+
+    user.follow("Alerts")
+    expect(page.locator("#alerts li .badge")).to_have_text(["Failed", "Recovered"])
+    expect(page.locator("#ended li")).to_have_text([re.compile("Recovered.*vacuum.*Ended .* after .*lock timeout")])
+    _look(user, "alerts")
+    user.follow("Details", "#ended")
+    user.sees("#error", "lock timeout")
+    expect(page.locator("main").get_by_role("button")).to_have_count(0)
+    user.open("/alerts?state=new")
+    expect(page.locator("#alerts li strong")).to_have_text(["backup"])
+
+    user.follow("Details", "#alerts")
+    expect(page.locator("#error .error")).to_have_text(ERROR)
+    _look(user, "incident")
+    _open_link_of_message(user, page.url.removeprefix(base))
+    user.follow("backup", "#alerts")
+    assert page.locator(".result pre").inner_text() == TRACEBACK
+    expect(page.get_by_text("Scheduling drift is unknown")).to_be_hidden()
+    _look(user, "run")
+    return user.wrong
+
+
+def _open_link_of_message(user: Member, path: str) -> None:
+    """The link opens a dialog, and only its confirmation changes anything."""
+    changes = []
+    user.page.on("request", lambda request: request.method != "GET" and changes.append(request.url))
+    for action, title in (("acknowledge", "Acknowledge"), ("silence", "Silence"), ("rerun", "Rerun")):
+        user.open(f"{path}&do={action}")
+        expect(user.dialog.get_by_role("heading")).to_contain_text(title)
+    assert changes == []
+    user.dialog.locator("[name=action]").select_option("rerun")
+    user.dialog.locator("[type=submit]").click()
+    user.sees("main > .notice", "The rerun is requested")
+    assert [name for name, _ in user.wait()["received"]].count("rerun") == 1
+
+
+def missed_values(browser: Browser, base: str) -> list[str]:
+    """An export writes no rows on one of its hosts, and a scheduled job is renamed."""
+    user = Member(browser, base)
+    page = user.page
+    user.apply("export", "  splitBy: [host]\n  targetState: {metrics: {rows: '> 0'}}\n")
+    for number, (host, rows) in enumerate([("db1", 7), ("db2", 9)] * 2 + [("db2", 0)]):
+        user.report("export", str(number), "SUCCEEDED", host=host, metrics={"rows": str(rows), "exit_code": "0"})
+    user.open("/series?tenant=beta&name=export")
+    expect(page.locator("#runs tbody th .place")).to_have_text([f"host=db{number}" for number in (2, 2, 1, 2, 1)])
+    assert page.locator("#runs").bounding_box()["y"] < page.locator("#history").bounding_box()["y"]
+    expect(page.locator(".chart figcaption strong")).to_have_text(["Duration", "rows"])
+    first, last = page.locator(".chart").first.locator("svg > text").all_text_contents()[-2:]
+    assert first != last, first
+    _look(user, "series")
+    user.follow("Details", "#alerts")
+    expect(page.locator("#missed tbody tr > *")).to_have_text(["metrics.rows", "> 0", "0"])
+    _look(user, "value")
+
+    user.apply("sync", "  expect: {cron: '*/10 * * * *', grace: 2m}\n")
+    for name in ("sync", "sync-v2"):
+        user.wait(600 - user.wait(0)["now"] // 10**9 % 600)
+        user.report(name, "1", "SUCCEEDED")
+    user.wait(180)
+    user.open("/")
+    for place in ("#incidents li", ".overview tbody tr"):
+        expect(page.locator(place, has=page.get_by_text("sync", exact=True)).locator(".badge")).to_have_text("Missed")
+    user.follow("sync", ".overview")
+    user.sees(".notice", "may have been renamed: the new series sync-v2")
+    _look(user, "renamed")
+    return user.wrong
