@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from open_pages import SCREENS
 from playwright.sync_api import Browser, expect
 from visit_team import Member
 
@@ -16,10 +17,13 @@ ERROR = "KeyError: '<b>id'"
 
 
 def _look(user: Member, name: str) -> None:
-    user.look_at_both_widths(name)
-    user.page.emulate_media(color_scheme="dark")
-    user.look_at_both_widths(f"{name}-dark")
-    user.page.emulate_media(color_scheme="light")
+    """Save four pictures. The slow check of accessibility runs on two of them."""
+    for width, scheme in ((390, "light"), (390, "dark"), (1280, "dark"), (1280, "light")):
+        user.page.set_viewport_size({"width": width, "height": 900})
+        user.page.emulate_media(color_scheme=scheme)
+        if (width, scheme, "screen") in SCREENS:
+            user.look()
+        user.page.screenshot(path=f"{name}-{width}-{scheme}.png", full_page=True, caret="initial")
 
 
 def recovery(browser: Browser, base: str) -> list[str]:

@@ -59,7 +59,8 @@ OTHERS = [
     job(job_key("acme", "slurm", "birch", "job", "50104"), "CANCELLED", ["phase"], marks=["CASCADED"]),
     job(job_key("acme", "airflow", "prod", "task", "daily/load %1"), "", []),
 ]
-_HOSTILE = dict.fromkeys(("group", "message"), HOSTILE) | {"url": "javascript:alert(3)", "labels": {HOSTILE: HOSTILE}}
+_HOSTILE = dict.fromkeys(("group", "message", "error"), HOSTILE)
+_HOSTILE |= {"url": "javascript:alert(3)", "labels": {HOSTILE: HOSTILE}}
 STRANGE = [
     job(job_key("acme", "canonical", HOSTILE, "<b>", "<script>alert(2)</script>"), "VIOLATED", [HOSTILE], **_HOSTILE),
     job(job_key("acme", "canonical", "..", "run", "l" * 450), "", [], group=LONG, url="https://" + LONG),
@@ -300,7 +301,7 @@ def _state_of(row: Job) -> ContractState:
     if row.key == RANKING:
         return msgspec.structs.replace(STATE, display_name="ranking", group="ranking", state="failed")
     owed = dict.fromkeys(row.delta, row.group or "yes") or OWED
-    same = ("key", "phase", "outcome", "marks", "display_name", "group", "state", "message", "url", "labels")
+    same = ("key", "phase", "outcome", "marks", "display_name", "group", "state", "message", "error", "url", "labels")
     changed = {name: getattr(row, name) for name in same} | {"final": bool(row.outcome)}
     shown = {
         "expected": owed,

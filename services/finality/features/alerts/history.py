@@ -39,7 +39,9 @@ def ended_alerts(notes: Notes, now: int, quiet: int, sees: Callable[[str], bool]
         if miss.alert and miss.why and sees(miss.tenant) and not _is_in_open_alert(miss, alerts.get(miss.alert)):
             misses[miss.alert].append(miss)
     found = [one for key in {*alerts, *misses} for one in _endings(alerts.get(key), misses[key], quiet)]
-    wanted = [one for one in found if now - one.ended < RETENTION_MS and ident in ("", one.id)]
+    reopened = {alert.id for alert in alerts.values() if alert.is_open}
+    recent = [one for one in found if now - one.ended < RETENTION_MS and one.id not in reopened]
+    wanted = [one for one in recent if ident in ("", one.id)]
     wanted.sort(key=lambda one: (-one.ended, one.id))
     return [_described(one) for one in wanted[:MAX_ENDED]]
 

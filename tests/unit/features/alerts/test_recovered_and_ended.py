@@ -66,6 +66,7 @@ def test_a_recovered_alert_that_fails_again_is_failing(watched):
     for _ in range(2):
         fail_and_recover(site)
     assert recoveries(site.case) != [None]
+    assert ended(site.case) == []
     site.run("backup", "FAILED")
     site.sent()
     assert recoveries(site.case) == [None]

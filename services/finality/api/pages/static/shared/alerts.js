@@ -92,7 +92,7 @@ function alertItem(alert, session, more) {
       alert.silence ? element('span', { class: 'tag' }, 'Silenced') : null,
       isOver(alert) ? [element('span', { class: 'progress' }, progress(alert)), element('span', { class: 'cause note' }, pastProblem(alert))]
         : alert.error ? element('span', { class: 'cause' }, users(alert.error)) : null,
-      element('span', { class: 'place' }, element('a', { href: alertPath(id) }, affected && !isOver(alert) ? `${count(affected)} series affected` : 'Details'),
+      element('span', { class: 'place' }, element('a', { href: alertPath(id) }, affected > 1 && !isOver(alert) ? `${count(affected)} series affected` : 'Details'),
         alert.root?.host ? [' · host ', users(alert.root.host)] : null,
         alert.runbook ? [' · ', runbookLink(alert.runbook, 'Runbook')] : null, alert.owner ? [' · owner ', users(alert.owner)] : null,
         ' · opened ', relative(alert.opened), tenant === 'default' ? null : [' · tenant ', users(tenant)], ' · ',
