@@ -25,4 +25,9 @@ def team_answers(contracts, expected):
         "/tokens": TokenList([TokenRow(name, str(n), "reader", [name], _AT, "", "") for n, name in enumerate(tenants)]),
         "/receivers": ReceiverList([ReceiverRow(name=name, kind="slack", **filters, **health) for name in tenants]),
         "/series/shared": [],
+        "/destinations/show": {
+            "destinations": [{"destination": f"#{name}", "contract": name, "problem": name} for name in tenants],
+            "allowed_channels": [f"#{name}" for name in tenants],
+            "allowed_domains": [],
+        },
     }

@@ -16,8 +16,12 @@ const unseen = (text) => element('span', { class: 'unseen' }, text)
 const describe = (run) => `${STATES[run.state][0]}, ${minute(run.time)}${run.duration_s === null ? '' : `, ${seconds(run.duration_s)}`}`
 const date = (at, zone) => new Date(at).toLocaleDateString('en-US', { month: 'short', day: 'numeric', timeZone: zone })
 
-/** A time at one end of an axis. An axis of less than three days also needs the time of day. */
-const axisTime = (at, span) => (span < 3 * 86_400_000 ? `${date(at)}, ${minute(at).slice(-5)}` : date(at))
+/** The texts at the two ends of a time axis. Within one day, they have the time of day. */
+function axisEnds(first, last) {
+  const clock = (at) => minute(at).slice(-5)
+  if (first && last && date(first) === date(last)) return [`${date(first)}, ${clock(first)}`, clock(last)]
+  return [first, last].map((at) => (at ? date(at) : ''))
+}
 
 /** The last runs as ticks, with the newest on the right. runs: newest first. */
 export function strip(runs) {
@@ -72,8 +76,8 @@ export function chart(title, runs, valueOf, limits, isDuration = false) {
     isDuration
       ? element('rect', { x: x(at, 0.15), width: `${0.7 * step}%`, y: Math.min(y(value), y(0) - 2), height: Math.max(y(0) - y(value), 2), rx: 1.5 })
       : element('circle', { cx: x(at), cy: y(value), r: isProblem(run.state) ? 5 : 3 }))
-  const span = Date.parse(runs.at(-1).time) - Date.parse(runs[0].time)
-  const label = (at, anchor) => element('text', { x: x(at, anchor === 'end' ? 1 : 0), y: TOP + HEIGHT + 17, 'text-anchor': anchor }, runs[at].time ? axisTime(runs[at].time, span) : '')
+  const [from, until] = axisEnds(runs[0].time, runs.at(-1).time)
+  const label = (at, anchor, text) => element('text', { x: x(at, anchor === 'end' ? 1 : 0), y: TOP + HEIGHT + 17, 'text-anchor': anchor }, text)
   return element('figure', { class: 'chart card' },
     element('figcaption', {}, element('strong', {}, title),
       element('span', {}, `Latest ${show(values.at(-1))}, from ${show(Math.min(...values))} to ${show(Math.max(...values))}`,
@@ -83,7 +87,7 @@ export function chart(title, runs, valueOf, limits, isDuration = false) {
       isDuration ? null : points.slice(1).map((to, at) => element('line', { class: 'join', x1: x(points[at].at), y1: y(points[at].value), x2: x(to.at), y2: y(to.value) })),
       points.map(shape),
       drawn.map((limit) => [across('limit', limit.value), element('text', { class: 'limit', x: 2, y: y(limit.value) - 5 }, limit.label.slice(0, 36))]),
-      label(0, 'start'), runs.length > 4 ? label(runs.length - 1, 'end') : null))
+      label(0, 'start', from), runs.length > 4 ? label(runs.length - 1, 'end', until) : null))
 }
 
 function cell(day) {
