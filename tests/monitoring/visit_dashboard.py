@@ -21,7 +21,7 @@ from visit_incident import incident
 from visit_placement import placement
 from visit_promises import promises, rollout
 from visit_real_api import crowd, on_call, whole
-from visit_recovery import missed_values, recovery
+from visit_recovery import destinations, missed_values, recovery
 from visit_team import settings, team_day, team_series
 
 FOCUS = """() => {
@@ -302,7 +302,7 @@ VISITS: dict[str, Callable[[Browser, str], list[str]]] = {
     for visit in (
         *(usual, empty, doubtful, strange, bad, keyboard, live, trouble, filters, zones),
         *(reruns, crowd, on_call, whole, causes, placement, promises, rollout, editor, incident),
-        *(audit, many_contracts, settings, team_day, team_series, recovery, missed_values),
+        *(audit, many_contracts, settings, team_day, team_series, recovery, missed_values, destinations),
     )
 }
 

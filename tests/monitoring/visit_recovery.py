@@ -110,3 +110,38 @@ def missed_values(browser: Browser, base: str) -> list[str]:
     user.sees(".notice", "may have been renamed: the new series sync-v2")
     _look(user, "renamed")
     return user.wrong
+
+
+def destinations(browser: Browser, base: str) -> list[str]:
+    """A team sets one channel for a contract and another for a series. Slack does not know the second."""
+    user = Member(browser, base)
+    rows = user.page.locator("#destinations li")
+    user.apply("billing")
+    user.report("billing", "1", "SUCCEEDED")
+    user.open("/contract?tenant=beta&name=billing")
+    user.submit("Edit destinations", notify="#general", error="may not notify #general")
+    user.submit("Edit destinations", notify="#data-oncall", picture="destinations-form")
+    user.press("Send a test")
+    expect(rows.first).to_contain_text("Test accepted")
+    assert len(user.wait(0)["slack"]) == 1
+    user.press("Send a test")
+    expect(rows.first).to_contain_text("once a minute")
+
+    user.open("/series?tenant=beta&name=billing")
+    user.submit("Edit destinations", notify="#deleted")
+    expect(rows).to_contain_text(["#deleted", "#data-oncallFrom the contract billing"])
+    rows.first.get_by_role("button").click()
+    expect(rows.first).to_contain_text("Test failed")
+    user.report("billing", "2", message=TRACEBACK)
+    assert ERROR in user.wait(0)["slack"][1]
+    user.page.reload()
+    expect(rows.first).to_contain_text("Not delivered")
+    _look(user, "destinations")
+    user.follow("View this run")
+    receipts = user.page.locator("#notifications tbody tr")
+    expect(receipts).to_contain_text(["#data-oncallNotified", "#deletedNot delivered"])
+
+    user.open("/series?tenant=beta&name=billing")
+    user.submit("Edit destinations", notify="")
+    expect(rows.locator("strong")).to_have_text(["#data-oncall"])
+    return user.wrong

@@ -1,7 +1,7 @@
 """Serves the virtual installation of `tests/promises` to a browser: the real services, without Kafka or Redis.
 
 `POST /control` with `{"wait": SECONDS}` lets time pass. It returns the administrators' tokens, the time, the audit
-trail, and what the receivers and actions got. The event stream stays silent, because only one thread may run.
+trail, and what the receivers, Slack and the actions got. The event stream stays silent, because only one thread may run.
 """
 
 from __future__ import annotations
@@ -16,21 +16,32 @@ import sys
 import time
 from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler
+from math import inf
 from pathlib import Path
 from types import SimpleNamespace
 
 import httpx
 
+from promises.configuration import Setup
 from promises.virtual.installation import VirtualInstallation
 from promises.virtual.substitution import load_product
 from support.tree import ROOT
+from support.web.slack_api import TOKEN, SlackWorkspace
+
+# The workspace has only the first of these channels.
+_SLACK_BOT = """[alerts.receivers.slack]
+kind = "slack"
+url = "{}/slack"
+key = "{}"
+allow.beta = ["#data-oncall", "#deleted"]
+"""
 
 
 @contextmanager
-def served_virtual_site(folder):
+def served_virtual_site(folder, has_slack=False):
     """The site's URL. It needs a process of its own, because the substitution cannot be undone."""
     env = {name: value for name, value in os.environ.items() if not name.startswith("FINALITY_")}
-    command = [sys.executable, "-m", __name__, str(folder)]
+    command = [sys.executable, "-m", __name__, str(folder), *(["--slack"] if has_slack else [])]
     with subprocess.Popen(command, cwd=ROOT / "tests", env=env, stdout=subprocess.PIPE, text=True) as process:
         try:
             address = process.stdout.readline().strip()
@@ -41,8 +52,13 @@ def served_virtual_site(folder):
 
 
 class _Site(VirtualInstallation):
-    def __init__(self, folder):
-        super().__init__(SimpleNamespace(seed=1, begin=int(time.time()) - 3600, faults=[], quiet=""), folder, True)
+    def __init__(self, folder, has_slack):
+        company = SimpleNamespace(seed=1, begin=int(time.time()) - 3600, faults=[], quiet="")
+        setup = Setup()
+        if has_slack:
+            setup.receivers.append(SimpleNamespace(until=inf, table=lambda url: _SLACK_BOT.format(url, TOKEN)))
+        self.slack = SlackWorkspace(lambda: self.wall_ns() // 10**6, "#data-oncall")
+        super().__init__(company, folder, True, setup)
         self.received, self.streams = [], []
         words = ("api", "token", "add", "--role=admin", "--expires=60d")
         self.tokens = {
@@ -52,6 +68,9 @@ class _Site(VirtualInstallation):
         self.wait(30)
 
     def serve(self, url, headers, body):
+        if "/slack/" in url:
+            status, _, response = self.slack.call(url.rpartition("/")[2], headers, body)
+            return status, response
         if not url.endswith("/heartbeat"):
             self.received.append([url.rpartition("/")[2], json.loads(body)])
         return 200, b""
@@ -59,7 +78,8 @@ class _Site(VirtualInstallation):
     def control(self, wait):
         self.wait(wait)
         audit = self.command("audit", "--json")[1]
-        return {"tokens": self.tokens, "now": self.wall_ns(), "received": self.received, "audit": audit}
+        slack = [message.text for message in self.slack.channels["#data-oncall"]]
+        return {"tokens": self.tokens, "now": self.wall_ns(), "received": self.received, "audit": audit, "slack": slack}
 
     async def forward(self, request):
         response = await httpx.ASGITransport(self._active.named("api")[0].app).handle_async_request(request)
@@ -88,10 +108,10 @@ class _Handler(BaseHTTPRequestHandler):
     do_POST = do_PUT = do_DELETE = do_GET  # noqa: N815
 
 
-def _serve(folder):
+def _serve(folder, has_slack):
     """A browser opens connections before it needs them, so one is read only when it has a request."""
     load_product()
-    site, listener = _Site(folder), socket.create_server(("127.0.0.1", 0))
+    site, listener = _Site(folder, has_slack), socket.create_server(("127.0.0.1", 0))
     print(f"http://127.0.0.1:{listener.getsockname()[1]}", flush=True)
     waiting = [listener]
     while True:
@@ -105,4 +125,4 @@ def _serve(folder):
 
 
 if __name__ == "__main__":
-    _serve(Path(sys.argv[1]))
+    _serve(Path(sys.argv[1]), "--slack" in sys.argv)

@@ -5,13 +5,21 @@ import { ask, contractPath, Refused } from './api.js'
 import { element, notice, section, users } from './elements.js'
 import { badge } from './states.js'
 
+const KEPT = 30_000 // A page reloads whenever a run changes, which its destinations seldom do.
+let loaded = null
 const tests = new Map() // The result of the latest test of each destination on this page.
 
 const post = (operation, body) => ask(`/destinations/${operation}`, { method: 'POST', body })
 const isOwn = (scope, { contract }) => Boolean(scope.contract) || !contract
 
 /** The destinations of a scope, which is a tenant with a series or a contract, or else the `Refused`. */
-export const loadDestinations = (scope) => post('show', scope).catch((error) => (error instanceof Refused && error.status !== 401 ? error : Promise.reject(error)))
+export async function loadDestinations(scope) {
+  if (!loaded || Date.now() - loaded.at > KEPT) {
+    const found = await post('show', scope).catch((error) => (error instanceof Refused && error.status !== 401 ? error : Promise.reject(error)))
+    loaded = { found, at: Date.now() }
+  }
+  return loaded.found
+}
 
 function testResult(test) {
   if (!test) return null
@@ -51,7 +59,10 @@ export const destinationActions = (scope, done) => ({
       field('notify', 'Slack channels and mail addresses, one on each line', 'textarea', { rows: 4, maxlength: 3000, spellcheck: 'false', autocapitalize: 'off' }, own.join('\n')),
       allowed('Allowed channels: ', channels), allowed('Allowed mail domains: ', domains),
       field('reason', 'Reason (optional)', 'input', { maxlength: 200, autocomplete: 'off' }),
-    ], 'Save', ({ notify, reason }) => post('set', { ...scope, notify: notify.split(/[\s,]+/).filter(Boolean), reason }), done)
+    ], 'Save', ({ notify, reason }) => post('set', { ...scope, notify: notify.split(/[\s,]+/).filter(Boolean), reason }), (found) => {
+      loaded = { found, at: Date.now() }
+      done()
+    })
   },
   testDestination: async (pressed) => {
     const destination = dataOf(pressed)
@@ -64,6 +75,7 @@ export const destinationActions = (scope, done) => ({
       if (!(error instanceof Refused)) throw error
       tests.set(destination, { accepted: false, answer: error.detail || error.message })
     }
+    loaded = null
     done()
   },
 })
