@@ -56,10 +56,12 @@ def recovery(browser: Browser, base: str) -> list[str]:
     expect(page.locator("#alerts li strong")).to_have_text(["backup"])
 
     user.follow("Details", "#alerts")
-    expect(page.locator("#error .error")).to_have_text(ERROR)
+    expect(page.locator("#alerts .cause")).to_have_text(ERROR)
+    assert page.locator("#error pre").inner_text() == TRACEBACK
     _look(user, "incident")
     _open_link_of_message(user, page.url.removeprefix(base))
     user.follow("backup", "#alerts")
+    expect(page.locator(".result .error")).to_have_text(ERROR)
     assert page.locator(".result pre").inner_text() == TRACEBACK
     expect(page.get_by_text("Scheduling drift is unknown")).to_be_hidden()
     _look(user, "run")

@@ -2,7 +2,7 @@
 
 import { alertActions, alertList, button, byImpact, causeWord, happened, isOperator, receiverNotice } from './shared/alerts.js'
 import { ask, askAll, pathOf, query, Refused, seriesPath } from './shared/api.js'
-import { element, notice, section, table, users } from './shared/elements.js'
+import { element, heading, notice, section, table, users } from './shared/elements.js'
 import { filterForm, selectFilter, textFilter } from './shared/filters.js'
 import { hasProfile, mayCover } from './shared/profile.js'
 import { rerunActions, rerunButton } from './shared/reruns.js'
@@ -26,6 +26,7 @@ const asked = new URLSearchParams(location.search)
 const filters = Object.fromEntries(['state', 'cause', 'tenant', 'text', 'owner', 'label'].map((name) => [name, asked.get(name) ?? '']))
 const ident = asked.get('id')
 let recent = null
+if (ident) heading('Incident', null)
 const first = Math.max(0, Number.parseInt(asked.get('from')) || 0)
 const here = (changes) => `/alerts${query({ ...filters, ...changes })}`
 const empty = (text, more) => element('div', { class: 'empty card' }, element('p', {}, element('strong', {}, text)), more ? element('p', {}, more) : null)
@@ -101,7 +102,7 @@ function incidentPart({ alerts, silences, session, ended, actions }) {
     element('div', { id: 'alerts' }, alertList([alert], silences.filter((silence) => silence.id === alert.silence), session, rerun)),
     alert.description ? element('p', { class: 'description' }, users(alert.description)) : null,
     missedPart(alert),
-    root?.message && root.state !== 'missed' ? section('error', 'Error', errorText(root)) : null,
+    root?.message && root.state !== 'missed' ? section('error', 'Error', errorText({ message: root.message })) : null,
     root?.text && root.text !== alert.title && happened(root) ? element('p', { id: 'remarks' }, 'Note: ', users(root.text)) : null,
     alert.affected.length ? section('affected', 'Affected series', element('ul', { class: 'affected card' },
       [...alert.affected].sort().map((name) => element('li', {}, element('a', { href: seriesPath(alert.tenant, name) }, users(name)))),

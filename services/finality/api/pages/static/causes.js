@@ -86,7 +86,7 @@ const patterns = (report) => section('patterns', 'Drift patterns', table('Each m
   ]])))
 
 const groups = (name, title, head, rows) => (rows.length
-  ? section(name, title, table('These are counts, and are not tested.', [head, 'Share of misses', '#Missed'], rows.map((one) => [`${name} ${one.text}`, [users(one.text), share(one.share), count(one.missed)]])))
+  ? section(name, title, table('These are counts, and are not tested.', [head, 'Share of misses', '#Missed'], rows.map((one) => [`${name} ${one.text}`, [users(one.text), share(one.share), count(one.missed)]]), 'figures'))
   : null)
 
 function draw({ report, since }) {

@@ -57,7 +57,7 @@ function requirements(state) {
   const rows = Object.keys(state.expected).map((item) => [item, [element('code', {}, users(item)), users(required(state.expected[item])),
     state.actual[item] === undefined ? 'unknown' : [users(found(state.actual[item], state.expected[item])), otherRun(state, item)], judged(state, item)]])
   return section('contract', 'Requirements',
-    rows.length ? table(['Version ', element('code', {}, users(state.contract[1])), ' of the contract'], ['Requirement', 'Expected', 'Actual', 'Verdict'], rows) : element('p', {}, 'No requirement is recorded for this job.'),
+    rows.length ? table(state.contract[1] ? ['Version ', element('code', {}, users(state.contract[1])), ' of the contract'] : 'A job without a contract only has to succeed', ['Requirement', 'Expected', 'Actual', 'Verdict'], rows) : element('p', {}, 'No requirement is recorded for this job.'),
     state.marks.length ? element('ul', {}, state.marks.map((one) => element('li', {}, mark(one)))) : null)
 }
 
