@@ -97,6 +97,8 @@ def missed_values(browser: Browser, base: str) -> list[str]:
     assert first != last, first
     _look(user, "series")
     user.follow("Details", "#alerts")
+    user.sees("#alerts .cause", "wrote 0 rows; the contract requires more than 0")
+    user.sees("#alerts .place", "host db2")
     expect(page.locator("#missed tbody tr > *")).to_have_text(["metrics.rows", "> 0", "0"])
     _look(user, "value")
 
@@ -111,6 +113,8 @@ def missed_values(browser: Browser, base: str) -> list[str]:
     user.follow("sync", ".overview")
     user.sees(".notice", "may have been renamed: the new series sync-v2")
     _look(user, "renamed")
+    user.follow("Details", "#alerts")
+    user.sees(".notice", "the new series sync-v2")
     return user.wrong
 
 

@@ -71,12 +71,13 @@ def show(target: Target, as_json: AsJson = False) -> None:
 
 def _alert_cells(alert: operations.ListedAlert) -> dict[str, object]:
     acknowledged = alert.get("acknowledged")
+    root = alert["root"] or {}
     return {
         **dict.fromkeys(_COLUMNS, ""),
         **alert,
         "notified": ", ".join(alert["told"]),
         "acknowledged by": ": ".join(filter(None, (acknowledged.owner, acknowledged.comment))) if acknowledged else "",
-        "latest error": alert["error"] or (alert["root"] or {}).get("what", ""),
+        "latest error": alert["error"] or root.get("miss") or root.get("what", ""),
     }
 
 

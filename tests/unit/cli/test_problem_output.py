@@ -6,8 +6,8 @@ from finality.core.jobs.describing.in_entries import NAMING
 
 
 def test_the_alert_of_a_missed_run_says_what_happened():
-    alert = {"told": [], "error": "", "root": {"what": "did not start by 02:05 UTC"}}
-    assert _alert_cells(alert)["latest error"] == "did not start by 02:05 UTC"
+    alert = {"told": [], "error": "", "root": {"what": "missed its 02:00 UTC slot"}}
+    assert _alert_cells(alert)["latest error"] == "missed its 02:00 UTC slot"
 
 
 def test_an_action_without_a_response_has_no_trailing_separator(capsys):

@@ -1,6 +1,6 @@
 // The open job alerts, the silences, and the alerts that ended in the last seven days, or one incident with everything that it affects.
 
-import { alertActions, alertList, button, byImpact, causeWord, happened, isOperator, receiverNotice } from './shared/alerts.js'
+import { alertActions, alertList, button, byImpact, causeWord, isOperator, receiverNotice } from './shared/alerts.js'
 import { ask, askAll, pathOf, query, Refused, seriesPath } from './shared/api.js'
 import { element, heading, notice, section, table, users } from './shared/elements.js'
 import { filterForm, selectFilter, textFilter } from './shared/filters.js'
@@ -8,6 +8,7 @@ import { hasProfile, mayCover } from './shared/profile.js'
 import { rerunActions, rerunButton } from './shared/reruns.js'
 import { errorText } from './shared/result.js'
 import { run } from './shared/run.js'
+import { successorNotice } from './shared/series_controls.js'
 import { count, found, plural, relative, required } from './shared/words.js'
 
 const PAGE = 100
@@ -89,7 +90,7 @@ function missedPart({ root, cause }) {
 /** A run can be rerun once it has an outcome. */
 const canRerun = ({ closable, cause, root, recovered, ended }) => closable && cause !== 'NOT_JUDGED' && root?.job && root.state !== 'overdue' && !recovered && !ended
 
-function incidentPart({ alerts, silences, session, ended, actions }) {
+function incidentPart({ alerts, silences, session, ended, actions, successor }) {
   const alert = alerts.find((one) => one.id === ident) ?? (ended instanceof Refused ? null : ended[0])
   if (!alert) return empty('This alert is not open, and it did not end in the last 7 days.', showAll())
   const { root } = alert
@@ -97,13 +98,14 @@ function incidentPart({ alerts, silences, session, ended, actions }) {
   const merged = alerts.filter((one) => one.merged_into === alert.id)
   const unlisted = alert.affected_count - alert.affected.length
   const runs = alert.cause === 'NOT_JUDGED' ? [] : alert.worst.map((job) =>
-    [job.job, [element('a', { href: pathOf(job.job) }, users(job.name || job.series || job.job)), [users(happened(job) || job.text || ''), job.error ? element('span', { class: 'cause note' }, users(job.error)) : null], relative(job.since)]])
+    [job.job, [element('a', { href: pathOf(job.job) }, users(job.name || job.series || job.job)), [users(job.what || job.text || ''), job.error || job.miss ? element('span', { class: 'cause note' }, users(job.error || job.miss)) : null], relative(job.since)]])
   return [
     element('div', { id: 'alerts' }, alertList([alert], silences.filter((silence) => silence.id === alert.silence), session, rerun)),
     alert.description ? element('p', { class: 'description' }, users(alert.description)) : null,
+    successorNotice(alert.tenant, successor),
     missedPart(alert),
     root?.message && root.state !== 'missed' ? section('error', 'Error', errorText({ message: root.message })) : null,
-    root?.text && root.text !== alert.title && happened(root) ? element('p', { id: 'remarks' }, 'Note: ', users(root.text)) : null,
+    root?.text && root.text !== alert.title && root.what ? element('p', { id: 'remarks' }, 'Note: ', users(root.text)) : null,
     alert.affected.length ? section('affected', 'Affected series', element('ul', { class: 'affected card' },
       [...alert.affected].sort().map((name) => element('li', {}, element('a', { href: seriesPath(alert.tenant, name) }, users(name)))),
       unlisted > 0 ? element('li', {}, `and ${count(unlisted)} more`) : null)) : null,
@@ -131,6 +133,12 @@ async function endedAlerts(alerts) {
 
 const orRefused = (path) => ask(path).catch((error) => (error instanceof Refused && error.status !== 401 ? error : Promise.reject(error)))
 
+/** The new series that runs in the missed slots of an open alert, if there is one. */
+async function successorOf(alert) {
+  if (alert?.root?.state !== 'missed' || !alert.root.series) return ''
+  return (await orRefused(`/series/detail${query({ tenant: alert.tenant, name: alert.root.series })}`)).successor
+}
+
 /** A link in a chat message can ask for a dialog with `do`. Nothing changes until the person confirms it. */
 function openRequestedDialog() {
   const wanted = asked.get('do')
@@ -143,8 +151,9 @@ function openRequestedDialog() {
 async function load() {
   const [alerts, silences, session, summary] = await askAll('/job-alerts', '/silences', '/session', '/summary?broken=false')
   for (const part of [alerts, silences]) if (part instanceof Refused) throw part
-  const [ended, actions] = await Promise.all([endedAlerts(alerts), ident && isOperator(session) ? orRefused('/actions') : []])
-  return { alerts, silences, session, summary, ended, actions: actions instanceof Refused ? [] : actions }
+  const [ended, actions, successor] = await Promise.all([endedAlerts(alerts), ident && isOperator(session) ? orRefused('/actions') : [],
+    successorOf(alerts.find((alert) => alert.id === ident))])
+  return { alerts, silences, session, summary, ended, successor, actions: actions instanceof Refused ? [] : actions }
 }
 
 function afterRerun() {

@@ -1,7 +1,7 @@
 // One series: its latest result, alerts, runs, calendar, charts and actions.
 
 import { alertActions, alertList, byImpact, isAbout, isOperator, silenceButton, silencesPath } from './shared/alerts.js'
-import { askAll, contractPath, partsOf, pathOf, query, Refused, seriesPath } from './shared/api.js'
+import { askAll, contractPath, partsOf, pathOf, query, Refused } from './shared/api.js'
 import { calendar, chart, strip } from './shared/charts.js'
 import { destinationActions, destinationPart, loadDestinations } from './shared/destinations.js'
 import { element, facts, heading, notice, section, table, users } from './shared/elements.js'
@@ -10,7 +10,7 @@ import { prefixed } from './shared/prefix.js'
 import { actionList, result } from './shared/result.js'
 import { dependencyPart, riskPart } from './shared/risks.js'
 import { run } from './shared/run.js'
-import { excuseActions, excuseButton, seriesActions, settingsCard, stateNotice } from './shared/series_controls.js'
+import { excuseActions, excuseButton, seriesActions, settingsCard, stateNotice, successorNotice } from './shared/series_controls.js'
 import { isProblem, legend, runBadge, seriesBadge, statusRun } from './shared/states.js'
 import { minute, percent, plural, relative, seconds } from './shared/words.js'
 
@@ -68,11 +68,6 @@ function placeAmong(members) {
     ...labels.filter((label) => Object.hasOwn(job.labels, label)).map((label) => `${label}=${job.labels[label]}`)].filter(Boolean).join(', ')
 }
 
-const successorNotice = ({ successor }) => (successor
-  ? notice('This job may have been renamed', ['the new series ', element('a', { href: seriesPath(tenant, successor) }, users(successor)),
-    ' runs at the times that this one is missing. If it is the same job, change the contract’s selector and retire this series.'])
-  : null)
-
 function charts({ days, zone: used, limits }, jobs) {
   const runs = jobs.toReversed()
   const limited = limits.filter((limit) => limit.item.startsWith('metrics.')).map((limit) => limit.item.slice('metrics.'.length))
@@ -91,7 +86,7 @@ function draw(data) {
   const { detail, jobs } = data
   const last = statusRun(detail.series)
   return [
-    element('div', {}, stateNotice(detail.series) ?? successorNotice(detail)),
+    element('div', {}, stateNotice(detail.series) ?? successorNotice(tenant, detail.successor)),
     figures(detail),
     settingsCard(detail.series, data.session),
     isProblem(last.state) ? section('latest', detail.series.status_run ? 'Run that needs attention' : 'Latest run', result(last, data.children, element('a', { class: 'button', href: pathOf(last.key) }, 'View this run'), excuseButton(last, data.session))) : null,

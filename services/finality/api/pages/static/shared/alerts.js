@@ -17,6 +17,7 @@ const CAUSES = {
   APPROVAL: ['overdue', 'Needs approval'],
   NOT_JUDGED: ['unproven', 'Not judged'],
 }
+const SAID_BY_BADGE = ['failed', 'timed out', 'is overdue', 'is unproven']
 const ENDINGS = { recovered: ['succeeded', 'Recovered'], aged: ['cancelled', 'Aged out'], closed: ['cancelled', 'Closed'] }
 const PERIODS = [[60, '1 hour'], [240, '4 hours'], [720, '12 hours'], [1440, '1 day'], [4320, '3 days'], [10_080, '1 week']]
 
@@ -47,9 +48,6 @@ export const dataOf = (pressed) => JSON.parse(decodeURIComponent(pressed.dataset
 /** The button that silences a series, or a whole contract if `series` is empty. */
 export const silenceButton = ({ tenant, contract, series }) => button('silence', 'Silence…', series ? { tenant, series } : { tenant, contract })
 
-/** What happened to a run of an alert, with the value that missed if there is one. */
-export const happened = (job) => job.miss || job.what || ''
-
 const isOver = (alert) => Boolean(alert.recovered || alert.ended)
 
 /** An alert on misses has the word of its root run, so that a run that never started is "Missed" on every page. */
@@ -61,8 +59,8 @@ function alertBadge({ cause, root, closable, summary, recovered, ended, why }) {
 
 /** What was wrong, once it is over. */
 function pastProblem({ cause, root, closable, error }) {
-  const what = closable && root && cause !== 'NOT_JUDGED' && happened(root)
-  return what ? ['Earlier, it ', users(what), error ? [': ', users(error)] : null] : ['Earlier: ', causeWord(cause).toLowerCase()]
+  if (!closable || !root?.what || cause === 'NOT_JUDGED') return ['Earlier: ', causeWord(cause).toLowerCase()]
+  return ['Earlier, it ', users(root.what.replace(/^is /, 'was ')), error || root.miss ? [': ', users(error || root.miss)] : null]
 }
 
 /** When an alert recovered and will close, or when it ended. */
@@ -79,7 +77,7 @@ function subjectOf(alert) {
   if (alert.cause === 'APPROVAL' && root) return element('a', { href: pathOf(root.job) }, users(alert.title))
   if (alert.closable && root && (alert.affected_count || alert.jobs === 1)) {
     return [element('a', { href: pathOf(root.job) }, element('strong', {}, users(root.series || root.name || partsOf(root.job).id))),
-      root.series ? null : [' of ', users(series || contract)], isOver(alert) || !happened(root) || happened(root) === 'failed' ? null : [' ', users(happened(root))]]
+      root.series ? null : [' of ', users(series || contract)], isOver(alert) || !root.what || SAID_BY_BADGE.includes(root.what) ? null : [' ', users(root.what)]]
   }
   return [alert.cause === 'BUDGET' ? null : `${plural(alert.jobs, 'run')} of `, series ? element('a', { href: seriesPath(tenant, series) }, users(series))
     : ['contract ', element('a', { href: `/jobs${query({ tenant, contract, unmet: true })}` }, users(contract))]]
@@ -91,9 +89,9 @@ function alertItem(alert, session, more) {
     element('div', {}, alertBadge(alert), ' · ', subjectOf(alert), alert.severity ? element('span', { class: 'tag' }, users(alert.severity)) : null,
       alert.silence ? element('span', { class: 'tag' }, 'Silenced') : null,
       isOver(alert) ? [element('span', { class: 'progress' }, progress(alert)), element('span', { class: 'cause note' }, pastProblem(alert))]
-        : alert.error ? element('span', { class: 'cause' }, users(alert.error)) : null,
+        : [alert.error, alert.closable && alert.root?.miss].filter(Boolean).map((text) => element('span', { class: 'cause' }, users(text))),
       element('span', { class: 'place' }, element('a', { href: alertPath(id) }, affected > 1 && !isOver(alert) ? `${count(affected)} series affected` : 'Details'),
-        alert.root?.host ? [' · host ', users(alert.root.host)] : null,
+        alert.root?.host ? [' · host ', users(alert.root.host)] : null, alert.root?.instance ? [' · in ', users(alert.root.instance)] : null,
         alert.runbook ? [' · ', runbookLink(alert.runbook, 'Runbook')] : null, alert.owner ? [' · owner ', users(alert.owner)] : null,
         ' · opened ', relative(alert.opened), tenant === 'default' ? null : [' · tenant ', users(tenant)], ' · ',
         alert.merged_into ? element('a', { href: alertPath(alert.merged_into) }, 'part of another alert') : notified.length ? ['notified ', users(notified.join(', '))] : 'nobody notified',

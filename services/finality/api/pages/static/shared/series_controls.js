@@ -1,7 +1,7 @@
 // What people have set for a series, with the dialogs that edit, pause, retire and share it, and that excuse a run.
 
 import { button, dataOf, dialog, field, isOperator } from './alerts.js'
-import { ask, Refused } from './api.js'
+import { ask, Refused, seriesPath } from './api.js'
 import { element, facts, notice, users } from './elements.js'
 import { labelTexts, parseLabels, profileFacts, splitList } from './profile.js'
 import { isProblem } from './states.js'
@@ -23,6 +23,12 @@ const twice = (reload) => () => {
 /** Says that a series is paused or retired, by whom and why. */
 export const stateNotice = ({ paused, retired }) => (retired ? notice('Retired until it runs again', decision(retired))
   : paused ? notice(['Paused until ', time(paused.until)], decision(paused)) : null)
+
+/** Says that a new series runs in the slots of a missing one. */
+export const successorNotice = (tenant, successor) => (successor
+  ? notice('This job may have been renamed', ['the new series ', element('a', { href: seriesPath(tenant, successor) }, users(successor)),
+    ' runs at the times that this one is missing. If it is the same job, change the contract’s selector and retire the old series.'])
+  : null)
 
 /** The description and the other settings of a series, with the buttons that the user's role allows. */
 export function settingsCard(series, session) {
