@@ -83,7 +83,7 @@ def _open_link_of_message(user: Member, path: str) -> None:
 
 
 def missed_values(browser: Browser, base: str) -> list[str]:
-    """An export writes no rows on one of its hosts, and a scheduled job is renamed."""
+    """An export writes no rows on one of its hosts and then takes too long, and a scheduled job is renamed."""
     user = Member(browser, base)
     page = user.page
     user.apply("export", "  splitBy: [host]\n  targetState: {metrics: {rows: '> 0'}}\n")
@@ -101,6 +101,11 @@ def missed_values(browser: Browser, base: str) -> list[str]:
     user.sees("#alerts .place", "host db2")
     expect(page.locator("#missed tbody tr > *")).to_have_text(["metrics.rows", "> 0", "0"])
     _look(user, "value")
+
+    end = user.wait(0)["now"]
+    user.report("export", "slow", "SUCCEEDED", start=end - 3_600_324_510_426, end=end, metrics={"rows": "1"})
+    user.open("/jobs/beta/script/default/run/export@slow")
+    user.sees(".result", "runTime is 1 h (325 ms over), expected <= 1 h")
 
     user.apply("sync", "  expect: {cron: '*/10 * * * *', grace: 2m}\n")
     for name in ("sync", "sync-v2"):

@@ -1,8 +1,10 @@
-"""The commands that show a miss leave no field blank or dangling."""
+"""The commands that show a miss say what is known of it, and leave no field blank or dangling."""
 
 from finality.cli.alerts import _alert_cells
 from finality.cli.jobs import _print_job
+from finality.cli.series import _show
 from finality.core.jobs.describing.in_entries import NAMING
+from finality.features.series.documents import SeriesSettings
 
 
 def test_the_alert_of_a_missed_run_says_what_happened():
@@ -16,3 +18,8 @@ def test_an_action_without_a_response_has_no_trailing_separator(capsys):
     empty = {name: {} for name in ("labels", "expected", "actual", "delta", "history")}
     _print_job(dict.fromkeys(NAMING, "") | job | empty | {"orders": [order]})
     assert "rerun: awaiting approval" in capsys.readouterr().out.splitlines()
+
+
+def test_a_missing_series_names_its_successor(capsys):
+    _show(SeriesSettings(tenant="acme", name="sync", successor="sync-v2"), as_json=False)
+    assert "the new series 'sync-v2' runs in its slots" in capsys.readouterr().err
