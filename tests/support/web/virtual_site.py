@@ -1,7 +1,8 @@
 """Serves the virtual installation of `tests/promises` to a browser: the real services, without Kafka or Redis.
 
 `POST /control` with `{"wait": SECONDS}` lets time pass. It returns the administrators' tokens, the time, the audit
-trail, and what the receivers, Slack and the actions got. The event stream stays silent, because only one thread may run.
+trail, and what the receivers, Slack and the actions got. The event stream stays silent, because only one thread may
+run.
 """
 
 from __future__ import annotations
