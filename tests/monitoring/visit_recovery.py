@@ -69,15 +69,13 @@ def recovery(browser: Browser, base: str) -> list[str]:
 
 
 def _open_link_of_message(user: Member, path: str) -> None:
-    """The link opens a dialog, and only its confirmation changes anything."""
+    """Opening the link changes nothing. The page then offers to acknowledge, silence and rerun."""
     changes = []
     user.page.on("request", lambda request: request.method != "GET" and changes.append(request.url))
-    for action, title in (("acknowledge", "Acknowledge"), ("silence", "Silence"), ("rerun", "Rerun")):
-        user.open(f"{path}&do={action}")
-        expect(user.dialog.get_by_role("heading")).to_contain_text(title)
+    user.open(path)
+    expect(user.page.locator("#alerts button")).to_have_text(["Acknowledge", "Silence…", "Rerun…", "Close…"])
     assert changes == []
-    user.dialog.locator("[name=action]").select_option("rerun")
-    user.dialog.locator("[type=submit]").click()
+    user.submit("Rerun", action="rerun")
     user.sees("main > .notice", "The rerun is requested")
     assert [name for name, _ in user.wait()["received"]].count("rerun") == 1
 

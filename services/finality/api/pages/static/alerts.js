@@ -139,15 +139,6 @@ async function successorOf(alert) {
   return (await orRefused(`/series/detail${query({ tenant: alert.tenant, name: alert.root.series })}`)).successor
 }
 
-/** A link in a chat message can ask for a dialog with `do`. Nothing changes until the person confirms it. */
-function openRequestedDialog() {
-  const wanted = asked.get('do')
-  if (!ident || !['acknowledge', 'silence', 'rerun'].includes(wanted)) return
-  asked.delete('do')
-  history.replaceState(null, '', `?${asked}`)
-  document.querySelector(`#alerts button[data-do=${wanted}]`)?.click()
-}
-
 async function load() {
   const [alerts, silences, session, summary] = await askAll('/job-alerts', '/silences', '/session', '/summary?broken=false')
   for (const part of [alerts, silences]) if (part instanceof Refused) throw part
@@ -161,4 +152,4 @@ function afterRerun() {
   page.reload()
 }
 
-const page = run({ load, draw, drawn: openRequestedDialog, actions: { ...alertActions(() => page.reload()), ...rerunActions(afterRerun) } })
+const page = run({ load, draw, actions: { ...alertActions(() => page.reload()), ...rerunActions(afterRerun) } })

@@ -18,10 +18,10 @@ const live = document.getElementById('live')
 
 /**
  * Fills the page. load: gives its data; draw: makes elements of them; concerns: whether a changed job may change them;
- * holds: new rows always wait for the reader; actions: what its buttons do, by their `data-do`; drawn: is called after each drawing. Returns `redraw`,
+ * holds: new rows always wait for the reader; actions: what its buttons do, by their `data-do`. Returns `redraw`,
  * which draws the last data again, and `reload`, which fetches new data first.
  */
-export function run({ load, draw, concerns = () => true, holds = false, actions = {}, drawn = () => {} }) {
+export function run({ load, draw, concerns = () => true, holds = false, actions = {} }) {
   const newer = element('button', { type: 'button', class: 'newer', hidden: true }, 'Show updates')
   const page = { data: undefined, drawn: false, since: '', streams: false, asking: false, timer: 0, took: 0, touched: 0 }
 
@@ -38,7 +38,6 @@ export function run({ load, draw, concerns = () => true, holds = false, actions 
     else patch(content, fresh)
     newer.hidden = !waits
     page.drawn = true
-    drawn()
   }
   const ask = async (patient = true) => {
     if (page.asking) return (page.again ||= !patient)
