@@ -31,7 +31,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder, served_run(Path(folder), is_rerun=False) as url:
         capture(url, "failed-job", "This run reported a failure", 458)
     with tempfile.TemporaryDirectory() as folder, served_run(Path(folder), is_rerun=True) as url:
-        capture(url, "rerun-job", "This run met its contract", 1132)
+        capture(url, "rerun-job", "This run met its contract", 1104)
 
 
 if __name__ == "__main__":
