@@ -13,7 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from finality.core.note_collections import Collection, Expiry
-from finality.core.notes import Notes, note_key
+from finality.core.notes import Notes
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.news import News
 from finality.features.alerts.receivers.slack_bot import THREAD_ERRORS, SlackBot
@@ -145,7 +145,7 @@ class Threads:
 
 def _as_if_redacted(news: News, jobs: tuple[str, ...], now: int) -> News:
     """The outbox forgets what a message said, so its redacted form is prepared when it is sent."""
-    notes = Notes()
+    notes = Notes()  # These are never stored.
     for job in jobs:
-        notes.say(note_key(REDACTIONS.kind, job), msgspec.to_builtins(Redaction(news.tenant)), now * 10**6, 0)
+        REDACTIONS.put(notes, job, Redaction(news.tenant), now * 10**6, by="finality validator")
     return redacted_news(news, notes, now)

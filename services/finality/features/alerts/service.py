@@ -93,6 +93,7 @@ class Alerting:
         self._clock = clock
         self.registry = Registry(notes.notes, clock.wall_ns)
         self._quiet = parse_written_duration(options.quiet) // 10**6
+        self._routable = {name: row for name, row in options.receivers.items() if not row.has_only_destinations}
         self._unknown: set[str] = set()  # receivers of routes that were reported as missing
         self._failed = SetAside("the alert", clock)
         self.senders = senders or Senders()
@@ -146,12 +147,12 @@ class Alerting:
     @_locked
     def routed(self, problem: Problem) -> Problem:
         """Keep the receivers of its route that exist. If none does, the alert goes to all, so that it is not lost."""
-        unknown = set(problem.receivers).difference(self._options.receivers, self._unknown)
+        unknown = set(problem.receivers).difference(self._routable, self._unknown)
         for name in sorted(unknown):
             text = f"contract {problem.tenant}/{problem.contract} routes alerts to {name!r}, which is not configured"
             SERVICE_LOG.event("receiver_unknown", text, "warning", receiver=name)
         self._unknown |= unknown
-        return problem._replace(receivers=tuple(sorted(set(problem.receivers).intersection(self._options.receivers))))
+        return problem._replace(receivers=tuple(sorted(set(problem.receivers).intersection(self._routable))))
 
     @_locked
     def broken(self, problem: Problem) -> None:
@@ -161,7 +162,7 @@ class Alerting:
         else:
             own = {
                 name: one
-                for name, one in self._options.receivers.items()
+                for name, one in self._routable.items()
                 if problem.tenant in (one.tenants or (problem.tenant,))
             }
             route = route_for(own, self.routed(problem).receivers, problem.profile)

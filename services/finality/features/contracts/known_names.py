@@ -133,7 +133,7 @@ def _suggestion(name: str, known: abc.Collection[str]) -> str:
 
 
 def _tenants_of(receivers: Mapping[str, ReceiverOptions]) -> _Receivers:
-    return _Receivers({name: one.tenants for name, one in receivers.items()})
+    return _Receivers({name: one.tenants for name, one in receivers.items() if not one.has_only_destinations})
 
 
 class _RecentNotes:

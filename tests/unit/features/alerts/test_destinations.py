@@ -180,3 +180,9 @@ def test_the_text_of_a_job_adds_no_mail_header_or_recipient(case, inbox):
     assert hostile.keys() == plain.keys()
     assert (hostile["To"], inbox.recipients) == ("a@example.com", [("a@example.com",)] * 2)
     assert hostile.get_content_type() == "text/plain"
+
+
+def test_a_route_to_a_receiver_without_recipients_falls_back_to_all_receivers(case):
+    job = case.fail("load", receivers=("bot",))
+    case.run(5_000)
+    assert (states(case, job), case.slack.requests) == ({"webhook": "sent"}, [])

@@ -10,9 +10,9 @@ from support.web.alert_receivers import Fault, Refused
 
 
 def step_slowly(case, span):
-    """A validator sends one request in each step. A real one takes four steps a second, and this one takes one."""
-    for _ in range(span // 1_000):
-        case.now += 1_000
+    """A validator sends one request in each step. A real one takes four steps a second, and this one only one in 2 s."""
+    for _ in range(span // 2_000):
+        case.now += 2_000
         case.alerting.step()
         for line in case.alerting._lines:
             case.alerting.outbox.delivered(line.take(case.alerting.outbox.alerts, case.now, 30))
