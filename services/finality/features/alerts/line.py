@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
 from functools import partial
 from heapq import nsmallest
 from typing import NamedTuple, cast
@@ -145,20 +146,14 @@ class Line:
             self._recall(alerts, now)
         if self._requests or not self.channel.is_ready():
             return set()
-        requests = []
-        batch: list[News] = []
+        batch: list[tuple[_Request, News]] = []
         for request in self._most_urgent(alerts, now, backlog, acknowledged):
             alert = alerts[request.ident]
             with self._failed.guard(alert.title):
                 news = self._news(alert, request.message, has_top_cause=len(batch) < _ANALYSED)
-                news = complete(request.ident, news, request.message)
-                self._prepared = self._post(news, now)._replace(only=request.message.deferred)
-                requests.append(self._with_stray_request(request))
-                batch.append(news)
-        if len(batch) > 1:  # Each has just been rendered alone, so none of them can make the batch fail.
-            self._prepared = cast("BatchKind", self._kind).post_all(batch, now)
-        self._requests = requests
-        return {request.ident for request in requests if self._mark_as_leaving(alerts[request.ident], request)}
+                batch.append((self._with_stray_request(request), complete(request.ident, news, request.message)))
+        self._requests = self._render(alerts, batch, now)
+        return {one.ident for one in self._requests if self._mark_as_leaving(alerts[one.ident], one)}
 
     def show_recoveries(
         self,
@@ -231,8 +226,20 @@ class Line:
         top_cause = self._top_cause(alert) if message.open and has_top_cause else ""
         return news._replace(reminder=message.reminders, top_cause=top_cause, is_late=message.is_late)
 
-    def _post(self, news: News, now: int) -> Post:
-        return (self._threads or self._kind).post(news, now)
+    def _render(self, alerts: Mapping[str, Standing], batch: list[tuple[_Request, News]], now: int) -> list[_Request]:
+        """Prepare the request, and return what it covers. A message that cannot be rendered is set aside."""
+        if len(batch) > 1:
+            with suppress(Exception):  # The loop below reports the message that has caused it.
+                self._prepared = cast("BatchKind", self._kind).post_all([news for _, news in batch], now)
+                return [request for request, _ in batch]
+        rendered = []
+        for request, news in batch:
+            with self._failed.guard(alerts[request.ident].title):
+                self._prepared = (self._threads or self._kind).post(news, now)._replace(only=request.message.deferred)
+                rendered.append((request, news))
+        if 1 < len(rendered) < len(batch):
+            return self._render(alerts, rendered, now)
+        return [request for request, _ in rendered[-1:]]
 
     def _mark_as_leaving(self, alert: Standing, request: _Request) -> bool:
         """Record that the receiver may get the message, and return whether that has changed the alert."""

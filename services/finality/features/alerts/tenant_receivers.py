@@ -63,14 +63,14 @@ class Deliveries(NamedTuple):
 
 
 def routable(options: AlertOptions, tenants: frozenset[str] | None) -> dict[str, ReceiverOptions]:
-    """The receivers that can get job alerts of these tenants. None gives all receivers."""
+    """The receivers that can get job alerts of these tenants. None gives all that have recipients."""
 
     def serves(receiver: ReceiverOptions, own: frozenset[str]) -> bool:
         takes_job_alerts = not receiver.causes or not {"SYSTEM", "CHANGE"}.issuperset(receiver.causes)
-        takes_job_alerts = takes_job_alerts and not receiver.has_only_destinations
         return takes_job_alerts and not own.isdisjoint(receiver.tenants or own)
 
-    return {name: row for name, row in options.receivers.items() if tenants is None or serves(row, tenants)}
+    own = {name: row for name, row in options.receivers.items() if not row.has_only_destinations}
+    return {name: row for name, row in own.items() if tenants is None or serves(row, tenants)}
 
 
 def explained(fault: str) -> str:

@@ -5,12 +5,13 @@ from contextlib import closing
 
 import pytest
 
+from finality.features.alerts.receivers import alertmanager
 from support.api.alert_case import MINUTE, AlertCase, open_many
 from support.web.alert_receivers import Fault, Refused
 
 
 def step_slowly(case, span):
-    """A validator sends one request in each step. A real one takes four steps a second, and this one only one in 2 s."""
+    """A validator sends one request in each step. This one takes eight times as long for a step as a real one."""
     for _ in range(span // 2_000):
         case.now += 2_000
         case.alerting.step()
@@ -92,3 +93,12 @@ def test_a_storm_is_one_summary_in_teams_that_counts_what_it_cannot_list():
         (text,) = case.servers["teams"].texts
         lines = text.splitlines()
         assert (lines[0], len(lines), lines[-1]) == ("300 alerts have changed: 300 open, 0 ended", 42, "and 260 more")
+
+
+def test_an_alert_that_cannot_be_rendered_leaves_the_batch(monkeypatch):
+    text_of = alertmanager.text_of
+    monkeypatch.setattr(alertmanager, "text_of", lambda job: 1 / 0 if job.job.startswith("t7/") else text_of(job))
+    with closing(AlertCase("alertmanager")) as case:
+        open_many(case.alerting, 20, case.now)
+        case.run(2_000)
+        assert (case.servers["alertmanager"].requests, len(case.servers["alertmanager"].ends)) == (1, 19)

@@ -1,15 +1,23 @@
 """The Slack bot keeps one message for each incident. The Web API is the stand-in in `support/web/slack_api.py`."""
 
+import time
 from contextlib import closing
 
 import pytest
 
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS, Acknowledgement
+from finality.features.alerts.changes import news_of_change
+from finality.features.alerts.http_post import http_post
 from finality.features.alerts.live_messages import MESSAGES
+from finality.features.alerts.receivers.chosen import kind_of
+from finality.features.alerts.try_receivers import try_receivers
 from finality.features.redaction.records import REDACTIONS, Redaction
 from finality.features.series.profile import Profile
+from finality.settings import AlertOptions, ReceiverOptions
+from finality.site.audit.changes import change_of
 from support.api.alert_case import HOUR, MINUTE
 from support.api.team_case import TeamCase
+from support.web.slack_api import TOKEN, SlackApiServer
 
 RUNBOOK = "https://wiki.example.com/load"
 
@@ -172,3 +180,13 @@ def test_a_message_turns_green_while_its_alert_stays_open_for_another_team(case)
     edits = own.edits
     case.run(MINUTE)
     assert own.edits <= edits + 1
+
+
+def test_the_bot_takes_a_test_alert_and_an_audit_entry_without_a_thread():
+    with closing(SlackApiServer(lambda: time.time_ns() // 10**6, "#all", "#audit")) as slack:
+        bot = ReceiverOptions("slack", slack.url, TOKEN, recipients=("#all",))
+        assert [row.is_taken for row in try_receivers(AlertOptions(receivers={"bot": bot}))] == [True, True]
+        change = change_of({"owner": "a"}, {"owner": "<!here>"}, id="1", at=1, by="dana", kind="series", name="load")
+        http_post(kind_of("bot", bot, "#audit").post(news_of_change(change), 1), 30)
+        (message,) = slack.channels["#audit"]
+        assert ("<!here>" in message.text, message.mentions_and_links) == (True, [])

@@ -48,12 +48,17 @@ def card_of(news: News, *, shows_error: bool = True) -> Card:
         rows = [*rows[:_MAX_ROWS], ("", f"and {len(rows) - _MAX_ROWS} more")]
     root = news.subject
     error = root.error if shows_error and root is not None and not news.is_summary else ""
+    if any(error in text for _, text in (("", news.title), *rows)):
+        error = ""
+    if error and news.is_good:
+        rows = [*rows, ("The error was", error)]
+        error = ""
     links = (_page(news), ("Runbook", news.runbook))
     return Card(
         title=news.title,
         notification=title_markup(news)[:_MAX_NOTIFICATION],
         colour=_colour(news),
-        error="" if any(error in text for _, text in (("", news.title), *rows)) else _cut(error),
+        error=_cut(error),
         rows=tuple((label, _cut(text)) for label, text in rows),
         links=tuple(link for link in links if link[1]),
     )
