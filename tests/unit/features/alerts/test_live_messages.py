@@ -186,7 +186,9 @@ def test_the_bot_takes_a_test_alert_and_an_audit_entry_without_a_thread():
     with closing(SlackApiServer(lambda: time.time_ns() // 10**6, "#all", "#audit")) as slack:
         bot = ReceiverOptions("slack", slack.url, TOKEN, recipients=("#all",))
         assert [row.is_taken for row in try_receivers(AlertOptions(receivers={"bot": bot}))] == [True, True]
-        change = change_of({"owner": "a"}, {"owner": "<!here>"}, id="1", at=1, by="dana", kind="series", name="load")
+        change = change_of(
+            {"owner": "a"}, {"owner": "<!here>"}, id="1", at=1, by="dana", kind="series", tenant="acme", name="load"
+        )
         http_post(kind_of("bot", bot, "#audit").post(news_of_change(change), 1), 30)
         (message,) = slack.channels["#audit"]
         assert ("<!here>" in message.text, message.mentions_and_links) == (True, [])
