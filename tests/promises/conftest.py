@@ -4,7 +4,6 @@ from pathlib import Path
 
 import pytest
 
-from promises.known import BUGS
 from promises.processes import play
 
 # In seed 12, a run reports its ending after its slot was missed. In seed 53, a run starts during an outage and hangs.
@@ -32,15 +31,13 @@ SAVED = Path(__file__).with_name("saved")
 
 @pytest.fixture(scope="session")
 def days(tmp_path_factory):
-    seeds = dict.fromkeys([*DAYS, *(bug.seed for bug in BUGS if isinstance(bug.seed, int))])
-    return play(tmp_path_factory.mktemp("days"), "--only", "days", "--seed", *seeds)
+    return play(tmp_path_factory.mktemp("days"), "--only", "days", "--seed", *DAYS)
 
 
 @pytest.fixture(scope="session")
 def stories(tmp_path_factory):
-    """The first stories, those in which rarer bugs appear or have appeared, and the saved ones."""
+    """The first stories, those in which rarer bugs have appeared, and the saved ones."""
     folder = tmp_path_factory.mktemp("stories")
     results = play(folder, "--only", "stories", "--seeds", STORY_SEEDS)
-    seeds = {*STORIES, *(bug.seed for bug in BUGS if "." in str(bug.seed))}
-    further = seeds - {result["seed"] for result in results}
+    further = STORIES.keys() - {result["seed"] for result in results}
     return results + play(folder, "--story", *sorted(further), *sorted(SAVED.glob("*.json")))

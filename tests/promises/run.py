@@ -13,7 +13,6 @@ import sys
 from collections import Counter
 from pathlib import Path
 
-from promises.known import KNOWN
 from promises.stories.draw import draw_story
 from promises.stories.story import Story
 
@@ -106,7 +105,7 @@ def print_summary(results):
             kinds[violation["kind"]] += 1
             first_seed.setdefault(violation["kind"], result["seed"])
     for kind, count in sorted(kinds.items()):
-        print(f"{count:6}  promise {kind} (first in seed {first_seed[kind]}){'' if kind in KNOWN else ' NOT KNOWN'}")
+        print(f"{count:6}  promise {kind} (first in seed {first_seed[kind]})")
     broken = Counter(kind[0] for kind in kinds.elements())
     runs = sum(result["runs"] for result in results)
     misses = sum(result["misses"] for result in results)
@@ -127,9 +126,8 @@ def main():
     failing = {}
     for case, result in zip(cases, results, strict=True):
         for kind in kinds_in(result) if isinstance(case, Story) else ():
-            if chosen.story or kind not in KNOWN:
-                failing.setdefault(kind, case)
-    for kind in sorted(failing, key=lambda kind: kind in KNOWN)[: chosen.shrink]:
+            failing.setdefault(kind, case)
+    for kind in list(failing)[: chosen.shrink]:
         print_smallest(stage, failing[kind], kind)
     print_summary(results)
     return int(any(result["violations"] for result in results))

@@ -1,35 +1,25 @@
-"""Days and stories in virtual time: only the known bugs appear, all of them do, and the calm control has none."""
+"""Days and stories in virtual time: no promise is broken, with faults or without."""
 
-import pytest
-
-from promises.known import BUGS, KNOWN
 from promises.model import iso
 from promises.plan import draw_company
 from promises.processes import play, python
 from support.tree import ROOT, imports, tree_of
 
 
-def unknown_violations(results):
-    return [one["story"] for result in results for one in result["violations"] if one["kind"] not in KNOWN]
+def violations(results):
+    return [one["story"] for result in results for one in result["violations"]]
 
 
 def without_times(results):
     return [{name: value for name, value in result.items() if name != "cpu_s"} for result in results]
 
 
-def test_days_have_only_known_violations(days):
-    assert not unknown_violations(days), "\n\n".join(unknown_violations(days))
+def test_days_break_no_promise(days):
+    assert not violations(days), "\n\n".join(violations(days))
 
 
-def test_stories_have_only_known_violations(stories):
-    assert not unknown_violations(stories), "\n\n".join(unknown_violations(stories))
-
-
-@pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.circumstance)
-def test_a_known_bug_still_appears(days, stories, bug):
-    (result,) = [result for result in (*days, *stories) if result["seed"] == bug.seed]
-    found = [violation for violation in result["violations"] if KNOWN.get(violation["kind"]) is bug]
-    assert found, "If it is fixed, delete it from known.py. If the generator has changed, give it another seed."
+def test_stories_break_no_promise(stories):
+    assert not violations(stories), "\n\n".join(violations(stories))
 
 
 def test_calm_stories_break_no_promise(tmp_path):

@@ -18,8 +18,6 @@ import pytest
 
 from promises.day import Day
 from promises.judge import Judge
-from promises.kinds import kind_of
-from promises.known import KNOWN
 from promises.model import Fault
 from promises.narrative import describe
 from promises.plan import CHANNELS, draw_company
@@ -106,11 +104,11 @@ def test_a_soak_breaks_no_promise_and_its_resources_level_off(serve, stack1, tmp
 
     print(f"The samples and the logs of the sites are in {save_records(installation, tmp_path)}.")
     company = judge.company
-    stories = [describe(judge, one) for one in judge.violations() if kind_of(judge, one) not in KNOWN]
+    stories = [describe(judge, one) for one in judge.violations()]
     causes = [*(miss.at for miss in judge.misses), *(fault.begin for fault in company.faults)]
     found = levels(installation.samples, causes)
     counts = f"{len(company.runs)} runs, {len(judge.misses)} true misses, {len(company.faults)} faults"
-    print(f"Seed {seed}, {minutes} minutes: {counts}, {len(stories)} unknown violations", *found, sep="\n")
+    print(f"Seed {seed}, {minutes} minutes: {counts}, {len(stories)} violations", *found, sep="\n")
     print("Notes:", ", ".join(f"{kind} {count}" for kind, count in installation.notes.kinds().most_common()))
     problems = [*stories, *(str(level) for level in found if level.grows)]
     assert not problems, "\n\n".join(problems)

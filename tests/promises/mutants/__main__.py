@@ -16,7 +16,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from random import Random
 
-from promises.known import KNOWN
 from promises.mutants.mutations import Mutation, mutations_of, plant
 from promises.run import stories_of
 from promises.stories.draw import draw_story
@@ -59,8 +58,8 @@ def executed_lines(chosen):
     lines = {}
     for result in Stage(os.cpu_count(), measure=count_lines).results(stories):
         print(f"story {result['seed']} ({len(lines) + 1} of {len(stories)})", file=sys.stderr)
-        if unknown := set(kinds_in(result)) - KNOWN.keys():
-            print(f"It is left out, because it breaks promise {min(unknown)}", file=sys.stderr)
+        if kinds := kinds_in(result):
+            print(f"It is left out, because it breaks promise {min(kinds)}", file=sys.stderr)
         else:
             lines[result["seed"]] = result["lines"]
     if chosen.lines:
@@ -97,8 +96,8 @@ def play_with(mutation, seeds):
     from promises.playing import Stage, kinds_in
 
     for result in Stage(1).results([draw_story(seed) for seed in seeds]):
-        if unknown := set(kinds_in(result)) - KNOWN.keys():
-            print(f"story {result['seed']}, promise {min(unknown)}")
+        if kinds := kinds_in(result):
+            print(f"story {result['seed']}, promise {min(kinds)}")
             return
 
 

@@ -1,6 +1,6 @@
 """Draws a story from a seed.
 
-Each story uses only some groups of steps. A rare sequence is then likely in a few stories, and a known bug does not
+Each story uses only some groups of steps. A rare sequence is then likely in a few stories, and one bug does not
 hide other bugs in all of them. A third of the stories also focus on one combination of features, which would otherwise
 be rare. A person usually reacts to the latest miss, so such steps tend to follow one.
 """
@@ -209,7 +209,7 @@ class _Author:
             options["upstream"] = dice.choice((*endings, *hangs))
             options["has_gap"] = bool(self._groups & _FAULT_GROUPS) and self._chance(0.4)
             self._seconds += 30
-        if self._is_calm and design.schedule:  # A manual run beside a missed slot meets a known bug.
+        if self._is_calm and design.schedule:
             options.pop("member", None)
         is_waiting = self._is_scheduled(contract) and "member" not in options
         self._add("run", contract, 45 * design.period_minutes if is_waiting else 2, **options)

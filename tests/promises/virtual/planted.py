@@ -10,7 +10,6 @@ from finality.features.alerts.rules.series_facts import SeriesFacts
 from finality.features.alerts.silences import Silence
 from finality.features.schedules.timetable import Timetable
 from finality.index.members import Member
-from promises.known import KNOWN
 from promises.playing import Stage, kinds_in
 from promises.run import stories_of
 from promises.stories.draw import draw_story
@@ -82,7 +81,7 @@ def main(name, symptom, first):
         [int(first)] if first.isdigit() else [draw_story(first), *(one for seed in SEEDS for one in stories_of(seed))]
     )
     for result in Stage(1).results(cases):
-        if found := [kind for kind in kinds_in(result) if kind not in KNOWN and symptom in kind]:
+        if found := [kind for kind in kinds_in(result) if symptom in kind]:
             print(f"Seed {result['seed']} breaks promise {found[0]}")
             return 0
     print(f"The judge did not report '{symptom}'.")

@@ -16,7 +16,6 @@ from finality.lab.stack import Stack
 from promises.day import Day
 from promises.judge import Judge
 from promises.kinds import kind_of
-from promises.known import KNOWN
 from promises.model import Fault
 from promises.narrative import describe
 from promises.plan import draw_company
@@ -84,8 +83,7 @@ def test_a_real_day_has_only_known_violations(serve, stack1, links, tmp_path):
     judge = Judge(company, day.seen)
     found = [(kind_of(judge, one), describe(judge, one)) for one in judge.violations()]
     print(f"{len(company.runs)} runs, {len(judge.misses)} true misses", *sorted(kind for kind, _ in found), sep="\n")
-    unknown = [story for kind, story in found if kind not in KNOWN]
-    assert not unknown, "\n\n".join(unknown)
+    assert not found, "\n\n".join(story for _, story in found)
 
     satisfied = [run for run in company.runs if [one[-1].outcome for one in judge.histories(run)] == ["SATISFIED"]]
     assert len(satisfied) > len(company.runs) / 2

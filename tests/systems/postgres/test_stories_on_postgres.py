@@ -1,6 +1,5 @@
 """Stories of the simulated company keep the promises as well when the job index is in PostgreSQL."""
 
-from promises.known import KNOWN
 from promises.processes import play
 
 STORIES = [f"1.{number}" for number in range(1, 13)]
@@ -15,6 +14,6 @@ def test_stories_have_only_known_violations(postgres, tmp_path):
         assert postgres.sql(f"select tup_inserted > 0 from pg_stat_database where datname = 'story_{number}'") == [
             (True,)
         ]
-    unknown = [one["story"] for result in results for one in result["violations"] if one["kind"] not in KNOWN]
-    assert not unknown, "\n\n".join(unknown)
+    violations = [one["story"] for result in results for one in result["violations"]]
+    assert not violations, "\n\n".join(violations)
     assert sum(result["notifications"] for result in results) > 50
