@@ -25,6 +25,7 @@ _RARE = 0.1  # of the runs, at most, are outliers
 _RARE_GAPS = 0.2  # of the slots, at most, are empty
 _FAR = 1.5  # times the limit, from which a duration can be an outlier
 _MARGIN = 1.25
+_LONGEST_DELAY = 2_700  # of a start, for which a schedule that the user gave gets more grace
 # The parts of a calendar that a pattern can follow, and on how many dates it must have occurred.
 _PATTERNS: tuple[tuple[Callable[[datetime], object], int], ...] = (
     (lambda at: at.weekday(), 2),
@@ -48,13 +49,13 @@ class Backtest:
 
         by_series: the results of all series by tenant and name, in the order of their starts.
         """
-        before = self._draft.text()
+        before = self._draft.document()
         self._limit(self._spec.get("limits", {}), "runTime", may_widen)
         self._limit(self._spec, "deadline", may_widen)
         self._metrics()
         self._schedule(may_widen)
         self._upstream(by_series)
-        return self._draft.text() != before
+        return self._draft.document() != before
 
     def _flagged(self, item: str) -> list[Run]:
         return [run for run in self._good if item in run.delta]
@@ -79,7 +80,7 @@ class Backtest:
         return False
 
     def _limit(self, box: dict[str, str], item: str, may_widen: bool) -> None:
-        if item not in box or not (flagged := self._flagged(item)):
+        if item not in box or item in self._draft.given or not (flagged := self._flagged(item)):
             return
         limit, taken = _seconds(box[item]), [_taken(run, item) for run in flagged]
         known = [one for one in taken if one is not None]
@@ -93,7 +94,8 @@ class Backtest:
                 self._extend_deadline(2 * (_seconds(box[item]) - limit))
 
     def _extend_deadline(self, seconds: float) -> None:
-        self._spec["deadline"] = duration_text(round_up(_seconds(self._spec["deadline"]) + seconds))
+        if "deadline" not in self._draft.given:
+            self._spec["deadline"] = duration_text(round_up(_seconds(self._spec["deadline"]) + seconds))
 
     def _metrics(self) -> None:
         bounds = self._spec.get("targetState", {}).get("metrics", {})
@@ -105,7 +107,7 @@ class Backtest:
 
     def _schedule(self, may_widen: bool) -> None:
         expect, starts = self._spec.get("expect"), self._draft.starts
-        if expect is None or not self._empty:
+        if expect is None or not self._empty or len(starts) < 2:
             return
         due = [at for at, _ in starts]
         gap = quantile(sorted(later - earlier for earlier, later in pairwise(due)), 0.25)
@@ -117,10 +119,15 @@ class Backtest:
                 delays[slot] = starts[at][1] - slot
         # Slots after the last run say nothing about the pattern, because an import may end long before today.
         empty = [slot for slot in self._empty if slot not in delays and slot < due[-1]]
-        if self._is_pattern(empty, [*due, *empty], _RARE_GAPS) or (delays and not may_widen):
+        if "expect" in self._draft.given:
+            # A long delay more likely means a wrong line or zone, which the missed slots should show.
+            is_free = may_widen and "deadline" not in self._draft.given
+            delays = {slot: delay for slot, delay in delays.items() if is_free and delay <= _LONGEST_DELAY}
+        elif self._is_pattern(empty, [*due, *empty], _RARE_GAPS) or (delays and not may_widen):
             del self._spec["expect"]
             self._draft.remark("There is no schedule, because the closest one expects runs when this series has none.")
-        elif delays:
+            return
+        if delays:
             wider = round_up(_MARGIN * max(delays.values()))
             expect["grace"] = duration_text(wider)
             if "deadline" in self._spec:

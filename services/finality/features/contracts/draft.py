@@ -12,13 +12,18 @@ from finality.core.contracts.contract import Contract
 from finality.core.contracts.document import API_VERSION, BUILT_IN, KIND
 from finality.core.contracts.read_yaml import load_contract
 from finality.features.contracts.admission import faults_alone
+from finality.features.contracts.noticed import Noticed, noticed_by
 
 __all__ = ["Draft", "free_name"]
 
 
 @dataclass(eq=False)
 class Draft:
-    """remarks: sentences for the reader. starts: for each scheduled run, when it was due and began, in seconds."""
+    """remarks: sentences for the reader. starts: for each scheduled run, when it was due and began, in seconds.
+
+    given: the fields of `spec` that the user chose. has_starts: the job reports its starts. hidden_failure: a sentence
+    if the job may report a failure as a success.
+    """
 
     tenant: str
     name: str
@@ -26,6 +31,9 @@ class Draft:
     spec: dict[str, Any]
     remarks: list[str] = field(default_factory=list)
     starts: list[tuple[float, float]] = field(default_factory=list)
+    given: set[str] = field(default_factory=set)
+    has_starts: bool = True
+    hidden_failure: str = ""
 
     def remark(self, sentence: str) -> None:
         """Add a sentence once. Unprintable characters are replaced, so that it stays within its comment."""
@@ -33,19 +41,33 @@ class Draft:
         if sentence not in self.remarks:
             self.remarks.append(sentence)
 
+    def noticed(self) -> Noticed:
+        """What the contract notices and what it cannot. Both are empty if it is not valid."""
+        contract = self.load()
+        if isinstance(contract, str):
+            return Noticed([], [])
+        return noticed_by(contract, self.has_starts, self.hidden_failure)
+
     def text(self, *first: str) -> str:
-        """The document, below comments with the given sentences and the remarks."""
-        return "".join(f"# {remark}\n" for remark in (*first, *self.remarks)) + self._document()
+        """The document, below comments with the given sentences, the remarks and what it notices."""
+        noticed = self.noticed()
+        comments = (*first, *self.remarks, *noticed.notices, *noticed.blind_spots)
+        return "".join(f"# {comment}\n" for comment in comments) + self.document()
 
     def load(self) -> Contract | str:
         """The contract, or why it is not valid."""
-        contract, faults = load_contract(self._document(), self.name)
+        contract, faults = load_contract(self.document(), self.name)
         errors = [fault for fault in (*faults, *(faults_alone(contract) if contract else ())) if not fault.warning]
         if contract is None or errors:
-            return f"its contract would not be valid: {errors[0].path} {errors[0].reason}"
+            return (
+                f"its contract would not be valid: {errors[0].path} {errors[0].reason}; {errors[0].suggestion}".rstrip(
+                    "; "
+                )
+            )
         return contract
 
-    def _document(self) -> str:
+    def document(self) -> str:
+        """The YAML without comments."""
         metadata = {"name": self.name} | ({} if self.tenant == "default" else {"tenant": self.tenant})
         return f"apiVersion: {API_VERSION}\nkind: {KIND}\n" + "".join(_yaml({"metadata": metadata, "spec": self.spec}))
 

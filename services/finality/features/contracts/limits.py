@@ -19,6 +19,11 @@ _LOWER_IS_BETTER = re.compile(
     r"|(time|seconds|ms)(?![a-z]))"
 )
 _SETTING = re.compile(r"(?<![a-z])(cpus|gpus|cores|nodes|priority|limit|requested|id)(?![a-z])")
+# What a run uses varies with its input and its machine, and does not show whether it has done its work.
+_USAGE = re.compile(r"(?<![a-z])((total|ave|max|user|sys)?(cpu(time)?|mem(ory)?|rss|vmsize|heap))(?![a-z])")
+_OF_THE_WRAPPER = re.compile(r"exit_code|signal|usage_.*")
+_DURATION = re.compile(r"(?<![a-z])(duration|elapsed|(run)?time|seconds|ms)(?![a-z])")
+_SLOWER = 2.5  # times the median, which a healthy run with twice the work stays within
 _MOST_METRICS = 8
 _SPREADS = 4.5  # robust standard deviations of the logarithms
 # Up to each duration, limits are multiples of the second number.
@@ -43,7 +48,11 @@ def duration_text(seconds: int) -> str:
 
 def duration_limit(seconds: Sequence[float]) -> int:
     """A limit for durations like these, of at least a minute."""
-    return round_up(max(60, _upper(sorted(max(1, one) for one in seconds))))
+    return round_up(max(60, _upper_duration(sorted(max(1, one) for one in seconds))))
+
+
+def _upper_duration(ordered: Sequence[float]) -> float:
+    return max(_upper(ordered), _SLOWER * quantile(ordered, 0.5))
 
 
 def _factor(ordered: Sequence[float]) -> float:
@@ -60,12 +69,14 @@ def _upper(ordered: Sequence[float]) -> float:
 def metric_bounds(runs: Sequence[Run]) -> dict[str, str]:
     """A bound for each metric that nearly all of these runs report.
 
-    A metric can have only one bound. It is an upper one if the name suggests that less is better.
+    A metric can have only one bound. It is an upper one if the name suggests that less is better. CPU time,
+    memory and everything else that `finality exec` measures get none.
     """
     values = defaultdict(list)
     for run in runs:
         for name, text in run.metrics.items():
-            values[name].append(float(text))
+            if not (_OF_THE_WRAPPER.fullmatch(name) and run.origin[1] == "script"):
+                values[name].append(float(text))
     usual = [name for name in sorted(values) if len(values[name]) >= 0.98 * len(runs) and _METRIC.fullmatch(name)]
     bounds = [(name, bound) for name in usual if (bound := _bound(name, sorted(values[name])))]
     return dict(bounds[:_MOST_METRICS])
@@ -74,7 +85,9 @@ def metric_bounds(runs: Sequence[Run]) -> dict[str, str]:
 def _bound(name: str, ordered: Sequence[float]) -> str:
     positive = [one for one in ordered if one > 0]
     words = re.sub(r"(?<=[a-z])(?=[A-Z])", "_", name).lower()
-    if _SETTING.search(words) or ordered[0] < 0 or not all(1e-9 < one < 1e15 for one in positive):
+    if _SETTING.search(words) or _USAGE.search(words):
+        return ""
+    if ordered[0] < 0 or not all(1e-9 < one < 1e15 for one in positive):
         return ""
     is_upper = _LOWER_IS_BETTER.search(words) is not None
     if is_upper and not positive:
@@ -82,7 +95,8 @@ def _bound(name: str, ordered: Sequence[float]) -> str:
     if ordered[0] == ordered[-1] or quantile(ordered, 0.1) == 0:  # A constant is probably a setting too.
         return ""
     if is_upper:
-        return f"<= {Context(2, ROUND_CEILING).create_decimal(repr(_upper(positive))):f}"
+        upper = _upper_duration(positive) if _DURATION.search(words) else _upper(positive)
+        return f"<= {Context(2, ROUND_CEILING).create_decimal(repr(upper)):f}"
     lower = min(0.9 * quantile(ordered, 0.1), quantile(positive, 0.5) / _factor(positive))
     if lower < 0.05 * quantile(positive, 0.5):
         return ""

@@ -2,41 +2,61 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import count, pairwise
+from itertools import count
 from tempfile import TemporaryFile
-from typing import Any
+from typing import NamedTuple
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 import msgspec
 
 from finality.core.contracts.contract import Contract
 from finality.core.errors import UsageError
-from finality.core.event import TRIGGER, UNSCHEDULED, Event, decode_event, encode_event
+from finality.core.event import Event, decode_event, encode_event
 from finality.core.plurals import counted
 from finality.features.contracts.admission import MOST
 from finality.features.contracts.backtest import Backtest
-from finality.features.contracts.cadence import Cadence, cadence_of
 from finality.features.contracts.documents import SkippedSeries, Suggestion, Suggestions
 from finality.features.contracts.draft import Draft, free_name
-from finality.features.contracts.limits import duration_limit, duration_text, metric_bounds, quantile, round_up
+from finality.features.contracts.limits import quantile
 from finality.features.contracts.lineage import Lineage
 from finality.features.contracts.rehearsal import Rehearsal
-from finality.features.contracts.replay import Applied, first_start, is_misdated, own_slot, replay
+from finality.features.contracts.replay import Applied, is_misdated, replay
+from finality.features.contracts.series_draft import LEAST_RUNS, Given, draft_series, successful
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder, tenant_of
+from finality.index.find_runs import RunQuery
 from finality.index.misses import miss_of_entry
 from finality.index.read_index import IndexReader
 from finality.index.runs import Run
 
-__all__ = ["LEAST_RUNS", "suggest_from_events", "suggest_from_index", "zone_of"]
+__all__ = [
+    "Given",
+    "Proposal",
+    "propose_contract",
+    "stored_runs_of",
+    "suggest_from_events",
+    "suggest_from_index",
+    "zone_of",
+]
 
-LEAST_RUNS = 5  # that succeeded
-_SILENT = 5  # times its longest gap, after which a series counts as stopped
-_YEAR_2100 = 4_102_444_800 * 10**9
 _DryRun = Callable[[Sequence[Contract]], Rehearsal]
 _WIDENINGS = 2  # dry runs after which a faulty term is removed instead
+
+
+class Proposal(NamedTuple):
+    """The contract for one series. suggestion: its YAML and the counts of its dry run.
+
+    notices: sentences on what it notices. blind_spots: on what it cannot notice, and what to add. remarks: the other
+    comments in the YAML. misses: the past runs and empty slots that it would have reported, newest first.
+    """
+
+    suggestion: Suggestion
+    contract: Contract
+    notices: list[str]
+    blind_spots: list[str]
+    remarks: list[str]
+    misses: list[Run]
 
 
 def zone_of(name: str) -> str:
@@ -45,6 +65,45 @@ def zone_of(name: str) -> str:
         return ZoneInfo(name or "UTC").key
     except (ZoneInfoNotFoundError, ValueError, OSError):
         raise UsageError(f"{name[:64]!r} is not a known time zone; use a name such as Europe/Zurich") from None
+
+
+def stored_runs_of(jobs: IndexReader, tenant: str, series: str, period: Period, effort: Effort) -> list[Run]:
+    """The newest runs of one series in a period, for `propose_contract`."""
+    query = RunQuery(tenant, effort.runs, series, since=period.since, newest_first=True)
+    return [row.run for row in jobs.runs(query) if not is_misdated(row.run, period)]
+
+
+def propose_contract(
+    tenant: str,
+    series: str,
+    given: Given,
+    runs: Sequence[Run],
+    applied: Sequence[Contract],
+    period: Period,
+    effort: Effort,
+) -> Proposal:
+    """The contract for one series, which may have no runs. Raises `UsageError` if what is given is not valid.
+
+    The given schedule and deadline are kept even if past runs miss them. No applied contract has the new one's name.
+    """
+    given = given._replace(zone=zone_of(given.zone))
+    known = {(one.tenant, one.name): one for one in applied}
+    own = [run for run in runs if not is_placeholder(run)]
+    draft = draft_series(tenant, free_name(tenant, series, known), series, own, known, given)
+    skipped: list[SkippedSeries] = []
+
+    def dry_run(contracts: Sequence[Contract]) -> Rehearsal:
+        return replay(contracts, own, known, period, effort) if own else Rehearsal([])
+
+    rehearsal = _backtested([draft], skipped, dry_run, given.zone)
+    contract = draft.load()
+    if isinstance(contract, str):
+        raise UsageError(f"{series[:64]!r} cannot be monitored, because {contract}")
+    misses = [msgspec.convert(entry, Run) for entry in rehearsal.said.values() if miss_of_entry(entry)]
+    misses.sort(key=lambda run: run.began, reverse=True)
+    noticed = draft.noticed()
+    (suggestion,) = _counted([draft], rehearsal)
+    return Proposal(suggestion, contract, noticed.notices, noticed.blind_spots, draft.remarks, misses)
 
 
 def suggest_from_events(
@@ -106,11 +165,13 @@ def _suggest(
     drafts: list[Draft] = []
     skipped: list[SkippedSeries] = []
     taken, room = set(applied), Counter(tenant for tenant, _ in applied)
-    for number, ((tenant, series, field), own) in enumerate(sorted(groups.items(), key=lambda g: (-len(g[1]), g[0]))):
+    for number, ((tenant, series, _), own) in enumerate(sorted(groups.items(), key=lambda g: (-len(g[1]), g[0]))):
         effort.report(number, f"{number:,} of {len(groups):,} series")
         draft: Draft | str = f"a tenant can have at most {MOST:,} contracts, and other series have more runs"
-        if room[tenant] < MOST:
-            draft = _draft(tenant, free_name(tenant, series, taken), field, own, applied, zone, end)
+        if len(successful(own)) < LEAST_RUNS:
+            draft = f"it has fewer than {LEAST_RUNS} successful runs"
+        elif room[tenant] < MOST:
+            draft = draft_series(tenant, free_name(tenant, series, taken), series, own, applied, Given(zone=zone), end)
         if isinstance(draft, str):
             skipped.append(SkippedSeries(tenant=tenant, series=series, runs=len(own), reason=draft))
         else:
@@ -159,78 +220,6 @@ def _backtested(drafts: list[Draft], skipped: list[SkippedSeries], dry_run: _Dry
     return rehearsal
 
 
-def _draft(
-    tenant: str, name: str, field: str, runs: Sequence[Run], applied: Applied, zone: str, end: float
-) -> Draft | str:
-    """The contract for one series, or why there is none. end: until when other series ran, in seconds."""
-    good = [run for run in runs if run.phase == "SUCCEEDED" and run.outcome]
-    if len(good) < LEAST_RUNS:
-        return f"it has fewer than {LEAST_RUNS} successful runs"
-    series, remarks = runs[0].group, []
-    spec: dict[str, Any] = {"selector": {field: re.sub(r"[*?\[]", r"[\g<0>]", series)}}
-    starts = sorted(_starts(runs, applied))
-    cadence = cadence_of(starts, zone)
-    if cadence is None:
-        remarks.append("The runs show no regular schedule, so this contract does not detect missed runs.")
-    elif end - starts[-1][0] > _SILENT * max(later[0] - earlier[0] for earlier, later in pairwise(starts)):
-        remarks.append("The runs were regular but then stopped, so this contract has no schedule. Check why.")
-        cadence = None
-    else:
-        spec["expect"] = cadence.expect
-        if cadence.is_zone_inferred:
-            remarks.append("The zone was inferred from a clock change. Other zones may fit as well; see --zone.")
-    spec |= _limits(good, cadence.grace if cadence else 0)
-    if cadence is not None and "cron" in cadence.expect and 2 * sum(map(_is_ending, good)) > len(good):
-        spec |= _for_endings(cadence, starts, has_slots=any(own_slot(run, applied) for run in good))
-        remarks.append("The runs report no start time, so the schedule follows their endings. Enter the real one.")
-    has_skips = any(run.phase == "SKIPPED" for run in runs)
-    spec["targetState"] = {"phase": ["SUCCEEDED", "SKIPPED"] if has_skips else [], "metrics": metric_bounds(good)}
-    spec["alerts"] = {"groupBy": "series"}
-    latest = max(runs, key=lambda run: run.began).contract[0]
-    if (tenant, latest) in applied:
-        remarks.append(f"The applied contract {latest} selects this series now. Only the more specific one applies.")
-    return Draft(tenant, name, series, spec, remarks, starts)
-
-
-def _is_ending(run: Run) -> bool:
-    """Before fold version 4, a run's only event also gave its creation time."""
-    return bool(run.end) and not run.start and run.created in (None, "", run.end)
-
-
-def _for_endings(cadence: Cadence, ends: Sequence[tuple[float, float]], has_slots: bool) -> dict[str, Any]:
-    """An ending must follow its slot, so the slots move to well before the earliest endings."""
-    gap = quantile(sorted(later[0] - earlier[0] for earlier, later in pairwise(ends)), 0.25)
-    lead = 0 if has_slots else int(min(max(cadence.grace, 900), gap / 3)) // 60 * 60
-    earlier = cadence_of([(due - lead, end - lead) for due, end in ends], cadence.expect["zone"]) or cadence
-    expect = {name: value for name, value in earlier.expect.items() if name != "grace"}
-    deadline = max(120, round_up(lead + cadence.grace + lead / 2))
-    return {"expect": expect | {"grace": "1m", "reports": "end"}, "deadline": duration_text(deadline)}
-
-
-def _starts(runs: Iterable[Run], applied: Applied) -> Iterator[tuple[float, float]]:
-    for run in runs:
-        if (start := int(run.end) if _is_ending(run) else first_start(run)) and run.labels.get(
-            TRIGGER
-        ) not in UNSCHEDULED:
-            due = int(own_slot(run, applied) or start)
-            if 0 < due < _YEAR_2100:
-                yield due / 1e9, start / 1e9
-
-
-def _limits(good: Sequence[Run], grace: int) -> dict[str, Any]:
-    """A limit that flags a slow run when it ends, and a wider deadline for a run that never ends."""
-    took = [run.took / 1e9 for run in good if run.took is not None]
-    spans = [(int(run.end) - min(run.created_ns, run.began)) / 1e9 for run in good if run.end and run.created]
-    found: dict[str, Any] = {}
-    limit = 0
-    if len(took) >= 0.98 * len(good):
-        limit = duration_limit(took)
-        found["limits"] = {"runTime": duration_text(limit)}
-    if len(spans) >= 0.98 * len(good) and max(spans) > 0:
-        found["deadline"] = duration_text(round_up(2 * max(limit, duration_limit(spans)) + grace))
-    return found
-
-
 def _counted(drafts: Sequence[Draft], rehearsal: Rehearsal) -> Iterator[Suggestion]:
     counts: defaultdict[tuple[str, str], Counter[str]] = defaultdict(Counter)
     for job, entry in rehearsal.said.items():
@@ -253,5 +242,5 @@ def _counted(drafts: Sequence[Draft], rehearsal: Rehearsal) -> Iterator[Suggesti
             runs=own["runs"],
             flagged=own["flagged"],
             missed_runs=own["missed"],
-            text=draft.text(line),
+            text=draft.text(line) if own.total() else draft.text(),
         )

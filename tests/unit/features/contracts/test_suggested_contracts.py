@@ -90,7 +90,7 @@ def test_a_series_that_has_stopped_gets_no_schedule():
     ends = {"going": 30, "stopped": 10}
     events = [Planted(name, "daily", "UTC", 0, 3, 60).events(1, BEGIN, BEGIN + end * DAY) for name, end in ends.items()]
     going, stopped = suggest_from_events([*events[0], *events[1]], "UTC", Effort(100, 600)).contracts
-    assert ("cron" in going.text, "cron" in stopped.text, stopped.missed_runs) == (True, False, 0)
+    assert ("cron:" in going.text, "cron:" in stopped.text, stopped.missed_runs) == (True, False, 0)
     assert "but then stopped" in stopped.text
 
 

@@ -1,0 +1,64 @@
+"""Internal. The grace period and the deadline that a schedule gives to a job without a history. Times are seconds."""
+
+from __future__ import annotations
+
+import json
+from datetime import UTC, datetime
+from itertools import islice, pairwise, takewhile
+from typing import Any
+
+import msgspec
+
+from finality.core.contracts.document import API_VERSION, KIND, Expect
+from finality.core.contracts.quantity import parse_duration
+from finality.core.contracts.read_yaml import load_contract
+from finality.features.contracts.limits import duration_text, round_up
+from finality.features.schedules.schedule import fault_of, slots
+
+__all__ = ["deadline_for", "scheduled_expect", "shortest_gap"]
+
+_DAY = 86_400
+_USUAL_GRACE = 300
+_SHORTEST_DEADLINE = 900
+_MOST_SLOTS = 100
+
+
+def shortest_gap(expect: Expect) -> float | None:
+    """The shortest time between two runs, or None if the schedule is invalid or has fewer than two further runs."""
+    if interval := expect.every or expect.success_every:
+        return parse_duration(interval) / 1e9
+    if fault_of(expect)[0]:
+        return None
+    # In UTC and from the start of the year, the result depends neither on clock changes nor on the day of the call.
+    first = int(datetime(datetime.now(UTC).year, 1, 1, tzinfo=UTC).timestamp()) * 10**9
+    ahead = slots(msgspec.structs.replace(expect, zone="UTC"), first)
+    times = list(islice(ahead, 2))
+    times += takewhile(lambda slot: slot < first + 400 * _DAY * 10**9, islice(ahead, _MOST_SLOTS))
+    return min((later - earlier for earlier, later in pairwise(times)), default=0) / 1e9 or None
+
+
+def _gap_of(expect: dict[str, Any]) -> float:
+    """Only a loaded contract has the canonical form of lines such as `@every 90m`."""
+    document = {"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": "gap"}, "spec": {"expect": expect}}
+    contract, _ = load_contract(json.dumps(document), "")
+    return (contract and contract.expect and shortest_gap(contract.expect)) or 2 * _DAY
+
+
+def scheduled_expect(cron: str, zone: str, dialect: str = "", delay_s: int = 0) -> dict[str, str]:
+    """The `expect` field for a cron line. delay_s: by how much the scheduler may delay a start on purpose.
+
+    The grace period is shorter than the time between runs, because the next run would otherwise fill an empty slot.
+    """
+    expect = {"cron": cron} | ({"dialect": dialect} if dialect else {})
+    if zone != "UTC" or "TZ=" not in cron:
+        expect["zone"] = zone
+    grace = min(_USUAL_GRACE, round_up(0.4 * _gap_of(expect)))
+    return expect | {"grace": duration_text(grace + delay_s)}
+
+
+def deadline_for(expect: dict[str, Any]) -> int:
+    """A run should end shortly before the next one is due, but it gets at least 15 minutes and at most a day."""
+    gap = _gap_of(expect)
+    span = int(min(_DAY, max(_SHORTEST_DEADLINE, gap - max(_USUAL_GRACE, gap / 24)))) // 60 * 60
+    grace = parse_duration(expect["grace"]) // 10**9
+    return span if 2 * grace <= span else round_up(grace + span)

@@ -1,0 +1,135 @@
+"""Internal. Writes the first draft of a contract for one series, from its runs and from what the user knows."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from itertools import pairwise
+from typing import Any, NamedTuple
+
+from finality.core.contracts.quantity import parse_duration
+from finality.features.contracts.cadence import Cadence, cadence_of
+from finality.features.contracts.draft import Draft
+from finality.features.contracts.limits import duration_limit, duration_text, metric_bounds, quantile, round_up
+from finality.features.contracts.replay import Applied, own_slot
+from finality.features.contracts.run_starts import is_ending, scheduled_starts
+from finality.features.contracts.schedule_terms import deadline_for, scheduled_expect
+from finality.index.runs import Run
+
+__all__ = ["LEAST_RUNS", "Given", "draft_series", "successful"]
+
+LEAST_RUNS = 5  # that succeeded
+_SILENT = 5  # times its longest gap, after which a series counts as stopped
+_HOUR = 3_600
+
+
+class Given(NamedTuple):
+    """What the user knows of a series. Empty fields are derived from its runs.
+
+    zone: that of `cron`, or the one that a derived schedule prefers. delay_s: by how much the scheduler may delay a
+    start on purpose. source: the only source whose jobs the contract selects.
+    """
+
+    cron: str = ""
+    zone: str = "UTC"
+    deadline: str = ""
+    dialect: str = ""
+    delay_s: int = 0
+    source: str = ""
+
+
+def successful(runs: Sequence[Run]) -> list[Run]:
+    """The runs from which limits are derived."""
+    return [run for run in runs if run.phase == "SUCCEEDED" and run.outcome]
+
+
+def draft_series(
+    tenant: str, name: str, series: str, runs: Sequence[Run], applied: Applied, given: Given, end: float = 0
+) -> Draft:
+    """The contract for one series, which may have no runs. end: until when other series ran, in seconds."""
+    good = successful(runs)
+    field = "job" if runs and not any(run.series for run in runs) else "series"
+    selector = {"source": given.source} if given.source else {}
+    selector[field] = re.sub(r"[*?\[]", r"[\g<0>]", series)
+    draft = Draft(tenant, name, series, {"selector": selector}, starts=scheduled_starts(runs, applied))
+    draft.has_starts = 2 * sum(map(is_ending, good or runs)) <= len(good or runs)
+    if given.cron:
+        draft.spec["expect"] = scheduled_expect(given.cron, given.zone, given.dialect, given.delay_s)
+        draft.spec["expect"] |= {} if draft.has_starts else {"reports": "end"}
+        draft.given.add("expect")
+        cadence = None
+    else:
+        cadence = _add_cadence(draft, given.zone, end)
+    _add_limits(draft, good)
+    if cadence is not None and "cron" in cadence.expect and not draft.has_starts:
+        draft.spec |= _for_endings(cadence, draft.starts, has_slots=any(own_slot(run, applied) for run in good))
+        draft.remark("The runs report no start time, so the schedule follows their endings. Enter the real one.")
+    if given.deadline:
+        draft.spec.pop("limits", None)  # A shorter limit would page for runs that the user has allowed.
+        draft.spec["deadline"] = given.deadline
+        draft.given.add("deadline")
+    draft.spec["targetState"] = {
+        "phase": ["SUCCEEDED", "SKIPPED"] if any(run.phase == "SKIPPED" for run in runs) else [],
+        "metrics": metric_bounds(good) if len(good) >= LEAST_RUNS else {},
+    }
+    draft.spec["alerts"] = {"groupBy": "series"}
+    latest = max(runs, key=lambda run: run.began).contract[0] if runs else ""
+    if (tenant, latest) in applied:
+        draft.remark(f"The applied contract {latest} selects this series now. Only the more specific one applies.")
+    return draft
+
+
+def _add_cadence(draft: Draft, zone: str, end: float) -> Cadence | None:
+    starts = draft.starts
+    cadence = cadence_of(starts, zone)
+    if cadence is None:
+        if len(starts) >= LEAST_RUNS:
+            draft.remark("The runs show no regular schedule.")
+        return None
+    if end - starts[-1][0] > _SILENT * max(later[0] - earlier[0] for earlier, later in pairwise(starts)):
+        draft.remark("The runs were regular but then stopped, so this contract has no schedule. Check why.")
+        return None
+    draft.spec["expect"] = cadence.expect
+    if cadence.is_zone_inferred:
+        draft.remark("The zone was inferred from a clock change. Other zones may fit as well; see --zone.")
+    return cadence
+
+
+def _for_endings(cadence: Cadence, ends: Sequence[tuple[float, float]], has_slots: bool) -> dict[str, Any]:
+    """An ending must follow its slot, so the slots move to well before the earliest endings."""
+    gap = quantile(sorted(later[0] - earlier[0] for earlier, later in pairwise(ends)), 0.25)
+    lead = 0 if has_slots else int(min(max(cadence.grace, 900), gap / 3)) // 60 * 60
+    earlier = cadence_of([(due - lead, end - lead) for due, end in ends], cadence.expect["zone"]) or cadence
+    expect = {name: value for name, value in earlier.expect.items() if name != "grace"}
+    deadline = max(120, round_up(lead + cadence.grace + lead / 2))
+    return {"expect": expect | {"grace": "1m", "reports": "end"}, "deadline": duration_text(deadline)}
+
+
+def _add_limits(draft: Draft, good: Sequence[Run]) -> None:
+    """Add a limit that flags a slow run when it ends, and a wider deadline for a run that never ends."""
+    spec = draft.spec
+    expect = spec.get("expect")
+    grace = parse_duration(expect["grace"]) // 10**9 if expect else 0
+    took = [run.took / 1e9 for run in good if run.took is not None]
+    spans = [(int(run.end) - min(run.created_ns, run.began)) / 1e9 for run in good if run.end and run.created]
+    longest = max([*took, *spans], default=0)
+    limit = 0
+    if len(good) >= LEAST_RUNS and len(took) >= 0.98 * len(good):
+        limit = duration_limit(took)
+        spec["limits"] = {"runTime": duration_text(limit)}
+    if len(good) >= LEAST_RUNS and len(spans) >= 0.98 * len(good) and max(spans) > 0:
+        limit = max(limit, duration_limit(spans))
+    if limit:
+        deadline = round_up(2 * limit + grace)
+    elif expect:
+        deadline = deadline_for(expect)
+        if deadline < 3 * longest + grace:
+            deadline = round_up(3 * longest + grace)
+        else:
+            draft.remark("The deadline comes from the schedule. Change it if you know how long a run may take.")
+    elif longest:
+        deadline = round_up(max(_HOUR, 5 * longest))
+        draft.remark("The deadline comes from only a few runs. Change it if you know how long a run may take.")
+    else:
+        return
+    spec["deadline"] = duration_text(deadline)
