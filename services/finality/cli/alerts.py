@@ -22,6 +22,8 @@ from finality.features.alerts.silences import Silence
 from finality.features.alerts.try_receivers import Tried
 from finality.features.series.destinations import is_destination
 from finality.features.series.profile import parse_labels
+from finality.settings import local_server_of
+from finality.settings.local_server import await_reload
 
 __all__ = ["app"]
 
@@ -151,8 +153,11 @@ def try_out(
 
     Exits with 1 if a receiver did not accept them. A channel or a mail address gets one message.
 
+    If 'finality serve --local' runs in this folder, that server sends the test with the settings that it has loaded.
+
     Example: finality alerts test oncall
     """
+    _use_running_server(target)
     if is_destination(receiver):
         try_destination(target, tenant, receiver, as_json)
         return
@@ -279,6 +284,18 @@ def unsilence(target: Target, ident: Annotated[str, typer.Argument(metavar="ID",
     """
     target.run(operations.remove_silence, ident)
     note(f"silence {plain(ident)} has ended")
+
+
+def _use_running_server(target: Target) -> None:
+    """A test with this command's own reading of a file could pass while the server has no such receiver."""
+    server = None if target.api else local_server_of((target.ctx.obj or {}).get("config"))
+    if server is not None and server.url:
+        await_reload(server.config)
+        target.api = server.url
+        used = f"the settings in {server.config}" if server.config else "no configuration file"
+        note(plain(f"testing through the server at {server.url}, which uses {used}"))
+        if server.problem:
+            note(plain(f"warning: {server.problem}"))
 
 
 @routed("alerts:send_test_alerts")

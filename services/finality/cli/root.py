@@ -27,7 +27,9 @@ def _globals(
     context: typer.Context,
     config: Annotated[
         str | None,
-        typer.Option(help="Configuration file. Default: FINALITY_CONFIG, then .finality/stack/current.toml."),
+        typer.Option(
+            help="Configuration file. Default: FINALITY_CONFIG, then that of the site running in this folder."
+        ),
     ] = None,
     debug: Annotated[bool, typer.Option("--debug", help="Show a stack trace for errors.")] = False,
     no_color: Annotated[bool, typer.Option("--no-color", help="Disable colours, like NO_COLOR=1.")] = False,

@@ -13,6 +13,7 @@ import typer
 
 from finality.cli.context import context_of
 from finality.cli.run import LogFormat, LogLevel, StartLocked
+from finality.cli.serve_settings import LocalSettings
 from finality.cli.setup import LogTime
 from finality.cli.stack import DIRECTORY, ended_by_signals
 from finality.components.launch import Launch
@@ -30,13 +31,13 @@ from finality.runtime.notes import note
 from finality.runtime.service_log import SERVICE_LOG
 from finality.runtime.telemetry.serve_pages import address_of
 from finality.runtime.telemetry.traces import open_traces
-from finality.settings import Context, load_context, local_context
+from finality.settings import Context, load_context
+from finality.settings.local_server import recording
 
 __all__ = ["serve"]
 
 _INDEXES = Path(".finality/index")
 _HTTP_HELP = "Serve /metrics, /livez and /readyz at [HOST:]PORT; default off."
-_STAND_IN = '[sites.primary]\nkafka = {"bootstrap.servers" = "127.0.0.1:9092"}\n'  # until the stack has its ports
 
 
 def serve(
@@ -72,24 +73,26 @@ def serve(
 ) -> None:
     """Run a whole site in one process. It creates its topics and changes role after a failover. SIGTERM drains it.
 
-    SIGHUP or a changed file reloads the settings.
+    SIGHUP or a changed file reloads the settings. With --local, they come from ./finality.toml unless you name a file.
 
     Example: finality serve --local
     """
-    config = (ctx.obj or {}).get("config")
-    context = local_context(config, _STAND_IN) if local else context_of(ctx)
+    settings = LocalSettings((ctx.obj or {}).get("config"), _print_choice)
+    context = settings.load() if local else context_of(ctx)
     name, selected = choose_site(context, site), select(context, only or ())
     replica = choose_replica(context, name, replica, selected)
     addresses = {"api": listen, "validator": grpc_listen, "scaler": scaler_listen}
     _check(context, selected, addresses, tls_cert, tls_key)
     with ExitStack() as running:
-        load = _start_local(running, config) if local else partial(load_context, context.path)
+        load = _start_local(running, settings) if local else partial(load_context, context.path)
         context = load() if local else context
         labels = {"service": "serve", "site": name}
         logging = Logging(context, log_format, log_level, labels)
+        settings.report = _log_choice
+        announce = partial(_announce, settings)
         shared = Shared(context, name, index or _INDEXES / f"{context.namespace}.{name}.sqlite")
         launch = Launch(shared, replica, cert=tls_cert, key=tls_key, drills=drills, supervised=True)
-        launch = launch._replace(traces=open_traces(labels, SERVICE_LOG), announce=_announce, start_locked=start_locked)
+        launch = launch._replace(traces=open_traces(labels, SERVICE_LOG), announce=announce, start_locked=start_locked)
         origin, host = Origin(load, partial(select, only=only or ())), Host(logging.form)
         build = _builder(host, launch, origin, addresses, partitions or (2 if local else 8), log_time.value)
         run_process(host, Runner(labels, build, Policy(inf, is_main=True)), launch, logging, origin, http)
@@ -125,14 +128,24 @@ def _check(context: Context, selected: list[str], addresses: dict[str, str], cer
         COMPONENTS[name].require_usable(context)
 
 
-def _start_local(running: ExitStack, config: str | None) -> Callable[[], Context]:
+def _start_local(running: ExitStack, settings: LocalSettings) -> Callable[[], Context]:
     """Start the local stack, and return the function that reads the settings."""
     from finality.components.serve.local import local_stack
 
     with ended_by_signals("stopped before the local Kafka and Redis were ready"):
         stack = running.enter_context(local_stack(DIRECTORY, note))
-    return partial(local_context, config, stack.context_path.read_text("utf-8"))
+    settings.attach(stack.context_path.read_text("utf-8"), running.enter_context(recording()))
+    return settings.load
 
 
-def _announce(url: str) -> None:
+def _print_choice(line: str, is_warning: bool) -> None:
+    note(f"warning: {line}" if is_warning else line)
+
+
+def _log_choice(line: str, is_warning: bool) -> None:
+    SERVICE_LOG.event("settings_file", line, "warning" if is_warning else "info")
+
+
+def _announce(settings: LocalSettings, url: str) -> None:
+    settings.record_url(url)
     typer.echo(f"The dashboard is at {url}")

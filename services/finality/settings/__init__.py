@@ -1,7 +1,8 @@
 """The configuration of every command: which sites there are, how to reach them, and the options of the services.
 
-One TOML file, chosen in this order: `--config`, `FINALITY_CONFIG`, `.finality/stack/current.toml`. Read once, checked
-together before anything connects, frozen. Unknown keys are errors. Secrets never appear in a message or fingerprint.
+One TOML file, chosen in this order: `--config`, `FINALITY_CONFIG`, the file of the `finality serve --local` that runs
+in this folder, `.finality/stack/current.toml`. It is checked as a whole before anything connects, and is then frozen.
+Unknown keys are errors. Secrets never appear in a message or fingerprint.
 
 ```toml
 namespace = "finality"
@@ -48,6 +49,7 @@ import codecs
 import os
 import tomllib
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -67,6 +69,8 @@ from finality.options import (
 from finality.settings.aliases import resolve_aliases
 from finality.settings.checks import check_context, is_private, is_protected
 from finality.settings.file_errors import shape_error, syntax_error
+from finality.settings.folder_file import FOLDER_FILE, IgnoredFile, read_folder_file
+from finality.settings.local_server import LocalServer, running_server
 from finality.settings.tables import Context, RedisTable, Site
 
 __all__ = [
@@ -82,10 +86,12 @@ __all__ = [
     "RedisTable",
     "Site",
     "SourceOptions",
+    "folder_context",
     "is_private",
     "is_protected",
     "load_context",
     "local_context",
+    "local_server_of",
 ]
 
 CONFIG_VARIABLE = "FINALITY_CONFIG"
@@ -104,8 +110,7 @@ def load_context(config: str | None, environment: Mapping[str, str] | None = Non
             "no site is configured; start one with 'finality serve --local' or 'finality stack up', or specify a file "
             "with --config. Commands that have the option --api also work with FINALITY_URL and FINALITY_TOKEN"
         )
-    path = Path(chosen) if chosen else CURRENT
-    document, text = _read(path)
+    path, document, text = (Path(chosen), *_read(Path(chosen))) if chosen else _read_default()
     if "sites" not in document and _LOCAL.exists():
         document["sites"] = _read(_LOCAL)[0]["sites"]
     if _LOCAL.exists() and document.get("sites") == _read(_LOCAL)[0]["sites"]:
@@ -123,6 +128,48 @@ def local_context(config: str | None, stack: str) -> Context:
     return _parse(_with_all_topics({**document, "sites": tomllib.loads(stack)["sites"]}), str(chosen or CURRENT), text)
 
 
+def folder_context(stack: str, *, ignore_file: bool = False) -> tuple[Context, bool]:
+    """Like `local_context`, with the folder's `finality.toml`, followed by whether that exists. Raises `IgnoredFile`.
+
+    The path of the result is that of the file even if there is none, so that the server notices when it appears.
+    """
+    found = None if ignore_file else _read_folder_file()
+    document, text = found or ({}, "")
+    document = _with_all_topics({**document, "sites": tomllib.loads(stack)["sites"]})
+    return _parse(document, str(FOLDER_FILE), text), found is not None
+
+
+def local_server_of(config: str | None) -> LocalServer | None:
+    """The `finality serve --local` that runs in this folder, unless the command's configuration is of another site."""
+    server = running_server()
+    path = Path(config or os.environ.get(CONFIG_VARIABLE) or CURRENT)
+    if server is None or not _LOCAL.exists() or not path.is_file():
+        return None
+    document = _read(path)[0]
+    own = _read(_LOCAL)[0]["sites"]
+    return server if document.get("sites", own) == own else None
+
+
+def _read_default() -> tuple[Path, dict[str, Any], str]:
+    """The file of the local server, or else that of the stack that came up last."""
+    server = local_server_of(str(CURRENT))
+    if server is not None and server.config and (path := Path(server.config)).exists():
+        with suppress(IgnoredFile):  # The server has reported it, and runs on with its last good settings.
+            if found := _read(path) if server.is_named else _read_folder_file():
+                return path, *found
+    return CURRENT, *_read(CURRENT)
+
+
+def _read_folder_file() -> tuple[dict[str, Any], str] | None:
+    raw = read_folder_file()
+    if raw is None:
+        return None
+    document, text = _decode(FOLDER_FILE, raw)
+    if "sites" in document:
+        raise IgnoredFile("it has its own [sites], but --local starts a site; remove them to use its other settings")
+    return document, text
+
+
 def _with_all_topics(document: dict[str, Any]) -> dict[str, Any]:
     """A local site lets every Source read every topic, unless its configuration has an allow-list."""
     topics = document.get("topics", {})
@@ -132,14 +179,18 @@ def _with_all_topics(document: dict[str, Any]) -> dict[str, Any]:
 def _read(path: Path) -> tuple[dict[str, Any], str]:
     """The parsed file and its text."""
     try:
-        raw = path.read_bytes()
-        marked = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as Windows saves it
-        text = raw.decode("utf-16" if marked else "utf-8-sig")
-        return tomllib.loads(text), text
+        return _decode(path, path.read_bytes())
     except FileNotFoundError:
         raise UsageError(f"no configuration at {path}; check --config or {CONFIG_VARIABLE}") from None
     except OSError as error:
         raise UsageError(f"{path} cannot be read: {error.strerror}") from None
+
+
+def _decode(path: Path, raw: bytes) -> tuple[dict[str, Any], str]:
+    try:
+        marked = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as Windows saves it
+        text = raw.decode("utf-16" if marked else "utf-8-sig")
+        return tomllib.loads(text), text
     except UnicodeDecodeError as error:
         line = error.object.count(b"\n", 0, error.start) + 1
         raise UsageError(f"{path}:{line}: not valid TOML: the text is not UTF-8; save the file as UTF-8") from None

@@ -53,6 +53,7 @@ THREADS = {
     "lab/stack/restarts.py": "a dead server is restarted while the components wait for it",
     "tests/stack/kafka/test_offset_lookup.py": "lookups continue while the test stops brokers",
     "tests/support/crashes/watch.py": "a lock: tests start services from several threads",
+    "settings/local_server.py": "a lock only: the reloader and the API both write the record",
     "kafka/lease.py": "a lock: any thread may ask who holds the lease",
     "features/alerts/try_destination.py": "a lock only: two requests must not both pass the rate limit",
     "tests/support/web/slack_api.py": "the stand-in responds while the test steps the sender",

@@ -1,0 +1,160 @@
+"""`finality serve --local` reads `finality.toml` from its folder, and other commands follow the running server."""
+
+from __future__ import annotations
+
+import os
+import time
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+import pytest
+from litestar import Litestar
+
+from finality.api.http.problems import HANDLERS
+from finality.api.http.serve import Server
+from finality.api.routes.receivers import receiver_routes
+from finality.cli.serve_settings import LocalSettings
+from finality.core.errors import UsageError
+from finality.runtime.telemetry.serve_pages import Address
+from finality.settings import CURRENT, load_context, local_server
+from finality.settings.local_server import recording, running_server
+from support.api.alert_case import KINDS, PATHS
+from support.api.gate_case import GateCase
+from support.command import finality
+
+STACK = '[sites.primary]\nkafka = {"bootstrap.servers" = "127.0.0.1:1"}\n'
+FILE = Path("finality.toml")
+DEFAULT = "1h"
+
+
+class LocalSite:
+    """The settings of a server, with the files that its stack would write."""
+
+    def __init__(self):
+        self.running = ExitStack()
+        self.lines = []
+
+    def start(self, config=None):
+        self.settings = LocalSettings(config, lambda *line: self.lines.append(line))
+        self.settings.load()
+        (CURRENT.parent / "local").mkdir(parents=True, exist_ok=True)
+        for path in (CURRENT, CURRENT.parent / "local/context.toml"):
+            path.write_text(STACK)
+        self.settings.attach(STACK, self.running.enter_context(recording()))
+        return self.settings.load()
+
+
+@pytest.fixture
+def site(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("FINALITY_CONFIG", raising=False)
+    monkeypatch.setattr(local_server, "_RELOAD_S", 0)
+    site = LocalSite()
+    with site.running:
+        yield site
+
+
+def write(text='[alerts]\nquiet = "5m"\n', mode=0o644, path=FILE):
+    path.write_text(text)
+    path.chmod(mode)
+
+
+def test_the_file_is_used_from_when_it_appears_until_it_is_removed(site):
+    first = site.start()
+    assert (first.alerts.quiet, first.path) == (DEFAULT, "finality.toml"), "the reloader watches this path"
+    write()
+    assert load_context(None).alerts.quiet == DEFAULT, "the server has not read it yet"
+    assert site.settings.load().alerts.quiet == load_context(None).alerts.quiet == "5m"
+    assert load_context(None).sites == first.sites
+    write('[alerts]\nquiet = "7m"\n')
+    assert site.settings.load().alerts.quiet == "7m"
+    FILE.unlink()
+    assert load_context(None).alerts.quiet == site.settings.load().alerts.quiet == DEFAULT
+    assert [line[:11] for line, _ in site.lines] == ["there is no", "using the s", "there is no"]
+
+
+@pytest.mark.parametrize(
+    ("make", "reason"),
+    [
+        (lambda: write(mode=0o664), "chmod 600"),
+        (lambda: write(mode=0o646), "chmod 600"),
+        (lambda: write(f'[alerts]\nquiet = "5m"\n{STACK}'), "[sites]"),
+        (lambda: os.mkfifo(FILE), "not a regular file"),
+        (FILE.mkdir, "not a regular file"),
+    ],
+)
+def test_an_unsuitable_file_is_ignored_with_one_warning(site, make, reason):
+    make()
+    assert site.start().alerts.quiet == load_context(None).alerts.quiet == DEFAULT
+    ((line, is_warning),) = site.lines
+    assert (reason in line, is_warning, running_server().problem) == (True, True, line)
+
+
+def test_the_file_of_another_user_is_ignored(site, monkeypatch):
+    write()
+    monkeypatch.setattr(os, "geteuid", lambda: FILE.stat().st_uid + 1)
+    assert site.start().alerts.quiet == DEFAULT
+    assert "belongs to another user" in site.lines[0][0]
+
+
+def test_a_file_that_becomes_writable_is_read_by_nobody_and_drops_no_setting(site):
+    write()
+    site.start()
+    write('[alerts]\nquiet = "9m"\n', 0o666)
+    assert load_context(None).alerts.quiet == DEFAULT
+    with pytest.raises(UsageError, match="other users can write"):
+        site.settings.load()
+
+
+@pytest.mark.parametrize("is_option", [True, False])
+def test_a_named_file_wins(site, monkeypatch, is_option):
+    write()
+    write('[alerts]\nquiet = "2m"\n', path=Path("own.toml"))
+    if not is_option:
+        monkeypatch.setenv("FINALITY_CONFIG", "own.toml")
+    assert site.start("own.toml" if is_option else None).alerts.quiet == "2m"
+    assert load_context(None, {}).alerts.quiet == "2m"
+    assert load_context("finality.toml").alerts.quiet == "5m"
+
+
+def test_commands_do_not_use_the_file_of_a_killed_server_or_for_another_stack(site):
+    write()
+    site.start()
+    CURRENT.write_text(STACK.replace(":1", ":2"))
+    assert load_context(None).alerts.quiet == DEFAULT
+    CURRENT.write_text(STACK)
+    record = CURRENT.parent / "local.server.json"
+    left = record.read_bytes()
+    site.running.close()
+    record.write_bytes(left)
+    assert load_context(None).alerts.quiet == DEFAULT
+
+
+def test_a_command_waits_until_the_server_has_read_a_new_file(site, monkeypatch):
+    site.start()
+    time.sleep(0.05)  # File times are coarse.
+    write()
+    monkeypatch.setattr(local_server, "_RELOAD_S", 600)
+    monkeypatch.setattr(local_server.time, "sleep", lambda _: site.settings.load())
+    assert load_context(None).alerts.quiet == "5m"
+
+
+def test_a_receiver_passes_its_test_only_once_the_server_has_it(site, tmp_path):
+    loaded = [site.start()]
+    gate = GateCase(is_local=True)
+    app = Litestar(
+        [receiver_routes(gate.gate, lambda: loaded[-1].alerts)], exception_handlers=HANDLERS, logging_config=None
+    )
+    slack = KINDS["slack"](lambda: time.time_ns() // 10**6)
+    with closing(slack), closing(gate.gate), closing(Server(app, Address("127.0.0.1", 0))) as server:
+        site.settings.record_url(f"http://{server.address}")
+        write(f'[alerts.receivers.chat]\nkind = "slack"\nurl = "{slack.url}{PATHS.get("slack", "")}"\n', 0o664)
+        loaded.append(site.settings.load())
+        early = finality("--config", "finality.toml", "alerts", "test", "chat", folder=tmp_path)
+        assert (early.code, slack.requests) == (2, 0), early
+        assert "chmod 600 finality.toml" in early.err
+        FILE.chmod(0o600)
+        loaded.append(site.settings.load())
+        done = finality("alerts", "test", "chat", folder=tmp_path)
+        assert (done.code, [word for word, _ in slack.told]) == (0, ["opened", "resolved"]), done
+        assert "which uses the settings in finality.toml" in done.err
