@@ -21,6 +21,8 @@ from finality.index.runs import History, Run
 
 __all__ = ["Decision", "decide"]
 
+_SPOOL_WAIT = 60 * 10**9  # After a gap, the senders deliver what they have kept, in any order.
+
 
 class Decision(NamedTuple):
     """record: the evidence to send, if any. is_pending: a term is still undecided. again: the time at which the run
@@ -73,12 +75,19 @@ def decide(
         results[item] = follow_up_finding(
             run, follow, terms.conditions.get(follow.when or ""), target, history, known, gaps_for(item)
         )
+    spooled_until = run.time_ns + min(_SPOOL_WAIT, terms.wait // 2)
+    if known < spooled_until and not run.outcome:
+        results |= {item: spooled_until for item, result in results.items() if _may_still_arrive(result)}
     times = [result for result in results.values() if isinstance(result, int)]
     items = {item: _kept(item, result, before.get(item), history) for item, result in results.items()}
     found = {item: row for item, row in items.items() if row is not None}
     is_decided = len(found) == len(items) or any(row.verdict == "UNMET" for row in found.values())
     record = EvidenceRecord(run.basis, found, run.job, last.number + 1) if is_decided and found != before else None
     return Decision(record, bool(times), min(filter(None, times), default=0))
+
+
+def _may_still_arrive(result: Finding | int) -> bool:
+    return isinstance(result, Finding) and result.actual == MAY_BE_LOST
 
 
 def _kept(item: str, result: Finding | int, before: Finding | None, history: History) -> Finding | None:

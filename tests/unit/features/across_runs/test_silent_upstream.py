@@ -62,7 +62,7 @@ def site(tmp_path):
         made.run_until(NOON + 4 * MINUTE, MINUTE)
         for event in run("report", 0, NOON + 3 * MINUTE, NOON + 4 * MINUTE):
             made.event(event)
-        assert made.outcome_after(MINUTE) == "UNPROVEN"
+        assert made.outcome_after(2 * MINUTE) == "UNPROVEN"
         yield made
 
 
