@@ -128,7 +128,11 @@ class PeriodJobs:
 
     def at(self, contract: Place, slot: int) -> Iterator[JobEntries]:
         """The jobs whose latest entry counts at exactly this time, in the order of their keys."""
-        return self._select(f"{_WITHIN} order by key", *contract, slot, slot + 1)
+        return self.between(contract, (slot, slot + 1))
+
+    def between(self, contract: Place, span: Span) -> Iterator[JobEntries]:
+        """The jobs whose latest entry counts in a span, in the order of their keys."""
+        return self._select(f"{_WITHIN} order by key", *contract, *span)
 
     @cached_property
     def _moved(self) -> dict[Place, list[int]]:

@@ -15,6 +15,8 @@ from finality.features.objectives.documents import ExcusedRun
 from finality.features.objectives.inputs import ReportInputs
 from finality.features.objectives.lost_slots import slot_of_make_up
 from finality.features.objectives.terms import version_of
+from finality.features.schedules.calendar.compiled import schedule_of
+from finality.features.schedules.schedule import fault_of
 from finality.index.job_query import OPEN
 from finality.index.members import DAY, is_placeholder_key
 from finality.index.past_entries import period_time
@@ -79,8 +81,9 @@ class ContractRuns:
         self._jobs, self._place, self._facts = jobs, place, inputs.facts
         self.merged: set[int] = set()
         self._late: dict[str, CountedRun] = {}
+        self._changes = inputs.contracts.changes.get(place, ())
         self._find_late_reports()
-        self._find_lost_slots(inputs)
+        self._find_lost_slots()
 
     def others(self) -> Iterator[CountedRun]:
         """The runs that `PeriodJobs.count_plain` leaves out."""
@@ -117,13 +120,30 @@ class ContractRuns:
                     self.merged.add(job)
                     self._late[missed.job] = run
                     break
+            else:
+                self._find_run_of_interval(missed)
 
-    def _find_lost_slots(self, inputs: ReportInputs) -> None:
+    def _find_run_of_interval(self, missed: Run) -> None:
+        """An interval counts from the last start, so its late run can name a slightly different slot, or none."""
+        contract = version_of(self._changes, missed.contract[1])
+        expect = contract.expect if contract is not None else None
+        if expect is None or not expect.every or fault_of(expect)[0] or not schedule_of(expect).is_rolling:
+            return
+        closed = missed.ended or missed.slot_ns
+        for job in self._jobs.between(self._place, (2 * missed.slot_ns - closed, closed + 1)):
+            late = _runs_of(job)[-1]
+            is_started = not is_placeholder_key(late.run.job) and late.run.labels.get(TRIGGER) not in UNSCHEDULED
+            if is_started and job.id not in self.merged and _has_same_owner(missed, late.run):
+                self.merged.add(job.id)
+                self._late[missed.job] = late
+                return
+
+    def _find_lost_slots(self) -> None:
         """If a failover has lost a missed slot, its make-up run stands for it, and its late run is part of that."""
         jobs = self._jobs
         for job in jobs.uncounted_reruns(self._place, (jobs.span[0], jobs.span[1] + DAY)):
             make_up = job.rows[-1].run
-            contract = version_of(inputs.contracts.changes.get(self._place, ()), make_up.contract[1])
+            contract = version_of(self._changes, make_up.contract[1])
             slot = slot_of_make_up(make_up, contract) if contract is not None else 0
             for other in jobs.at(self._place, slot) if slot else ():
                 late = _runs_of(other)[-1]
@@ -165,9 +185,14 @@ def _lacks_lost_report(run: Run) -> bool:
 
 
 def _is_run_of(missed: Run, run: Run) -> bool:
-    """Whether a job is the scheduled run that a placeholder stands for. Under `per: series`, its key has a suffix."""
+    """Whether a job is the scheduled run that a placeholder stands for."""
     if not run.slot or run.slot != missed.slot or run.labels.get(TRIGGER) in UNSCHEDULED:
         return False
+    return _has_same_owner(missed, run)
+
+
+def _has_same_owner(missed: Run, run: Run) -> bool:
+    """Under `per: series`, a placeholder's key has a suffix."""
     return "~" not in missed.job.rpartition("@")[2] or (
         run.group == missed.group and run.member.overlaps(missed.member)
     )

@@ -152,6 +152,16 @@ def test_a_missed_slot_and_its_late_run_count_once(index, hour, outcome, more, e
     assert categories(index.add(run_entry("late", hour, outcome, **shared | more)).row()) == expected
 
 
+def test_the_late_run_of_an_interval_counts_once_although_it_names_another_slot(index):
+    hourly = contract("", expect={"every": "1h", "grace": "10m"}, selector={"series": "load"})
+    slot = T0 + 2 * HOUR
+    shared = {"series": "load", "contract": ["nightly", hourly.version]}
+    missed = {"job": "acme/airflow/expected/run/nightly@02:00Z", "reason": "NEVER_BEGAN", "end": str(slot + HOUR // 6)}
+    index.add(run_entry("", 2, "VIOLATED", slot=str(slot + 10**9), **shared | missed))
+    index.add(run_entry("late", 2, "VIOLATED", slot=str(slot), **shared))
+    assert categories(index.row((slot - HOUR, slot + HOUR // 2), [(slot, hourly)])) == {"missed": 1}
+
+
 @pytest.mark.parametrize(
     ("outcome", "days_earlier", "expected"),
     [("VIOLATED", 0, {"missed": 1}), ("SATISFIED", 0, {"met": 1}), ("VIOLATED", 1, {"missed": 2})],

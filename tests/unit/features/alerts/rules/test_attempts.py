@@ -11,6 +11,7 @@ from finality.core.records import COMMAND
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
 from finality.features.objectives.accounting import ContractRuns
 from finality.index.period_jobs import PeriodJobs
+from finality.site.contract_changes import ContractHistory
 from support.across_runs.dependent_runs import MINUTE, SECOND
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
 
@@ -27,7 +28,7 @@ def attempt(site, run, number=2):
 
 
 def counted(site):
-    inputs = SimpleNamespace(facts=SimpleNamespace(excuse=lambda run: None))
+    inputs = SimpleNamespace(facts=SimpleNamespace(excuse=lambda run: None), contracts=ContractHistory({}))
     with site.jobs.snapshot(10) as base:
         runs = ContractRuns(PeriodJobs(base, (MIDNIGHT, MIDNIGHT + DAY)), ("default", "db"), inputs)
         return sorted(run.category for run in (*runs.others(), *runs.plain()))
