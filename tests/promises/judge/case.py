@@ -99,7 +99,8 @@ class Case:
             return False
         periods = [row[2:] for row in self.seen.not_judged if row[:2] == terms.place]
         is_listed = any(first - MINUTE < run.due < last + MINUTE for first, last in periods)
-        return is_listed and bool(self.gaps(run.due - (terms.period if terms.is_rolling else 0), run.due + terms.grace))
+        closed = run.due + terms.grace + SKEW_S  # A gap begins at the last sign of life, a little before its fault.
+        return is_listed and bool(self.gaps(run.due - (terms.period if terms.is_rolling else 0), closed))
 
     def dismissals(self, miss):
         """What operators did that ends the need for attention. It does not cover an attempt that started later."""

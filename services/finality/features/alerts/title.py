@@ -63,7 +63,7 @@ def _problem(news: News) -> list[str]:
         if root is None or not (news.series or news.number == 1):
             return parts
         parts = _joined(parts, _after(": ", root.name if news.is_open and not news.series else ""))
-    parts = _joined(parts, _after(": ", root.reason if news.is_open or news.is_late else ""))
+    parts = _joined(parts, _after(": ", root.reason if news.describes_failure else ""))
     return _joined(parts, [f"; this happened at {moment(root.since)}"]) if news.is_late else parts
 
 
