@@ -34,7 +34,7 @@ def unjudged_slots_are_announced(case):
     for miss in case.misses:
         if not case.is_not_judged(miss.run):
             continue
-        since = min(gap.begin for gap in case.gaps(miss.at - miss.run.terms.period, miss.known))
+        since = min(gap.begin for gap in case.gaps(miss.at - miss.run.terms.period, miss.known + SKEW_S))
         for receiver in case.company.receivers:
             is_wanted = case.alerts.wants(receiver, miss, "NOT_JUDGED") and receiver.since < since
             due = _due_at(case, miss, receiver) if is_wanted else inf
