@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
@@ -18,10 +19,9 @@ from finality.cli.recorded_jobs import rules_of
 from finality.cli.source_documents import MappingFile, declared_source, show_mapping_notes
 from finality.cli.target import Target, routed, with_target
 from finality.client import Finality
-from finality.core.errors import UsageError
+from finality.core.errors import FinalityError, UsageError
 from finality.core.event import Event
 from finality.core.plurals import counted
-from finality.features.contracts.crontab import suggest_from_crontab
 from finality.features.contracts.documents import Suggestions
 from finality.features.contracts.lineage import Lineage
 from finality.features.contracts.stored_runs import Effort
@@ -39,7 +39,9 @@ def suggest(
     files: EventFiles = None,
     history: History = "",
     output: Annotated[Path | None, typer.Option(help="Write one file for each contract to this folder.")] = None,
-    tenant: Annotated[str, typer.Option(help="Only series of this tenant.")] = "",
+    tenant: Annotated[
+        str, typer.Option(help="Only series of this tenant. For --crontab, the default is that of the token.")
+    ] = "",
     zone: Annotated[str, typer.Option(help="Time zone of the schedules, and of recorded times without one.")] = "",
     source: Source = "",
     mapping: MappingFile = None,
@@ -57,7 +59,8 @@ def suggest(
 ) -> None:
     """Write a contract for each series, with the schedule, limits and metric bounds that its past runs show.
 
-    A comment in each contract says how many past runs it would have flagged. Nothing is applied.
+    A comment in each contract says how many past runs it would have flagged, and what it notices. Nothing is
+    applied.
 
     Example: finality contracts suggest --history 30d --output contracts/
     """
@@ -65,17 +68,21 @@ def suggest(
         if system_crontab:
             raise UsageError("--system-crontab describes the file of --crontab; add that option")
         check_input(files, history, target.has_options, bool(source or mapping))
-    elif files or history or source or mapping or dependencies or target.has_options:
+    elif files or history or source or mapping or dependencies or target.site:
         raise UsageError("--crontab reads no runs; remove the event files and the options that describe runs")
     if dependencies and not files:
         raise UsageError("a site does not store datasets, so --dependencies needs files of OpenLineage events")
     preferred = zone_of(zone)
     if crontab is not None:
-        found = suggest_from_crontab(crontab, tenant or "default", zone and preferred, system_crontab)
+        from finality.features.contracts.crontabs.suggest import suggest_from_crontab  # It loads the shell grammar.
+
+        tenant = tenant or os.environ.get("FINALITY_TENANT", "").strip() or _tenant_of_token(target)
+        found = suggest_from_crontab(crontab, tenant, zone and preferred, system_crontab)
     elif files:
         declared = declared_source(mapping, source, tenants_of(target.ctx))
         records = FileRecords(files, source, zone, rules=rules_of(target.ctx), mapping=declared)
-        found = _from_files(records, tenant, preferred, Lineage() if dependencies else None)
+        owner = "default" if tenant else _tenant_of_token(target)
+        found = _from_files(records, tenant, owner, preferred, Lineage() if dependencies else None)
     else:
         found = target.run(_suggest_contracts, history, tenant, zone)
     if output is not None:
@@ -87,7 +94,29 @@ def suggest(
     _summarize(found, has_runs=crontab is None)
 
 
-def _from_files(records: FileRecords, tenant: str, zone: str, lineage: Lineage | None) -> Suggestions:
+class _Session(msgspec.Struct):
+    tenants: list[str] | None
+
+
+def _tenant_of_token(target: Target) -> str:
+    """The only tenant of the API token, if there is a token. Suggestions work without the API, so errors are notes."""
+    if not (target.token_file or os.environ.get("FINALITY_TOKEN")) or target.client is None:
+        return "default"
+    try:
+        tenants = target.client.request("GET", "/session", _Session).tenants
+    except FinalityError as error:
+        note(plain(f"the token's tenant is unknown, so the contracts may need another one ({error})"))
+        return "default"
+    if tenants and len(tenants) == 1:
+        return tenants[0]
+    if tenants and "default" not in tenants:
+        note(plain(f"the token has several tenants, so each contract needs one of them: {', '.join(tenants[:10])}"))
+    return "default"
+
+
+def _from_files(records: FileRecords, tenant: str, owner: str, zone: str, lineage: Lineage | None) -> Suggestions:
+    """tenant: the only one to read, or "". owner: the tenant for records that name none."""
+
     def events() -> Iterator[Event]:
         for reading, mapped in records:
             wanted = [event for event in mapped.events if not tenant or event.job.startswith(f"{tenant}/")]
@@ -96,7 +125,7 @@ def _from_files(records: FileRecords, tenant: str, zone: str, lineage: Lineage |
             yield from wanted
 
     with Bar("suggesting") as bar:
-        found = suggest_from_events(events(), zone, Effort(MOST_RUNS, float("inf"), bar.show), lineage)
+        found = suggest_from_events(events(), zone, Effort(MOST_RUNS, float("inf"), bar.show), lineage, owner)
     if refused := records.refused.total():
         found.notes.append(f"{counted(refused, 'record')} rejected; 'finality sources check' shows why")
     show_mapping_notes(records, with_problems=True)

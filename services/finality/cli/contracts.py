@@ -25,6 +25,7 @@ from finality.core.contracts.write_yaml import write_yaml
 from finality.core.errors import DependencyError
 from finality.core.plurals import counted
 from finality.features.contracts.files import FileContract, contract_files, read_all
+from finality.features.contracts.noticed import time_limit_warnings
 from finality.features.placement.admission import impossibility_of
 from finality.features.schedules.calendar.in_words import next_runs_in_words
 from finality.formats.document_files import Readable
@@ -58,7 +59,7 @@ def check(ctx: typer.Context, files: Files, as_json: AsJson = False) -> None:
 
     Example: finality contracts check nightly.yaml
     """
-    checked = [_solved(found) for found in read_all(files, tenants_of(ctx))]
+    checked = [_solved(found) for found in read_all(files, tenants_of(ctx), advice=time_limit_warnings)]
     if as_json:
         show_json({"files": [_row(*found) for found in checked]})
     else:

@@ -59,11 +59,8 @@ class Draft:
         contract, faults = load_contract(self.document(), self.name)
         errors = [fault for fault in (*faults, *(faults_alone(contract) if contract else ())) if not fault.warning]
         if contract is None or errors:
-            return (
-                f"its contract would not be valid: {errors[0].path} {errors[0].reason}; {errors[0].suggestion}".rstrip(
-                    "; "
-                )
-            )
+            advice = f"; {errors[0].suggestion}" if errors[0].suggestion else ""
+            return f"its contract would not be valid: {errors[0].path} {errors[0].reason}{advice}"
         return contract
 
     def document(self) -> str:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import codecs
-from collections.abc import Iterable, Iterator, Sequence
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from difflib import get_close_matches
 from pathlib import Path
 from typing import NamedTuple
@@ -45,9 +46,15 @@ def load_all(paths: Sequence[Readable], tenant_of: TenantOf = str) -> list[Contr
     return [_sound(found) for found in read_all(paths, tenant_of)]
 
 
-def read_all(paths: Sequence[Readable], tenant_of: TenantOf = str, may_be_empty: bool = False) -> list[FileContract]:
+def read_all(
+    paths: Sequence[Readable],
+    tenant_of: TenantOf = str,
+    may_be_empty: bool = False,
+    advice: Callable[[Contract], list[Fault]] | None = None,
+) -> list[FileContract]:
     """Every document of files, and of the YAML and JSON files in folders, in order. Raises `UsageError` for a folder
-    without any, `DependencyError` for what cannot be read. tenant_of: gives the tenant of `metadata.namespace`."""
+    without any, `DependencyError` for what cannot be read. tenant_of: gives the tenant of `metadata.namespace`.
+    advice: gives further warnings about a contract."""
     found: list[FileContract] = []
     first: dict[tuple[str, str], str] = {}
     for path in _files_of(paths):
@@ -57,7 +64,10 @@ def read_all(paths: Sequence[Readable], tenant_of: TenantOf = str, may_be_empty:
             continue
         for contract, faults in load_contracts(text, str(path), skip_kind="Source Policy", tenant_of=tenant_of):
             if contract is not None:
-                faults = [*faults, *_misspelt(contract, text, path), *_placed(faults_alone(contract), text, path)]
+                own = faults_alone(contract)
+                if advice is not None and all(fault.warning for fault in own):
+                    own += advice(contract)
+                faults = [*faults, *_misspelt(contract, text, path), *_placed(own, text, path, contract.name)]
                 name = (contract.tenant, contract.name)
                 if name in first:
                     reason = f"is also the name of a contract in {first[name]}"
@@ -129,9 +139,17 @@ def _misspelt(contract: Contract, text: str, path: Readable) -> list[Fault]:
     return [replace(fault, line=_line_with(text, "source:", source), where=str(path))]
 
 
-def _placed(faults: Iterable[Fault], text: str, path: Readable) -> list[Fault]:
-    """Where in the file they are: the line of the innermost field, in the first contract that has it."""
-    return [replace(fault, line=_line_with(text, f"{fault.place[-1]}:", ""), where=str(path)) for fault in faults]
+def _placed(faults: Sequence[Fault], text: str, path: Readable, name: str) -> list[Fault]:
+    """Where in the file they are: the line of the innermost field, in the document with that contract's name."""
+    if not faults:
+        return []
+    named = re.search(rf"name[\"']?: *[\"']?{re.escape(name)}(?![\w-])", text)
+    begin = text.rfind("\n---", 0, named.start() if named else 0) + 1
+    before = text.count("\n", 0, begin)
+    return [
+        replace(fault, line=before + _line_with(text[begin:], f"{fault.place[-1]}:", ""), where=str(path))
+        for fault in faults
+    ]
 
 
 def _line_with(text: str, key: str, value: str) -> int:

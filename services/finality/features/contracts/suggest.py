@@ -107,11 +107,12 @@ def propose_contract(
 
 
 def suggest_from_events(
-    events: Iterable[Event], zone: str, effort: Effort, lineage: Lineage | None = None
+    events: Iterable[Event], zone: str, effort: Effort, lineage: Lineage | None = None, owner: str = "default"
 ) -> Suggestions:
     """Contracts for recorded events. They are read once, and kept in a temporary file for the dry runs.
 
-    lineage: gives the dependencies. It must be complete when the last event has been read.
+    lineage: gives the dependencies. It must be complete when the last event has been read. owner: the tenant
+    that the contracts name instead of `default`, which is that of records without one.
     """
     with TemporaryFile() as kept:
         for number, event in enumerate(events):
@@ -130,7 +131,7 @@ def suggest_from_events(
             return rehearsal
 
         runs = [msgspec.convert(entry, Run) for entry in dry_run([]).said.values()]
-        return _suggest(runs, {}, zone, dry_run, effort, lineage)
+        return _suggest(runs, {}, zone, dry_run, effort, lineage, owner)
 
 
 def suggest_from_index(
@@ -151,7 +152,13 @@ def suggest_from_index(
 
 
 def _suggest(
-    runs: Iterable[Run], applied: Applied, zone: str, dry_run: _DryRun, effort: Effort, lineage: Lineage | None = None
+    runs: Iterable[Run],
+    applied: Applied,
+    zone: str,
+    dry_run: _DryRun,
+    effort: Effort,
+    lineage: Lineage | None = None,
+    owner: str = "default",
 ) -> Suggestions:
     runs = list(runs)
     groups: defaultdict[tuple[str, str, str], list[Run]] = defaultdict(list)
@@ -185,9 +192,13 @@ def _suggest(
     notes = [f"no contract is suggested for {counted(unnamed, 'job')} without a name or a series"] if unnamed else []
     if lineage is not None and not lineage.links:
         notes.append("no dependencies are suggested, because no OpenLineage event names an input or an output")
-    return Suggestions(
-        contracts=list(_counted(drafts, rehearsal)), skipped=skipped, notes=[*notes, *rehearsal.schedules.notes]
-    )
+    tenants = {draft.tenant for draft in drafts}
+    if owner != "default" and tenants == {"default"}:
+        notes.append(f"the contracts name the token's tenant {owner}; the records have the tenant default")
+    else:
+        owner = ""
+    contracts = list(_counted(drafts, rehearsal, owner))
+    return Suggestions(contracts=contracts, skipped=skipped, notes=[*notes, *rehearsal.schedules.notes])
 
 
 def _by_series(runs: Iterable[Run]) -> dict[tuple[str, str], list[Run]]:
@@ -220,7 +231,8 @@ def _backtested(drafts: list[Draft], skipped: list[SkippedSeries], dry_run: _Dry
     return rehearsal
 
 
-def _counted(drafts: Sequence[Draft], rehearsal: Rehearsal) -> Iterator[Suggestion]:
+def _counted(drafts: Sequence[Draft], rehearsal: Rehearsal, owner: str = "") -> Iterator[Suggestion]:
+    """owner: the tenant to write instead of the one under which the drafts were tried."""
     counts: defaultdict[tuple[str, str], Counter[str]] = defaultdict(Counter)
     for job, entry in rehearsal.said.items():
         own = counts[job.partition("/")[0], entry["contract"][0]]
@@ -232,6 +244,7 @@ def _counted(drafts: Sequence[Draft], rehearsal: Rehearsal) -> Iterator[Suggesti
             own["failed"] += bool(miss_of_entry(entry)) and entry.get("phase") == "FAILED"
     for draft in drafts:
         own = counts[draft.tenant, draft.name]
+        draft.tenant = owner or draft.tenant
         line = f"This contract would have flagged {own['flagged']:,} of {counted(own['runs'], 'past run')}"
         line += f" ({own['failed']:,} failed)" if own["failed"] else ""
         line += f", and reported {counted(own['missed'], 'missed run')}." if own["missed"] else "."

@@ -1,4 +1,4 @@
-"""Internal. Finds the times among the columns, with their format and their role in a run."""
+"""Internal. Finds the times among the columns, with their formats."""
 
 from __future__ import annotations
 
@@ -7,25 +7,26 @@ from typing import NamedTuple
 
 from finality.core.errors import Rejected
 from finality.sources.declared.shape import Take
+from finality.sources.declared.tables import plain_name
 from finality.sources.declared.times import time_reader
 from finality.sources.suggesting.columns import Column, quoted
 
-__all__ = ["Clock", "find_clocks"]
+__all__ = ["ROLES", "Clock", "find_clocks"]
 
 _DATES = ("%Y-%m-%d", "%Y/%m/%d", "%d.%m.%Y", "%d/%m/%Y", "%m/%d/%Y", "%d-%m-%Y", "%m-%d-%Y", "%d/%m/%y", "%m/%d/%y")
 _NAMED_DATES = ("%d.%m.%y", "%d %b %Y", "%d-%b-%Y", "%d-%b-%y", "%b %d, %Y", "%b %d %Y", "%a, %d %b %Y")
 _TIMES = (" %H:%M:%S", " %H:%M:%S.%f", " %H:%M", " %I:%M:%S %p", " %I:%M %p", " %H:%M:%S %z", "T%H:%M", "T%H:%M%z", "")
 _PATTERNS = (*(date + time for date in (*_DATES, *_NAMED_DATES) for time in _TIMES), "%Y%m%d%H%M%S", "%Y%m%dT%H%M%S%z")
-_ROLES = {
+ROLES = {  # the names that suggest each field
+    "scheduledAt": "schedul|planned|nominal|^runafter$|^due(at|time)?$",
     "startedAt": "start|began|begin",
     "endedAt": "^end|end(ed)?(at|on|time|date|ts|ms)?$|finish|stop|complet",
     "createdAt": "creat|submit|queued",
-    "scheduledAt": "schedul",
 }
-_TIME_NAME = re.compile("|".join((*_ROLES.values(), "time|date|when|occurred|updat|epoch|^t$|ts(ms|us|ns)?$|at$")))
-_DATA_TIME = re.compile("executiondate|logicaldate|datainterval")  # These date the data of a run, and not the run.
+_TIME_NAME = re.compile("|".join((*ROLES.values(), "time|date|when|occurred|updat|epoch|^t$|ts(ms|us|ns)?$|at$")))
+# In an object such as `{"ended": {"unixtime": 1778277900}}`, these names say only how a time is written.
+_FORM = re.compile("(unix|epoch|utc|iso|local)?(date)?(time)?(stamp)?(s|seconds|ms|millis)?|value|at|ts|numberlong")
 _DATE_LIKE = re.compile(r".*[0-9].*[-/.: ].*[0-9]|(?:19|20)[0-9]{6}T?[0-9]{6}Z?")
-_EVENT_TIMES = ("at", "ts", "timestamp", "time", "eventtime", "occurredat", "occurred", "updatedat")
 
 
 class Clock(NamedTuple):
@@ -34,6 +35,11 @@ class Clock(NamedTuple):
     column: Column
     formats: tuple[str, ...]
     needs_zone: bool
+
+    @property
+    def name(self) -> str:
+        """The name that tells its role."""
+        return _name_of(self.column)
 
     def value(self, is_revision: bool = False) -> str:
         """The value in the document, with a comment if the format is ambiguous."""
@@ -51,6 +57,12 @@ class Clock(NamedTuple):
         return {row: int(read(value, [])[0] or 0) for row, value in self.column.values.items()}
 
 
+def _name_of(column: Column) -> str:
+    steps = [plain_name(step) for step in re.findall(r'[^.\[\]"]+', column.path)]
+    own = next((step for step in reversed(steps) if not _FORM.fullmatch(step)), "")
+    return own if _FORM.fullmatch(column.name) and _TIME_NAME.search(own) and own != "backend" else column.name
+
+
 def _fit(column: Column, pattern: str) -> tuple[bool, bool]:
     """Whether all values are times in this format, and whether any lacks a zone."""
     read, unknown = time_reader(Take(format=pattern), "at", ""), list[str]()
@@ -65,7 +77,7 @@ def _clock(column: Column) -> Clock | None:
     is_text = any(
         _DATE_LIKE.fullmatch(text[:40]) and not text.replace(".", "", 1)[:11].isdigit() for text in column.texts
     )
-    if not is_text and not _TIME_NAME.search(column.name):
+    if not is_text and not _TIME_NAME.search(_name_of(column)):
         return None
     fits, needs_zone = _fit(column, "")
     if fits:
@@ -74,15 +86,6 @@ def _clock(column: Column) -> Clock | None:
     return Clock(column, tuple(found), any(found.values())) if found else None
 
 
-def find_clocks(columns: list[Column]) -> tuple[dict[str, Clock], list[Clock]]:
-    """The clock for each field that has one, and all clocks."""
-    clocks = [clock for column in columns if (clock := _clock(column))]
-    own = [clock for clock in clocks if not _DATA_TIME.search(clock.column.name)]
-    ranked = sorted(own or clocks, key=lambda one: (one.column.name not in _EVENT_TIMES, -len(one.column.values)))
-    fields: dict[str, Clock] = {}
-    for clock in ranked:
-        role = next((role for role, words in _ROLES.items() if re.search(words, clock.column.name)), "at")
-        fields.setdefault(role, clock)
-    if list(fields) == ["createdAt"]:
-        fields = {"at": fields["createdAt"]}  # In a log of changes, this is when the record was created.
-    return fields, clocks
+def find_clocks(columns: list[Column]) -> list[Clock]:
+    """The columns that hold times."""
+    return [clock for column in columns if (clock := _clock(column))]

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from finality.sources.declared.paths import MEMBER_NAME, scalar_text
 from finality.sources.declared.tables import plain_name
 
-__all__ = ["Column", "columns_of", "keyed_in", "lists_in", "quoted"]
+__all__ = ["Column", "columns_of", "is_null", "keyed_in", "lists_in", "quoted"]
 
 _MAX_COLUMNS = 500
 _MAX_DEPTH = 5
@@ -33,6 +33,11 @@ class Column(NamedTuple):
     def text(self, row: int) -> str:
         """The value in one sample, or "" if it has none."""
         return scalar_text(self.values.get(row)) or ""
+
+
+def is_null(text: str) -> bool:
+    """Whether a text is how an export writes a missing value."""
+    return text.lower() in ("", "null", "\\n", "<null>", "(null)")
 
 
 def quoted(text: str) -> str:
@@ -61,7 +66,7 @@ def columns_of(samples: Sequence[dict[str, Any]]) -> list[Column]:
                 if path not in found:
                     found[path] = Column(path, plain_name(name.rpartition(".")[2]), {})
                 found[path].values[row] = value
-    return list(found.values())
+    return [column for column in found.values() if not all(map(is_null, column.texts))]
 
 
 def keyed_in(samples: Sequence[dict[str, Any]]) -> dict[str, list[dict[str, Any]]]:

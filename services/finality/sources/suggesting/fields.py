@@ -15,6 +15,8 @@ from finality.sources.suggesting.clocks import Clock, find_clocks
 from finality.sources.suggesting.columns import Column, columns_of, quoted
 from finality.sources.suggesting.statuses import Status, find_status
 from finality.sources.suggesting.subjects import is_subject, name_column, series_columns
+from finality.sources.suggesting.time_roles import assign_roles
+from finality.sources.suggesting.triggers import trigger_entry
 
 __all__ = ["Guess"]
 
@@ -48,7 +50,9 @@ class Guess:
         self._free = columns_of(samples)
         self.status: Status | None = find_status(self._free, self._count)
         self._take(*(self.status.columns if self.status else ()))
-        self._clocks, clocks = find_clocks(self._free)
+        clocks = find_clocks(self._free)
+        self._roles = assign_roles(clocks)
+        self._clocks = self._roles.clocks
         self._take(*(clock.column for clock in clocks))
         self._ids = sorted((one for one in self._free if self._id_rank(one)), key=self._id_rank, reverse=True)
         self.id = self._ids[0] if self._ids else None
@@ -115,9 +119,34 @@ class Guess:
                 f"  # CHECK: in the samples, this names several runs in {counted(merged, 'case')}. Join another field."
             )
         lines = [f"id: {_joined(self._key)}{doubt}", *self._names(), *self._texts(), *self._times()]
-        lines += self.status.lines if self.status else ["# CHECK: no field looks like a status. Add phase: PATH."]
+        has_slices = self._has_slices()
+        if self.status is None:
+            lines.append("# CHECK: no field looks like a status. Add phase: PATH.")
+        else:
+            lines += self.status.open_without_status() if has_slices else self.status.lines
         attempt = self._attempt()
+        if has_slices and not attempt:
+            attempt = [
+                "# CHECK: in the samples, a run continues in a row that starts when its unfinished row ends. With one",
+                "# attempt number for all rows, its run time counts from the first row, also across a retry.",
+                "attempt: {value: 1}",
+            ]
         return lines + attempt + self._boxes(is_csv) + self._life(bool(attempt))
+
+    def _has_slices(self) -> bool:
+        """Whether a run has several rows, each for a part of its time."""
+        if self.status is None or not {"startedAt", "endedAt"} <= self._clocks.keys():
+            return False
+        starts = self._clocks["startedAt"].times()
+        ends = self._clocks["endedAt"].times()
+        runs = {row: tuple(column.text(row) for column in self._key) for row in starts}
+        begun = {(runs[row], start // 10**9) for row, start in starts.items()}
+        for row, start in starts.items():
+            is_open = self.status.is_blank(row) or self.status.phases.get(row) == "RUNNING"
+            end = ends.get(row, 0) // 10**9
+            if is_open and end > start // 10**9 + 1 and {(runs[row], end), (runs[row], end + 1)} & begun:
+                return True
+        return False
 
     def _names(self) -> list[str]:
         name, series = name_column(self._free), series_columns(self._free, self._key)
@@ -140,7 +169,10 @@ class Guess:
 
     def _times(self) -> list[str]:
         clocks = self._clocks
-        lines = [f"{field}: {clock.value()}" for field, clock in clocks.items()]
+        lines = []
+        for field, clock in clocks.items():
+            doubt = self._roles.doubts.get(field) if len(clock.formats) == 1 else ""
+            lines.append(f"{field}: {clock.value()}" + (f"  # CHECK: {doubt}" if doubt else ""))
         if "at" not in clocks:
             steps = [clocks[field] for field in ("endedAt", "startedAt", "createdAt") if field in clocks]
             paths = ", ".join(quoted(clock.column.path) for clock in steps if clock.formats == steps[0].formats)
@@ -154,6 +186,7 @@ class Guess:
                 lines.insert(0, f"at: [{paths}]")
             if steps and ("endedAt" not in clocks or len(steps) > 1):
                 lines[0] += "  # An ended run never takes this time from its start or creation."
+        lines += [f"# CHECK: {refusal}" for refusal in self._roles.refusals]
         lines += self._duration()
         if any(clock.needs_zone for clock in clocks.values()):
             lines.append("zone: UTC  # CHECK: the times have no zone. Name the one they are in, such as Europe/Berlin.")
@@ -191,6 +224,8 @@ class Guess:
         lines = []
         for box, columns in (("metrics", numbers), ("labels", words[:_MAX_LABELS])):
             entries: dict[str, str] = {}
+            if box == "labels" and (trigger := trigger_entry(self._columns)):
+                entries["trigger"] = f"  {trigger}"
             for column in columns:
                 name = re.sub(r"[^A-Za-z0-9]+", "_", column.path).strip("_")[:60]
                 if name:

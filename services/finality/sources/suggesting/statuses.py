@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from typing import NamedTuple
 
 from finality.sources.declared.tables import plain_name
-from finality.sources.suggesting.columns import Column, quoted
+from finality.sources.suggesting.columns import Column, is_null, quoted
 
 __all__ = ["Status", "find_status"]
 
@@ -15,8 +16,8 @@ _WORDS = {
     "PAUSED": "paused suspended held deferred",
     "RETRYING": "retrying retry retried upforretry requeued",
     "CANCELLING": "cancelling canceling stopping terminating aborting",
-    "SUCCEEDED": "succeeded success successful ok passed done complete completed finished",
-    "FAILED": "failed failure fail error errored crashed timeout timedout",
+    "SUCCEEDED": "succeeded success successful succeed ok pass passed done complete completed finished",
+    "FAILED": "failed failure fail err error errored crashed timeout timedout",
     "CANCELLED": "cancelled canceled aborted killed stopped terminated revoked",
     "SKIPPED": "skipped",
 }
@@ -25,6 +26,9 @@ _DOUBTFUL = ("done", "complete", "completed", "finished", "stopped", "terminated
 _STATES = ("status", "state", "phase")
 _RESULTS = ("result", "outcome", "conclusion", "resultstate", "resultstatus")
 _MAX_WORDS = 100
+_EXIT_CODES = ("exitcode", "returncode", "rc", "retcode", "exitvalue")
+_FLAG = re.compile("(?:is|was|has)?(?:(success|successful|succeeded|ok|passed)|failed|failure|error|errored)(?:flag)?")
+_TRUTHS = (("true", "false"), ("t", "f"), ("yes", "no"), ("y", "n"), ("1", "0"))
 
 
 class Status(NamedTuple):
@@ -33,6 +37,20 @@ class Status(NamedTuple):
     columns: tuple[Column, ...]
     phases: dict[int, str]
     lines: list[str]
+
+    def is_blank(self, row: int) -> bool:
+        """Whether a sample has no status."""
+        return all(is_null(column.text(row)) for column in self.columns)
+
+    def open_without_status(self) -> list[str]:
+        """The lines for records in which a run that has not ended may lack a status."""
+        if "  map:" not in self.lines:
+            return self.lines
+        rows = {row for column in self.columns for row in column.values if self.is_blank(row)}
+        blanks = sorted({"/".join(column.text(row) for column in self.columns) for row in rows})
+        undecided = [f"    {_entry(text, '')}" for text in blanks]
+        lines = [line for line in self.lines if line not in undecided]
+        return [*lines, *(f"    {quoted(text)}: RUNNING" for text in blanks), "  default: RUNNING"]
 
 
 def _word(text: str) -> str:
@@ -88,11 +106,25 @@ def _entry(text: str, word: str) -> str:
 
 def _by_exit_code(columns: list[Column]) -> Status | None:
     for column in columns:
-        if column.name in ("exitcode", "returncode", "rc"):
+        if column.name in _EXIT_CODES:
             table = '{"0": SUCCEEDED, "*": FAILED}'
-        elif column.name in ("success", "succeeded", "ok") and set(column.texts) <= {"true", "false"}:
-            table = '{"true": SUCCEEDED, "false": FAILED}'
-        else:
-            continue
-        return Status((column,), {}, [f"phase: {{from: {quoted(column.path)}, map: {table}}}"])
+            return Status((column,), {}, [f"phase: {{from: {quoted(column.path)}, map: {table}}}"])
+        if status := _by_flag(column):
+            return status
     return None
+
+
+def _by_flag(column: Column) -> Status | None:
+    """The status for a boolean column such as `success` or `is_failed`, in the spelling of the samples."""
+    flag = _FLAG.fullmatch(column.name)
+    texts = [text for text in column.texts if not is_null(text)]
+    pair = next((pair for pair in _TRUTHS if {text.lower() for text in texts} <= set(pair)), None)
+    if flag is None or pair is None:
+        return None
+    spell = str.upper if texts[0].isupper() else str.title if texts[0].istitle() else str.lower
+    success = pair[0] if flag[1] else pair[1]
+    table = {text: "SUCCEEDED" if text.lower() == success else "FAILED" for text in (*map(spell, pair), *texts)}
+    entries = ", ".join(f'"{text}": {phase}' for text, phase in table.items())
+    doubt = "" if flag[1] else f"  # CHECK: does {spell(success)} also stand for a run that has not ended?"
+    phases = {row: table.get(column.text(row), "") for row in column.values}
+    return Status((column,), phases, [f"phase: {{from: {quoted(column.path)}, map: {{{entries}}}}}{doubt}"])

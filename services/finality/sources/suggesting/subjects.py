@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from finality.sources.suggesting.columns import Column
+from finality.sources.suggesting.columns import Column, is_null
 
 __all__ = ["is_subject", "name_column", "series_columns"]
 
@@ -48,7 +48,9 @@ def series_columns(columns: Sequence[Column], ids: Sequence[Column]) -> list[Col
     runs = len(set(rows.values()))
 
     def recurs(column: Column) -> bool:
-        pairs = {(rows[row], column.text(row)) for row in column.values if row in rows}
+        pairs = {
+            (rows[row], column.text(row)) for row in column.values if row in rows and not is_null(column.text(row))
+        }
         named = len({run for run, _ in pairs})
         return 2 * named > runs and len(pairs) <= 1.1 * named and (len(column.texts) < named or runs < 5)
 

@@ -132,7 +132,7 @@ def test_a_wrapped_line_runs_the_same_command(tmp_path, user):
         "contracts"
     ]
     line = one["text"].splitlines()[1].removeprefix(f"#   0 3 * * * {user}")
-    assert line.startswith("finality exec --name echo -- ")
+    assert line.startswith("finality exec --name tr -- ")
     code, _, given = line.rpartition("%")
     shell = 'finality() { shift 4; "$@"; }; ' + code.replace("\\%", "%")
     done = subprocess.run(

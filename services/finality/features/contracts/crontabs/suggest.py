@@ -1,0 +1,123 @@
+"""Suggests a contract and a wrapped line for each entry of a crontab. Nothing is run or changed."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from pathlib import Path
+
+from finality.core.contracts.quantity import parse_duration
+from finality.features.contracts.admission import MOST
+from finality.features.contracts.crontabs.entries import Entry, Unread, read_entries
+from finality.features.contracts.crontabs.names import UNNAMED, name_of
+from finality.features.contracts.crontabs.wrapping import hidden_by_launchers, wrap
+from finality.features.contracts.documents import SkippedSeries, Suggestion, Suggestions
+from finality.features.contracts.draft import Draft, free_name
+from finality.features.contracts.limits import duration_text, round_up
+from finality.features.contracts.series_draft import Given, draft_series
+
+__all__ = ["suggest_from_crontab"]
+
+_LONGEST_COMMAND = 998  # Cron rejects or cuts longer commands.
+_TOO_LONG = "the wrapped command would be too long for cron; move it into a script"
+_BEFORE_INPUT = re.compile(r"(?:\\.?|[^\\%])*")  # Cron sends what follows the first unescaped % to standard input.
+_WRAPPED = re.compile(r"(?:^|[\s/;&|(])finality[ \t]+exec[ \t](?:(?! -- ).)*?--name[ \t=]+['\"]?([\w.-]+)")
+_SLEEP = re.compile(r"\bsleep\b([^;&|]*)")
+_AMOUNT = re.compile(r"(?<![\w.])([0-9]{1,5})([smh]?)\b")
+_UNITS_S = {"": 1, "s": 1, "m": 60, "h": 3_600}
+
+
+def suggest_from_crontab(path: Path, tenant: str, zone: str, has_users: bool = False) -> Suggestions:
+    """zone: that of the machine, or "". has_users: the lines name a user. Raises `UsageError` for a bad file."""
+    found = Suggestions(contracts=[], skipped=[], notes=[])
+    taken: set[tuple[str, str]] = set()
+    drafts: dict[str, Draft] = {}
+    stems: dict[str, str] = {}
+    for entry in read_entries(path, has_users):
+        draft: Draft | str = f"a tenant can have at most {MOST:,} contracts"
+        if isinstance(entry, Unread):
+            draft = entry.reason
+        elif len(entry.command.encode()) > _LONGEST_COMMAND:
+            draft = _TOO_LONG
+        elif len(drafts) < MOST:
+            draft = _draft(entry, tenant, zone, taken, stems)
+        if isinstance(draft, Draft) and draft.series in drafts:
+            draft = f"an earlier line has the series {draft.series}; give each line its own --name"
+        if isinstance(draft, str):
+            found.skipped.append(SkippedSeries(tenant=tenant, series=f"line {entry.number}", runs=0, reason=draft))
+        else:
+            drafts[draft.series] = draft
+            taken |= {(tenant, draft.name), (tenant, draft.series)}
+    uses = Counter(stems.values())
+    for series, stem in stems.items():
+        if uses[stem] > 1 or stem == UNNAMED:
+            drafts[series].remark(
+                f"CHECK: the name {series} does not tell this job from others. Choose one for --name and the selector."
+            )
+    found.contracts += [
+        Suggestion(tenant=tenant, name=one.name, series=one.series, runs=0, flagged=0, missed_runs=0, text=one.text())
+        for one in drafts.values()
+    ]
+    if drafts:
+        found.notes.append("set FINALITY_URL, FINALITY_TOKEN and a PATH that contains finality in the crontab")
+    return found
+
+
+def _draft(entry: Entry, tenant: str, zone: str, taken: set[tuple[str, str]], stems: dict[str, str]) -> Draft | str:
+    """The contract for an entry, or why it can have none. stems: receives a chosen name without its counter."""
+    match = _BEFORE_INPUT.match(entry.command)
+    code = match[0] if match else ""
+    reported = _WRAPPED.search(code)
+    stem = free_name(tenant, reported[1] if reported else name_of(code), ())
+    name = free_name(tenant, stem, taken)
+    cron = "" if entry.schedule == "@reboot" else entry.schedule
+    given = Given(cron, entry.zone or zone or "UTC", dialect="vixie", delay_s=entry.delay_s, source="script")
+    draft = draft_series(tenant, name, reported[1] if reported else name, [], {}, given)
+    later_remarks = draft.remarks
+    draft.remarks = []
+    for remark in entry.remarks:
+        draft.remark(remark)
+    if reported:
+        draft.remark(f"Line {entry.number} of the crontab already reports its runs.")
+        hidden_by = hidden_by_launchers(code)
+    else:
+        options = [] if tenant == "default" else ["--tenant", tenant]
+        wrapped = wrap(code, entry.shell, ["finality", "exec", "--name", name, *options, "--"])
+        command = wrapped.code + entry.command[len(code) :]
+        if len(command.encode("utf-8", "surrogateescape")) > _LONGEST_COMMAND:
+            return _TOO_LONG
+        draft.remark(f"Replace line {entry.number} of the crontab with:")
+        draft.remark(f"  {entry.head}{command}")
+        if wrapped.note:
+            draft.remark(wrapped.note)
+        hidden_by = wrapped.hidden_by
+    if hidden_by:
+        draft.hidden_failure = (
+            f"WARNING: It may not notice a run that fails. The job's exit code cannot be kept, because the line has "
+            f"{hidden_by if hidden_by.isprintable() else 'unusual syntax'}. Move the commands into a script that exits "
+            "with the job's code."
+        )
+    _add_timing(draft, entry, zone, code)
+    draft.remarks += later_remarks
+    loaded = draft.load()
+    if isinstance(loaded, str):
+        return loaded
+    if not reported:
+        stems[name] = stem
+    return draft
+
+
+def _add_timing(draft: Draft, entry: Entry, zone: str, code: str) -> None:
+    if "expect" not in draft.spec:
+        draft.remark("The job runs when the machine starts, so it has no schedule.")
+        return
+    if entry.zone:
+        draft.remark("The zone is that of CRON_TZ. If your cron ignores that setting, enter the machine's zone.")
+    elif not zone:
+        draft.remark("Cron uses the machine's time zone. If that is not UTC, pass --zone.")
+    # A line may sleep for a fixed or a random time before its job, and that time is part of the run.
+    amounts = [_AMOUNT.findall(sleep) for sleep in _SLEEP.findall(code)]
+    sleep_s = sum(max((int(number) * _UNITS_S[unit] for number, unit in one), default=0) for one in amounts)
+    if sleep_s > 60:
+        deadline_s = parse_duration(draft.spec["deadline"]) // 10**9
+        draft.spec["deadline"] = duration_text(round_up(deadline_s + sleep_s))

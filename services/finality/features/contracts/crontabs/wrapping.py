@@ -1,0 +1,173 @@
+"""Internal. Puts `finality exec` into a command line, so that it sees the job's exit code and changes nothing else.
+
+The simplest of three forms is used. If the line already exits with the job's code, the wrapper runs all of it. If the
+job comes first and the rest only logs or handles its failure, the wrapper goes in front of the job. Otherwise, each
+command that matters writes its exit code to a spare file descriptor if it fails, and the line exits with the first one.
+That form needs only a POSIX shell, because dash lacks `pipefail` and a machine may lack Bash.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator, Sequence
+from itertools import pairwise, takewhile
+from pathlib import PurePosixPath
+from typing import NamedTuple
+
+from finality.features.contracts.crontabs.launchers import launched_by
+from finality.features.contracts.crontabs.roles import has_work, role_of, stops_reading
+from finality.features.contracts.crontabs.shell import Command, Unparsed, commands_in, parse_line
+
+__all__ = ["Wrapped", "hidden_by_launchers", "wrap"]
+
+_POSIX_SHELLS = ("sh", "dash", "ash", "bash", "ksh")
+_ONLY_IN_A_SHELL = ("exec", "eval", "time", "command", "builtin", "false", "kill")
+_SIGPIPE = 141
+
+
+class Wrapped(NamedTuple):
+    """hidden_by: what may still hide a failure, or "". note: a sentence on how the line keeps the exit code, or ""."""
+
+    code: str
+    hidden_by: str = ""
+    note: str = ""
+
+
+def wrap(code: str, shell: str, wrapper: Sequence[str]) -> Wrapped:
+    """code: what cron passes to the shell. wrapper: the words of `finality exec`, up to and including `--`."""
+    whole = shlex.join([*wrapper, shell, "-c", code])
+    try:
+        commands = parse_line(code)
+    except Unparsed as error:
+        return Wrapped(whole, str(error))
+    hidden_by = _hidden_inside(commands)
+    if _keeps_code(commands, shell):
+        return Wrapped(whole, hidden_by)
+    note = ""
+    if any(command.then == "&" for command in _all(commands)):
+        note = " The run lasts until the background job ends, so do not wrap a service that keeps running."
+    if _is_job_first(commands):
+        note = f"The wrapper runs only the job, so it reports the job's own exit code.{note}"
+        return Wrapped(f"{shlex.join(wrapper)} {code}", hidden_by, note)
+    spare = [number for number in "876543" if not re.search(rf"(?<!\w){number}[<>]|[<>]&{number}", code)]
+    if PurePosixPath(shell).name not in _POSIX_SHELLS:
+        return Wrapped(whole, f"several commands under {shell}")
+    if len(spare) < 2:
+        return Wrapped(whole, "too many file descriptors")
+    cut: list[str] = []
+    recording = _recording(code, commands, list(_counted(commands, "", cut)), spare[0], spare[1])
+    note = f"The function 'failed' keeps the exit code of the first command that fails.{note}"
+    return Wrapped(shlex.join([*wrapper, shell, "-c", recording]), hidden_by or "".join(cut[:1]), note)
+
+
+def hidden_by_launchers(code: str) -> str:
+    """What may hide a failure from the wrapper in a line that already has one, or ""."""
+    try:
+        return _hidden_inside([one for one in commands_in(parse_line(code)) if "finality" in " ".join(one.words)])
+    except Unparsed as error:
+        return str(error)
+
+
+def _all(commands: list[Command]) -> Iterator[Command]:
+    for command in commands:
+        yield command
+        yield from _all(command.inner)
+
+
+def _neighbours(commands: list[Command]) -> Iterator[tuple[Command, Command]]:
+    for level in (commands, *(command.inner for command in _all(commands))):
+        yield from pairwise(level)
+
+
+def _hidden_inside(commands: list[Command]) -> str:
+    """What hides a failure in code that is not rewritten, because it is an argument of a command."""
+    for command in _all(commands):
+        is_assignment = not command.words and not command.inner and len(command.substituted) == 1
+        is_helper = command.inner or role_of(command) != "work"
+        if is_helper and any(map(has_work, command.substituted)):
+            return "a command substitution"
+        if command.program == "eval" or (command.program == "exec" and command.is_piped):
+            return f"'{command.program}'"
+        nested = command.substituted[0] if is_assignment else launched_by(command.words).code
+        if nested and not nested.startswith("failed() {"):
+            try:
+                inner = parse_line(nested)
+            except Unparsed as error:
+                return str(error)
+            shell = "bash" if any(word.endswith("bash") for word in command.words) else "sh"
+            if has_work(nested) and not _keeps_code(inner, shell):
+                return "several commands inside an argument"
+            if found := _hidden_inside(inner):
+                return found
+    return ""
+
+
+def _keeps_code(commands: list[Command], shell: str) -> bool:
+    """Whether these commands fail if their work does, and succeed if it does not."""
+    if not any(role_of(command) == "work" for command in commands_in(commands)):
+        return len(commands) < 2 or not any(role_of(command) == "test" for command in commands_in(commands))
+    is_last_list = True
+    for command in reversed(commands):
+        is_last_list &= command is commands[-1] or command.then != ";"
+        roles = {role_of(one) for one in commands_in([command])}
+        if command.then in ("&", "||") or (command.both_outputs is not None and not shell.endswith("bash")):
+            return False
+        if command.is_piped or not is_last_list:
+            if "work" in roles:
+                return False
+        elif "test" in roles or (command.inner and not _keeps_code(command.inner, shell)):
+            return False
+    return True
+
+
+def _readers(commands: list[Command], at: int) -> list[Command]:
+    """The later commands of the same pipeline."""
+    return commands[at + 1 : at + 1 + len(list(takewhile(lambda command: command.is_piped, commands[at:])))]
+
+
+def _is_job_first(commands: list[Command]) -> bool:
+    job = commands[0]
+    if not job.words or job.start or job.has_assignments or job.words[0] in _ONLY_IN_A_SHELL or role_of(job) != "work":
+        return False
+    if any(map(stops_reading, _readers(commands, 0))) or job.substituted:
+        return False
+    rest = commands[1:]
+    if job.then == "||":  # These commands run only after the job has failed.
+        rest = rest[1 + len(_readers(commands, 1)) :]
+    return all(role_of(command) in ("helper", "test") for command in commands_in(rest))
+
+
+def _counted(commands: list[Command], reader: str, cut: list[str]) -> Iterator[Command]:
+    """The commands whose failure fails the run. cut: receives the reasons why others are left out.
+
+    reader: a program that may stop reading the output of all these commands. A healthy job can then fail in any way.
+    """
+    for at, command in enumerate(commands):
+        stops = reader or next(filter(None, map(stops_reading, _readers(commands, at))), "")
+        if command.inner:
+            yield from _counted(command.inner, stops, cut)
+        elif role_of(command) == "work" and stops:
+            cut.append(f"a pipe to '{stops}', which may close it early and so end a healthy job with an error")
+        elif role_of(command) in ("work", "setup"):
+            yield command
+
+
+def _recording(code: str, commands: list[Command], counted: list[Command], codes: str, output: str) -> str:
+    """The line with the recording added. codes, output: spare file descriptors.
+
+    A counted command runs without the descriptor, so that a daemon which it leaves behind does not keep the run open.
+    """
+    text = code.encode()[: commands[-1].end]
+    for command in reversed(counted):
+        end = command.both_outputs or command.end
+        recorded = b"{ %s %s>&- || failed; }" % (text[command.start : end], codes.encode())
+        text = text[: command.start] + recorded + b" " * (command.both_outputs is not None) + text[end:]
+    body = text.decode() + (" &" if commands[-1].then == "&" else ";")
+    record = f"echo $1 >&{codes}"
+    if any(one.is_piped and not set(counted).isdisjoint(commands_in([after])) for one, after in _neighbours(commands)):
+        record = f"[ $1 = {_SIGPIPE} ] || {record}"  # A reader may have all that it needs. If it fails, it counts.
+    return (
+        f"failed() {{ set -- $?; {record}; return $1; }}; exec {output}>&1; "
+        f"codes=$(exec {codes}>&1 >&{output} {output}>&-; {body} true); set -- $codes $?; exit $1"
+    )

@@ -1,0 +1,112 @@
+"""Internal. Gives the times their roles in a run. A name proposes a role, and the samples must not contradict it."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from typing import NamedTuple
+
+from finality.sources.suggesting.clocks import ROLES, Clock
+
+__all__ = ["TimeRoles", "assign_roles"]
+
+_SECOND = 10**9
+_SLACK = 60 * _SECOND  # Clocks differ, and schedulers may start a run a little early.
+_ZONE_SLACK = 14 * 3_600 * _SECOND
+_RARE = 0.1  # of the samples, at most, may have wrong times
+_DATA_TIME = re.compile("executiondate|logicaldate|datainterval")  # These date the data of a run, and not the run.
+_NOT_OF_THIS_RUN = re.compile("next|prev|expected|estimated|deadline|expir|decision|(schedul|plan).*(end|finish|stop)")
+_EVENT_TIMES = ("at", "ts", "timestamp", "time", "eventtime", "occurredat", "occurred", "updatedat")
+# For each role, the roles that it must not follow and those that it must not precede.
+_ORDER = {
+    "endedAt": ((), ("startedAt",)),
+    "createdAt": (("startedAt", "endedAt"), ()),
+    "scheduledAt": (("startedAt", "endedAt"), ()),
+    "at": ((), ("startedAt", "endedAt")),
+}
+_NOUNS = {"startedAt": "start", "endedAt": "end"}
+
+
+class TimeRoles(NamedTuple):
+    """clocks: by field. doubts: by field, why the samples do not confirm it. refusals: on the guesses that failed."""
+
+    clocks: dict[str, Clock]
+    doubts: dict[str, str]
+    refusals: list[str]
+
+
+def assign_roles(clocks: list[Clock]) -> TimeRoles:
+    """The clock for each field that has one."""
+    own = [clock for clock in clocks if not _DATA_TIME.search(clock.name) and not _NOT_OF_THIS_RUN.search(clock.name)]
+    candidates: defaultdict[str, list[Clock]] = defaultdict(list)
+    for clock in sorted(own or clocks, key=lambda one: (one.name not in _EVENT_TIMES, -len(one.column.values))):
+        candidates[next((role for role, words in ROLES.items() if re.search(words, clock.name)), "at")].append(clock)
+    if list(candidates) == ["createdAt"]:
+        return TimeRoles({"at": candidates["createdAt"][0]}, {}, [])  # In a log of changes, it dates the record.
+    found = TimeRoles({}, {}, [])
+    if starts := candidates.get("startedAt"):
+        ends = candidates.get("endedAt", [])[:4]
+        fitting = (start for start in starts[:4] if any(not _is_reversed(start, end) for end in ends))
+        found.clocks["startedAt"] = next(fitting, starts[0])
+    for role in _ORDER:
+        _choose(role, candidates.get(role, []), found)
+    return TimeRoles({role: found.clocks[role] for role in candidates if role in found.clocks}, *found[1:])
+
+
+def _choose(role: str, candidates: list[Clock], found: TimeRoles) -> None:
+    for clock in candidates:
+        if not _contradiction(role, clock, found.clocks):
+            if doubt := _doubt(role, clock, found.clocks):
+                found.doubts[role] = doubt
+            found.clocks[role] = clock
+            return
+    if candidates and role != "at":  # Without `at`, a record takes its time from the other fields.
+        reason = _contradiction(role, candidates[0], found.clocks)
+        found.refusals.append(f"{candidates[0].column.path} is not used as {role}, because in the samples it {reason}.")
+
+
+def _gaps(earlier: Clock, later: Clock) -> list[int]:
+    """By how much one time follows the other, in the samples that have both. Ambiguous dates cannot be compared."""
+    if len(earlier.formats) > 1 or len(later.formats) > 1:
+        return []
+    first = earlier.times()
+    return [time - first[row] for row, time in later.times().items() if time and first.get(row)]
+
+
+def _is_reversed(earlier: Clock, later: Clock) -> bool:
+    gaps = _gaps(earlier, later)
+    slack = _SLACK if earlier.needs_zone == later.needs_zone else _ZONE_SLACK
+    is_always = bool(gaps) and slack == _SLACK and max(gaps) < -_SECOND
+    return is_always or sum(gap < -slack for gap in gaps) > _RARE * len(gaps)
+
+
+def _contradiction(role: str, clock: Clock, chosen: dict[str, Clock]) -> str:
+    later, earlier = _ORDER[role]
+    for other in later:
+        if other in chosen and _is_reversed(clock, chosen[other]):
+            return f"follows the {_NOUNS[other]}"
+    for other in earlier:
+        if other in chosen and _is_reversed(chosen[other], clock):
+            return f"precedes the {_NOUNS[other]}"
+    start = chosen.get("startedAt")
+    if role == "at" and start and clock.name not in _EVENT_TIMES and set(_gaps(start, clock)) == {0}:
+        return "repeats the start"
+    if role == "scheduledAt" and start and len(clock.column.texts) == 1 and len(start.column.texts) > 3:
+        return "is the same for all runs"
+    return ""
+
+
+def _doubt(role: str, clock: Clock, chosen: dict[str, Clock]) -> str:
+    start = chosen.get("startedAt")
+    gaps = _gaps(start, clock) if start else []
+    if role == "endedAt" and start and not any(gaps):
+        return "no sample shows that this time follows the start."
+    if role == "createdAt" and start and not gaps:
+        return "no sample shows that this time precedes the start."
+    if role == "scheduledAt":
+        on_the_minute = [time % _SLACK == 0 for time in clock.times().values()]
+        if not gaps or 2 * sum(on_the_minute) < len(on_the_minute) or sorted(gaps)[len(gaps) // 2] < -60 * _SLACK:
+            return "this must be the time at which the schedule was due to start the run."
+    if role == "at" and "endedAt" not in chosen and clock.name not in _EVENT_TIMES:
+        return "this must be the time of the status, because a run that has ended takes it as its end."
+    return ""
