@@ -64,7 +64,7 @@ def live(site, period, fates):
         factor = {"heavy": 2, "hung": 2.5 * period / MINUTE + 15}.get(fate, 1)
         reports = events_of(start, factor, "FAILED" if fate == "failed" else "SUCCEEDED")
         events += reports[: {"missing": 0, "killed": 1}.get(fate, 2)]
-    checks = [first + number * period + period * part // 100 for number in range(len(fates)) for part in (50, 98)]
+    checks = [first + number * period + part for number in range(len(fates)) for part in (period // 2, period - MINUTE)]
     sent = []
     for at, event in sorted(
         [(int(one["at"]), one) for one in events] + [(at, None) for at in checks], key=lambda r: r[0]
@@ -95,7 +95,7 @@ def test_each_kind_of_miss_pages_and_a_heavier_run_does_not(tmp_path, monkeypatc
             ("hung", "EXPIRED"),
         ):
             sent = live(site, period, [fate, *["healthy"] * 6])
-            assert sent and sent[0] in (cause, cause.replace("EXPIRED", "OVERDUE")), (fate, sent)
+            assert sent[:1] in ([cause], [cause.replace("EXPIRED", "OVERDUE")]), (fate, sent)
     finally:
         site.close()
 

@@ -101,7 +101,7 @@ def _may_begin_with_user(command: str) -> bool:
 
 
 def _begins_with_account(command: str) -> bool:
-    return _may_begin_with_user(command) and bool(_ACCOUNTS.fullmatch(command.split()[0]))
+    return _may_begin_with_user(command) and bool(_ACCOUNTS.fullmatch(command.split(maxsplit=1)[0]))
 
 
 def _has_second_program(command: str) -> bool:
@@ -112,7 +112,7 @@ def _has_second_program(command: str) -> bool:
 def _user_remarks(command: str, is_guessed: bool) -> list[str]:
     if not _may_begin_with_user(command):
         return []
-    first = command.split()[0][:40]
+    first = command.split(maxsplit=1)[0][:40]
     if is_guessed:
         return [
             f"CHECK: {first} is taken for a user, as with --system-crontab. If it is a program, write its full path in "

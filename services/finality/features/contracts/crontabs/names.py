@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from itertools import pairwise
 from pathlib import PurePosixPath
 
 from finality.features.contracts.crontabs.launchers import is_launcher, launched_by
@@ -76,7 +77,7 @@ def _task(words: Sequence[str], folder: str) -> str:
     path = PurePosixPath(words[0])
     program = path.stem if re.fullmatch(r"\.(sh|bash|py|php|pl|rb|m?js|R|jar|phar|ps1|lua)", path.suffix) else path.name
     # A word that follows an option may be its value.
-    plain = [word for before, word in zip(words, words[1:], strict=False) if not _VALUED_OPTION.fullmatch(before)]
+    plain = [word for before, word in pairwise(words) if not _VALUED_OPTION.fullmatch(before)]
     tasks = [word for word in plain if _TASK.fullmatch(word)]
     if _RUNNERS.fullmatch(program) and (own := [task for task in tasks if task not in ("run", "runner")]):
         return own[0] if re.search("[:_.-]", own[0]) or len(own[0]) > 8 else f"{_project(path, folder)}-{own[0]}"
