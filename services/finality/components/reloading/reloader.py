@@ -262,7 +262,8 @@ def needed_plugins(revision: Revision) -> dict[str, ManagedPlugin]:
 
 
 def _changed_receivers(new: Revision, keys: list[Key], plugins: Mapping[str, ManagedPlugin]) -> list[str]:
-    named = {key[2] for key in keys if key[:2] == ("alerts", "receivers")}
+    """A list of allowed destinations does not change how a receiver is reached, so it puts none on trial."""
+    named = {key[2] for key in keys if key[:2] == ("alerts", "receivers") and key[3:4] != ("allow",)}
     is_route = any(key[:2] in (("alerts", "proxy"), ("alerts", "ca_file")) for key in keys)
     receivers = new.usable.alerts.receivers
     return [name for name, row in receivers.items() if is_route or name in named or row.plugin in plugins]

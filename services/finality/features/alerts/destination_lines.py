@@ -53,7 +53,10 @@ class DestinationLines:
         return [(line, grouped.get(key, {})) for key, line in self._lines.items()]
 
     def count_results(self, own_lines: Mapping[str, Line]) -> None:
-        """Count the latest responses under their receivers. Only a fault that would affect all tenants is theirs."""
+        """Count the latest responses under their receivers. Only a fault that would affect all tenants is theirs.
+
+        The results get a prefix, because a reload is rolled back if a receiver's own requests fail.
+        """
         for key, line in self._lines.items():
             if line.sent:
                 receiver = receiver_for(self._receivers, *key)
@@ -62,7 +65,7 @@ class DestinationLines:
                     self._health[receiver] = line.health._replace(name=receiver)
                 else:
                     self._health[receiver] = ReceiverHealth(receiver, line.health.last_success)
-                own_lines[receiver].sent.update(line.sent)
+                own_lines[receiver].sent.update({f"destination_{result}": n for result, n in line.sent.items()})
                 line.sent.clear()
 
     def health_with(self, own: ReceiverHealth) -> ReceiverHealth:

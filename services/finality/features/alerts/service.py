@@ -100,7 +100,6 @@ class Alerting:
         self._route = receiver_route(options)
         self._top_cause = top_cause
         self._last_step = 0
-        self._renewed: Mapping[str, int] = {}
         # A destination's line is made later, when its receiver's key file may no longer be readable.
         self._keyed = {
             name: replace(row, key=key_of(name, row), key_file="") for name, row in options.receivers.items()
@@ -139,10 +138,12 @@ class Alerting:
         return self._clock.wall_ns() // 10**6
 
     def retry_refused(self, renewed: Mapping[str, int]) -> None:
-        """Send again what each of these receivers refused before this time in ms UTC, when its settings changed."""
+        """Send again what each of these receivers refused before this time in ms UTC, when its settings changed.
+
+        What a team's destination has refused is not sent again, because no setting can correct that.
+        """
         for line in self._lines:
             line.renewed = renewed.get(line.name, 0)
-        self._renewed = renewed
 
     @_locked
     def routed(self, problem: Problem) -> Problem:
@@ -336,7 +337,7 @@ class Alerting:
         kind = kind_of(receiver, options, destination)
         # One team's destination must not make the validator unready, so its state goes to a separate log.
         log = ServiceLog(SERVICE_LOG.write) if destination else SERVICE_LOG
-        line = Line(
+        return Line(
             name,
             options,
             kind,
@@ -347,8 +348,6 @@ class Alerting:
             channel=self._channel(receiver, tenant),
             threads=Threads(name, receiver, kind, self._notes) if isinstance(kind, SlackBot) else None,
         )
-        line.renewed = self._renewed.get(receiver, 0)
-        return line
 
     def _prepare(self, line: Line, outbox: Outbox, alerts: Mapping[str, Standing], now: int) -> None:
         def is_dropped(ident: str) -> bool:

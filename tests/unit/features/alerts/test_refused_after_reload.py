@@ -1,6 +1,14 @@
 """What a receiver refused is sent once more after its settings were reloaded."""
 
+from contextlib import closing
+from types import SimpleNamespace
+
+import pytest
+
+from finality.components.reloading.reloader import _changed_receivers
+from finality.components.reloading.swap import _failure
 from support.api.alert_case import HOUR, MINUTE, AlertCase, problem
+from support.api.team_case import TeamCase
 from support.web.alert_receivers import Fault
 
 
@@ -29,3 +37,34 @@ def test_a_refused_opening_and_a_refused_resolution_are_each_retried_once():
     reload()
     assert (server.requests, server.open) == (5, {})
     case.close()
+
+
+def probe(case):
+    validator = SimpleNamespace(trial_error="", labels={"service": "validator"}, metrics=case.alerting)
+    return _failure([validator], ["bot"], {}, is_final=True)
+
+
+@pytest.mark.parametrize("cause", ["VIOLATED", "DRIFT"])
+def test_a_refused_destination_decides_no_reload_and_gets_no_repeat(cause):
+    with closing(TeamCase()) as case:
+        case.notify("load", "#gone")
+        case.fail("load", cause)
+        case.run(10_000)
+        assert (case.slack.requests, probe(case)) == (["chat.postMessage"], "")
+        case.restart()
+        case.alerting.retry_refused({"bot": case.now})
+        case.run(MINUTE, 10_000)
+        assert case.slack.requests == ["chat.postMessage"]
+
+
+def test_a_refusal_by_the_receivers_own_channel_fails_the_probe():
+    with closing(TeamCase(recipients=("#gone",))) as case:
+        case.fail("load")
+        case.run(10_000)
+        assert probe(case).startswith("receiver bot does not accept alerts")
+
+
+@pytest.mark.parametrize(("setting", "changed"), [(("allow", "acme"), []), (("key",), ["bot"]), ((), ["bot"])])
+def test_a_new_list_of_destinations_puts_no_receiver_on_trial(setting, changed):
+    new = SimpleNamespace(usable=SimpleNamespace(alerts=SimpleNamespace(receivers={"bot": SimpleNamespace(plugin="")})))
+    assert _changed_receivers(new, [("alerts", "receivers", "bot", *setting)], {}) == changed

@@ -37,7 +37,7 @@ class TeamChoices(NamedTuple):
         known = {one.name: one for one in configured}
         options = {name: one.options for name, one in known.items() if one.options is not None}
         through = known.get(receiver_for(options, tenant, destination), Receiver("", None))
-        return through._replace(name=destination, is_chosen=lambda miss: destination in self.of_miss(miss))
+        return through._replace(name=destination, renewed=0, is_chosen=lambda miss: destination in self.of_miss(miss))
 
     def _of(self, tenant: str, contract: str, series: Iterable[str]) -> set[str]:
         if not self.choices:
