@@ -3,42 +3,60 @@
 from __future__ import annotations
 
 import json
+import re
+import time
+from contextlib import closing
 
+from finality.core.contracts.read_yaml import load_contract
 from finality.lab.stack.tcp_ports import choose_ports
 from manual.pages import Quickstart, user_shell
 from serve.served import request
-from support.readme import CONTRACT, block_with, checkout
+from support.readme import CONTRACT, README, SERVE, SETTINGS, block_with, checkout, cron_command
 from support.waiting import until
+from support.web.slack_api import TOKEN, SlackApiServer
 
 
 def test_the_quickstart_prints_what_the_page_shows(tmp_path):
     with user_shell(tmp_path) as shell:
         quickstart = Quickstart(shell)
-        quickstart.follow(6)
-        jobs = json.loads(request(f"{quickstart.url}/api/v1/jobs")[1])["jobs"]
-        assert {job["name"]: job["outcome"] for job in jobs} == {"monday": "VIOLATED", "tuesday": "SATISFIED"}
-        until(lambda: json.loads(request(f"{quickstart.url}/api/v1/job-alerts")[1]) == [], "the series' recovery")
         quickstart.follow(7)
+        jobs = json.loads(request(f"{quickstart.url}/api/v1/jobs")[1])["jobs"]
+        outcomes = {job["name"]: job["outcome"] for job in jobs if job["contract"] == "nightly"}
+        assert outcomes == {"monday": "VIOLATED", "tuesday": "SATISFIED"}
+        assert [job["phase"] for job in jobs if job["contract"] == "backup"] == ["SUCCEEDED"]
+        until(lambda: json.loads(request(f"{quickstart.url}/api/v1/job-alerts")[1]) == [], "the series' recovery")
+        quickstart.follow(8)
     assert list((tmp_path / "quickstart/.finality/stack/local/run").iterdir()) == []
 
 
-def test_the_job_of_the_readme_meets_its_contract_and_a_failure_opens_an_alert(tmp_path):
+def test_the_steps_of_the_readme_monitor_a_cron_job_and_its_failure_reaches_slack(tmp_path):
+    """Only the port, the folder and Slack's address and token differ from the page."""
     address = f"127.0.0.1:{choose_ports(1)[0]}"
-    (serve,) = block_with("serve --local").lines
-    lines = [line.replace("127.0.0.1:8080", address) for line in block_with("finality exec").lines]
-    (job,) = [line for line in lines if "finality exec" in line]
-    (checkout(tmp_path) / "backup.yaml").write_text(CONTRACT)
+    job = cron_command(checkout(tmp_path), f"http://{address}")
+    slack = SlackApiServer(lambda: time.time_ns() // 10**6, "#data-oncall")
+    channel = slack.channels["#data-oncall"]
+    assert len(re.findall(r"^\d\. ", README, re.M)) <= 4
 
     def get(path):
         return json.loads(request(f"http://{address}/api/v1/{path}")[1])
 
-    with user_shell(tmp_path) as shell:
-        shell.tell(f"{serve} --listen {address} & serve=$!")
+    with closing(slack), user_shell(tmp_path) as shell:
+        shell.tell(f"export TZ=UTC; {SERVE} --listen {address} & serve=$!")
         until(lambda: "The dashboard is at" in shell.said(), shell.said)
-        for line in lines:
+        (tmp_path / "finality.toml").write_text(SETTINGS.replace("xoxb-YOUR-TOKEN", TOKEN) + f'url = "{slack.url}"\n')
+        for line in block_with("series monitor").lines:
             assert shell.tell(line) == 0, shell.said()
-        until(lambda: [row["outcome"] for row in get("jobs").get("jobs", ())] == ["SATISFIED"], shell.said)
-        assert shell.tell(f"{job}-missing") != 0
-        until(lambda: get("job-alerts"), "the job alert")
+        assert "using the settings in finality.toml" in shell.said()
+        assert shell.tell("finality contracts show backup --json > applied.json") == 0, shell.said()
+        applied = json.loads((tmp_path / "applied.json").read_text())
+        assert applied["version"] == load_contract(CONTRACT, "README.md")[0].version
+
+        assert shell.tell(f"({job})") == 0, shell.said()
+        assert shell.tell(f"({job}-missing)") != 0
+        until(lambda: any("docs-missing" in message.text for message in channel), shell.said)
         assert [(alert["contract"], alert["cause"]) for alert in get("job-alerts")] == [("backup", "VIOLATED")]
+        until(lambda: sorted(row["outcome"] for row in get("jobs")["jobs"]) == ["SATISFIED", "VIOLATED"], "outcomes")
+
+        assert shell.tell("finality alerts test '#data-oncall'") == 0, shell.said()
+        assert f"testing through the server at http://{address}" in shell.said()
         assert shell.tell("kill $serve && wait $serve") == 0

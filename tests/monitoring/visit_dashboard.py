@@ -18,6 +18,7 @@ from visit_causes import causes
 from visit_contracts import many_contracts
 from visit_editor import editor
 from visit_incident import incident
+from visit_monitor import monitor
 from visit_placement import placement
 from visit_promises import promises, rollout
 from visit_real_api import crowd, on_call, whole
@@ -64,10 +65,10 @@ def usual(browser: Browser, base: str) -> list[str]:
 
 
 def empty(browser: Browser, base: str) -> list[str]:
-    """A new installation shows how to send the first event."""
+    """A new installation shows the line that reports a first job."""
     found, visitor = every_page(browser, base, "empty"), Visitor(browser, base)
     visitor.open("/")
-    expect(visitor.page.locator(".welcome pre")).to_contain_text(f"curl {base}/api/v1/events/canonical")
+    expect(visitor.page.locator(".welcome pre")).to_contain_text(f"FINALITY_URL={base} finality exec --name")
     return found + visitor.wrong
 
 
@@ -302,7 +303,7 @@ VISITS: dict[str, Callable[[Browser, str], list[str]]] = {
     for visit in (
         *(usual, empty, doubtful, strange, bad, keyboard, live, trouble, filters, zones),
         *(reruns, crowd, on_call, whole, causes, placement, promises, rollout, editor, incident),
-        *(audit, many_contracts, settings, team_day, team_series, recovery, missed_values, destinations),
+        *(audit, many_contracts, settings, team_day, team_series, recovery, missed_values, destinations, monitor),
     )
 }
 

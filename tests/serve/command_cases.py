@@ -98,6 +98,7 @@ SEQUENCE = """
 0 series unshare payroll --tenant {team} --with gamma
 0 series retire payroll --tenant {team} --reason off
 0 apply -f {team}-next.yaml --prune
+0 series monitor yearly --tenant {team} --cron @yearly --zone UTC --notify= --yes
 0 api token add --name {team}-guest --role reader --tenant {team}
 0 api token remove {team}-guest
 """

@@ -63,6 +63,7 @@ def _queries(ids):
 
 def _job_changes(ids):
     series, excuse = {"tenant": "acme", "name": "payroll", "reason": "test"}, {"job": ids["job"], "reason": "test"}
+    monitor = {"tenant": "acme", "name": "yearly", "cron": "0 3 1 7 *", "notify": []}
     now = time.time_ns() // 10**6
     silence = {"tenant": "acme", "contract": "x", "reason": "test", "owner": "", "begins": now, "ends": now + 10**7}
     return [
@@ -90,6 +91,8 @@ def _job_changes(ids):
         Case("POST /excuses", "operator", DENIED, excuse),
         Case("POST /excuses/withdraw", "operator", DENIED, excuse),
         Case("POST /series/settings", "operator", DENIED, {**series, "owner": "finance"}),
+        Case("POST /monitors/propose", "reader", DENIED, monitor),
+        Case("POST /monitors/apply", "operator", DENIED, {**monitor, "wait": 0}),
         Case("POST /destinations/set", "operator", DENIED, {"tenant": "acme", "series": "payroll", "notify": []}),
         Case("POST /destinations/show", "reader", DENIED, {"tenant": "acme", "contract": "payroll"}),
         Case("POST /destinations/test", "operator", DENIED, {"tenant": "acme", "destination": "a@acme.example"}),

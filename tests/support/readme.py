@@ -11,6 +11,9 @@ from support.tree import ROOT
 README = (ROOT / "README.md").read_text("utf-8")
 DEMO_PAGE = (ROOT / "docs/DEMO.md").read_text("utf-8")
 (CONTRACT,) = re.findall(r"^```yaml\n(.*?)^```$", README, re.M | re.S)
+(SETTINGS,) = re.findall(r"^```toml\n(.*?)^```$", README, re.M | re.S)
+(CRONTAB,) = re.findall(r"^```crontab\n(.*?)\n```$", README, re.M | re.S)
+(SERVE,) = re.findall(r"Run `(\S+ serve --local)`", README)
 _FENCE = re.compile(r"^```(\w+)\n(.*?)^```$", re.M | re.S)
 
 
@@ -39,6 +42,11 @@ def block_with(words: str) -> Block:
     """The only block in which a line holds these words."""
     (found,) = [block for block in blocks() if any(words in line for line in block.lines)]
     return found
+
+
+def cron_command(folder: Path, url: str) -> str:
+    """The command of the README's crontab line, for a clone in this folder and an API at this URL."""
+    return CRONTAB.split(maxsplit=5)[5].replace("~/finality", str(folder)).replace("http://127.0.0.1:8080", url)
 
 
 def checkout(folder: Path) -> Path:

@@ -13,6 +13,7 @@ from finality.api.documents import Series, SeriesPage
 from finality.api.documents.series import SeriesStatus
 from finality.cli.destinations import Notify, show_destinations
 from finality.cli.output import note, plain, show_json, show_table
+from finality.cli.series_monitor import monitor
 from finality.cli.target import Target, routed, with_target
 from finality.client import Finality
 from finality.core.contracts.profile_fields import PROFILE_FIELDS
@@ -24,7 +25,7 @@ from finality.features.series.profile import parse_labels
 
 __all__ = ["app"]
 
-app = typer.Typer(no_args_is_help=True, help="List, describe, pause, retire and share recurring jobs.")
+app = typer.Typer(no_args_is_help=True, help="List, monitor, describe, pause, retire and share recurring jobs.")
 
 _STATUSES = get_args(SeriesStatus)
 _MOST = 1_000_000  # series
@@ -86,6 +87,9 @@ def show(target: Target, name: _Name, tenant: _Tenant = "", as_json: _Json = Fal
     _show(series, as_json)
     if not as_json:
         show_destinations(target, series)
+
+
+app.command()(monitor)
 
 
 @app.command("set")

@@ -11,12 +11,15 @@ import subprocess
 from contextlib import closing
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from finality.core.hashing import encode
+from finality.features.contracts.stored_runs import Effort, period_of
+from finality.features.contracts.suggest import Given, propose_contract
 from support.api.intake_case import IntakeCase
 from support.command import finality
-from support.readme import CONTRACT, DEMO_PAGE, README, Block, block_with, blocks, checkout
+from support.readme import CONTRACT, CRONTAB, DEMO_PAGE, README, Block, block_with, blocks, checkout, cron_command
 from support.records.mapped_files import SHIPPED
 from support.terminal import kept
 from support.tree import ROOT
@@ -25,7 +28,7 @@ OFFLINE = [block for block in blocks() if all(re.search(r"finality (sources|cont
 
 
 def test_every_block_is_run_by_a_test() -> None:
-    others = [block_with(words) for words in ("make demo", "stack up", "serve --local", "finality exec")]
+    others = [block_with(words) for words in ("make demo", "stack up", "series monitor")]
     assert len(OFFLINE) == 2
     assert sorted(blocks()) == sorted(OFFLINE + others)
 
@@ -48,15 +51,21 @@ def test_commands_without_a_broker_print_what_is_shown(block: Block, tmp_path: P
 
 
 def test_the_contract_of_the_readme_selects_and_judges_its_job(tmp_path: Path) -> None:
-    (job,) = [line for line in block_with("finality exec").lines if "finality exec" in line]
     (checkout(tmp_path) / "backup.yaml").write_text(CONTRACT)
     with closing(IntakeCase(is_local=True)) as intake:
-        script = f"export FINALITY_URL={intake.serve()}; {job} && ! {job}-missing"
-        subprocess.run(["bash", "-c", script], cwd=tmp_path, timeout=300, check=True)
+        job = cron_command(tmp_path, intake.serve())
+        subprocess.run(["sh", "-c", f"({job}) && ! ({job}-missing)"], timeout=300, check=True)
     (tmp_path / "events.ndjson").write_bytes(b"\n".join(map(encode, intake.events)))
     shown = finality("contracts", "dry-run", "backup.yaml", "events.ndjson", folder=tmp_path)
     assert dict(re.findall(r"^([A-Z]+) +(\d+)$", shown.out, re.M)) == {"SATISFIED": "1", "VIOLATED": "1"}
     assert "2 of 2 jobs selected by backup" in shown.err
+
+
+def test_the_contract_of_the_readme_is_the_one_that_its_command_applies() -> None:
+    cron = " ".join(CRONTAB.split()[:5])
+    assert f"monitor backup --cron '{cron}'" in block_with("series monitor").lines[-1]
+    proposal = propose_contract("default", "backup", Given(cron=cron), [], [], period_of("30d", True), Effort(1, 600))
+    assert msgspec.yaml.decode(proposal.suggestion.text) == msgspec.yaml.decode(CONTRACT)
 
 
 def test_make_has_the_targets_that_people_rely_on() -> None:

@@ -66,7 +66,8 @@ def series_of(row: SeriesRuns, overview: Overview) -> Series:
     judged = [run.state == "succeeded" for run in row.runs if run.is_miss or run.state in ("succeeded", "failed")]
     timed = [(run.state, run.took) for run in row.runs if run.took is not None]
     durations = [took for state, took in timed if state == "succeeded"] or [took for _, took in timed]
-    expected, basis = _next_run(overview.contracts.get((row.tenant, latest.contract)), row.runs, registry.now())
+    contract = overview.contract_of(row.tenant, row.name, latest.contract)
+    expected, basis = _next_run(contract, row.runs, registry.now())
     if managed.keys() & {"paused", "retired"}:
         expected = None
         basis = ""
@@ -78,6 +79,7 @@ def series_of(row: SeriesRuns, overview: Overview) -> Series:
         or _NOTES.get("skipped" if (worst.state, worst.phase) == ("cancelled", "SKIPPED") else worst.state, ""),
         status_run=job_with_excuse(row.worst, registry) if worst.job != latest.key else None,
         member=worst.member.title if row.members > 1 else "",
+        contract=contract.name if contract else "",
         last_run=latest,
         success_rate=sum(judged) / len(judged) if judged else None,
         typical_duration_s=seconds_of(median(durations)) if durations else None,

@@ -6,6 +6,7 @@ import { strip, trend } from './shared/charts.js'
 import { element, notice, section, table, users } from './shared/elements.js'
 import { filterForm, selectFilter, textFilter } from './shared/filters.js'
 import { cause, jobTable } from './shared/job_rows.js'
+import { monitorActions, monitorSeveralOffer } from './shared/monitor.js'
 import { approvalList, rerunActions } from './shared/reruns.js'
 import { prefixed } from './shared/prefix.js'
 import { hasProfile, mayCover, splitList } from './shared/profile.js'
@@ -100,7 +101,7 @@ function seriesRow(series, alerts, showsTenant) {
   ], `${last.key} ${last.state}`]
 }
 
-function seriesPart({ list, alerts }) {
+function seriesPart({ list, alerts, session }) {
   const showsTenant = new Set(list.series.map((series) => series.tenant)).size > 1
   const everywhere = filters.text ? element('a', { href: `/jobs${query({ text: filters.text })}` }, 'Search all jobs and error messages for “', users(filters.text), '”') : null
   if (!list.series.length) return element('div', { class: 'empty card' }, element('p', {}, element('strong', {}, 'No series matches this filter.')), element('p', {}, everywhere ?? element('a', { href: '/' }, 'Show all series')))
@@ -109,6 +110,7 @@ function seriesPart({ list, alerts }) {
       list.series.map((series) => seriesRow(series, alerts, showsTenant)), 'overview'),
     element('div', { class: 'below' }, legend(),
       element('p', { class: 'note' }, list.series.some((series) => series.next_basis === 'estimate') ? '~ is estimated from earlier runs' : '')),
+    element('div', {}, monitorSeveralOffer(list.series, session)),
     cursor || list.next || everywhere ? element('nav', { class: 'turn', 'aria-label': 'More series' }, cursor ? element('a', { href: here() }, 'First page') : null,
       list.next ? element('a', { href: here({ cursor: list.next }), rel: 'next' }, 'Next page') : null, everywhere) : null,
   ]
@@ -154,19 +156,18 @@ function sharedPart({ shared, session }) {
 }
 
 function welcome({ session }) {
-  const event = { job: `${encodeURIComponent(session.tenants?.[0] ?? 'default')}/canonical/demo/backup/1`, name: 'nightly-backup', phase: 'SUCCEEDED' }
-  const command = [`curl ${location.origin}${prefixed('/api/v1/events/canonical')}`, ...(session.name === 'local' ? [] : ['-H "Authorization: Bearer $TOKEN"']),
-    "-H 'Content-Type: application/json'", `-d '${JSON.stringify(event).replaceAll("'", "'\\''")}'`].join(' \\\n  ')
+  const isLocal = session.name === 'local'
+  const address = `${location.origin}${prefixed('/')}`.replace(/\/$/, '')
   const code = (text) => element('code', {}, text)
-  return element('div', { class: 'welcome card' }, element('h2', {}, 'Send your first event'),
-    element('p', {}, 'No job has reported yet. Run this command, and the job will appear here within a few seconds.'),
-    element('pre', { tabindex: '0' }, code(command)),
-    session.name === 'local' ? null : element('p', { class: 'note' }, 'The token needs the role producer or operator.'),
+  return element('div', { class: 'welcome card' }, element('h2', {}, 'Report your first job'),
+    element('p', {}, 'No job has reported yet. Run this line, and the job will appear here within a few seconds.'),
+    element('pre', { tabindex: '0' }, code(`FINALITY_URL=${address}${isLocal ? '' : ' FINALITY_TOKEN=$TOKEN'} finality exec --name first-job -- echo hello`)),
+    isLocal ? null : element('p', { class: 'note' }, 'The token needs the role producer or operator.'),
     element('h3', {}, 'Next steps'),
     element('ol', {},
-      element('li', {}, 'Connect your scheduler. ', code('finality sources list'), ' shows the supported systems, such as Airflow, Kubernetes and Jenkins.'),
-      element('li', {}, 'Define what success means, and when runs are expected, with ', code('finality contracts apply'), '.'),
-      element('li', {}, 'Add an alert receiver to the configuration, and try it with ', code('finality alerts test'), '.')))
+      element('li', {}, 'Put the same wrapper in front of a real job, or connect a scheduler. ', code('finality sources list'), ' shows the supported systems, such as Airflow, Kubernetes and Jenkins.'),
+      element('li', {}, 'Add Slack or a mail server to the configuration, and try it with ', code('finality alerts test'), '.'),
+      element('li', {}, 'Select the job here, and then “Monitor this”, to be told when it fails, is late or never starts.')))
 }
 
 function draw(data) {
@@ -191,4 +192,4 @@ async function load() {
   return { risks, shared, list, summary, session, others, trouble, approvals: approvals instanceof Refused ? [] : approvals, alerts: trouble ? [] : alerts, silences: silences instanceof Refused ? [] : silences.filter((one) => mayCover(one, filters)) }
 }
 
-const page = run({ load, draw, actions: { ...alertActions(() => page.reload()), ...rerunActions(() => page.reload()) } })
+const page = run({ load, draw, actions: { ...alertActions(() => page.reload()), ...rerunActions(() => page.reload()), ...monitorActions(() => page.reload()) } })

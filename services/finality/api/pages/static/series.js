@@ -3,9 +3,10 @@
 import { alertActions, alertList, byImpact, isAbout, isOperator, silenceButton, silencesPath } from './shared/alerts.js'
 import { askAll, contractPath, partsOf, pathOf, query, Refused } from './shared/api.js'
 import { calendar, chart, strip } from './shared/charts.js'
-import { destinationActions, destinationPart, loadDestinations } from './shared/destinations.js'
+import { destinationActions, destinationPart, forgetDestinations, loadDestinations } from './shared/destinations.js'
 import { element, facts, heading, notice, section, table, users } from './shared/elements.js'
 import { cause, runTable } from './shared/job_rows.js'
+import { contractOf, monitorActions, monitorOffer } from './shared/monitor.js'
 import { prefixed } from './shared/prefix.js'
 import { actionList, result } from './shared/result.js'
 import { dependencyPart, riskPart } from './shared/risks.js'
@@ -37,7 +38,7 @@ function figures({ series }) {
     ['Success rate', series.success_rate === null ? 'No result yet' : percent(series.success_rate), element('span', { class: 'place' }, strip(runs))],
     ['Typical duration', series.typical_duration_s === null ? 'Unknown' : seconds(series.typical_duration_s), note(`Median, last ${plural(runs.length, 'run')}`)],
     series.paused || series.retired ? ['Next run', 'None expected'] : ['Next run', next ? relative(next) : 'Unknown', note(next ? `${minute(next)}${series.next_basis === 'estimate' ? ', estimated' : ''}` : 'No schedule in its contract')],
-    ['Contract', last.contract === 'default' ? ['None', note('Runs only have to succeed')] : element('a', { href: contractPath(tenant, last.contract) }, users(last.contract))],
+    ['Contract', contractOf(series) ? element('a', { href: contractPath(tenant, contractOf(series)) }, users(contractOf(series))) : ['None', note('Runs only have to succeed')]],
   ], 'figures-row card')
 }
 
@@ -88,6 +89,7 @@ function draw(data) {
   return [
     element('div', {}, stateNotice(detail.series) ?? successorNotice(tenant, detail.successor)),
     figures(detail),
+    element('div', {}, monitorOffer(detail.series, data.session)),
     settingsCard(detail.series, data.session),
     isProblem(last.state) ? section('latest', detail.series.status_run ? 'Run that needs attention' : 'Latest run', result(last, data.children, element('a', { class: 'button', href: pathOf(last.key) }, 'View this run'), excuseButton(last, data.session))) : null,
     memberPart(detail),
@@ -115,4 +117,8 @@ async function load() {
 }
 
 const reload = () => page.reload()
-const page = run({ load, draw, concerns: (job) => job.tenant === tenant && job.group === name, actions: { ...alertActions(reload), ...excuseActions(reload), ...destinationActions(ownScope, reload), ...seriesActions(() => current, reload) } })
+const monitored = () => {
+  forgetDestinations()
+  reload()
+}
+const page = run({ load, draw, concerns: (job) => job.tenant === tenant && job.group === name, actions: { ...alertActions(reload), ...excuseActions(reload), ...monitorActions(monitored), ...destinationActions(ownScope, reload), ...seriesActions(() => current, reload) } })

@@ -21,6 +21,11 @@ export async function loadDestinations(scope) {
   return loaded.found
 }
 
+/** Makes the next `loadDestinations` ask again, after a change elsewhere on the page. */
+export function forgetDestinations() {
+  loaded = null
+}
+
 function testResult(test) {
   if (!test) return null
   if (test.isRunning) return 'Sending a test…'
