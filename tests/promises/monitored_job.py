@@ -1,8 +1,11 @@
 """`finality series monitor` on the real services in virtual time."""
 
+import io
 import json
+import os
 import tempfile
 from pathlib import Path
+from unittest.mock import patch
 
 from promises.team_channel import SlackTeams
 from promises.virtual.substitution import load_product
@@ -72,6 +75,20 @@ def a_job_with_history_is_monitored(teams):
     assert teams.command("series", "show", "load")["notify"] == ["#all", "#data"]
 
 
+class Terminal(io.StringIO):
+    def isatty(self):
+        return True
+
+
+def a_terminal_is_asked_and_gives_the_zone(teams):
+    for answer, expected in (("n", 1), ("y", 0)):
+        with patch("sys.stdin", Terminal(f"{answer}\n")), patch.dict(os.environ, TZ="Europe/Rome"):
+            assert monitor(teams, "asked", "--cron", "0 3 * * *")[0] == expected
+        assert teams.site.command("contracts", "show", "asked", "--tenant", "acme")[0] == 2 * expected
+    shown = teams.command("contracts", "show", "asked", "--tenant", "acme")
+    assert shown["document"]["spec"]["expect"]["zone"] == "Europe/Rome"
+
+
 def a_wider_contract_is_not_overridden(teams):
     teams.apply("acme", "exports", selector={"series": "export-*"})
     teams.run("acme", "export-a", 3)
@@ -87,5 +104,6 @@ if __name__ == "__main__":
         bad_input_changes_nothing(teams)
         applied = a_new_job_is_monitored(teams)
         a_job_with_history_is_monitored(teams)
+        a_terminal_is_asked_and_gives_the_zone(teams)
         a_wider_contract_is_not_overridden(teams)
     print(json.dumps(applied))

@@ -159,6 +159,14 @@ class Operations(ABC):
         """Send a test message to a Slack channel or a mail address."""
         return self.call("/destinations/test", {"destination": destination, "tenant": tenant}, Document)
 
+    def propose_monitor(self, name: str, *, tenant: str = "", **values: Any) -> Document:
+        """A contract and destinations for a series. The values are `cron`, `zone`, `deadline` and `notify`."""
+        return self.call("/monitors/propose", {"name": name, "tenant": tenant, **values}, Document, read_only=True)
+
+    def apply_monitor(self, name: str, *, tenant: str = "", **values: Any) -> Document:
+        """Apply what `propose_monitor` returns for the same values. It also takes that proposal's `version`."""
+        return self.call("/monitors/apply", {"name": name, "tenant": tenant, **values}, Document)
+
     def pause_series(self, name: str, duration: str, *, tenant: str = "", reason: str = "") -> Document:
         """Expect no runs for a duration such as 3d."""
         fields = {"name": name, "duration": duration, "tenant": tenant, "reason": reason}

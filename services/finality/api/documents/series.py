@@ -43,8 +43,8 @@ class Series(msgspec.Struct, kw_only=True):
     runs: the last 30, newest first. success_rate: the share of these that succeeded, from 0 to 1, not counting those
     that are cancelled or running in time. typical_duration_s: the median of the successful ones, or of all if there is
     none. next_expected: from the contract's `expect`, or estimated from regular intervals, as `next_basis` says. An
-    estimate can be in the past, and never changes the status. contract: the one that applies to it, if any, even before it
-    has judged a run. The fields from `owner` on are those of `SeriesSettings`.
+    estimate can be in the past, and never changes the status. contract: the one that applies to it, if any, even
+    before it has judged a run. The fields from `owner` on are those of `SeriesSettings`.
     """
 
     tenant: str

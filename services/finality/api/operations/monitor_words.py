@@ -41,7 +41,7 @@ def describe_monitor(backend: Backend, proposal: Proposal, notify: list[str], ha
         next_run=rfc3339(upcoming[0]) if upcoming else "",
         has_run=has_run,
         notices=proposal.notices,
-        blind_spots=proposal.blind_spots,
+        blind_spots=[line.replace(" as expect.cron", "") for line in proposal.blind_spots],  # A form has a field.
         history=_history(proposal.suggestion),
         misses=list(map(_past_miss, proposal.misses[:_LISTED_MISSES])),
         remarks=list(proposal.remarks),

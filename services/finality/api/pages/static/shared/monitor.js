@@ -4,7 +4,7 @@ import { button, dataOf, dialog, field, isOperator } from './alerts.js'
 import { ask, Refused } from './api.js'
 import { element, users } from './elements.js'
 import { badge } from './states.js'
-import { count, minute } from './words.js'
+import { count, minute, time } from './words.js'
 
 const PATIENCE = 90_000 // milliseconds for the dry run on a series' history
 const TYPING = 500 // milliseconds after the last key, before the proposal is renewed
@@ -55,7 +55,7 @@ function explanation(found, showsYaml) {
   return [
     element('h3', {}, 'What this contract notices'),
     element('ul', { class: 'findings' }, findings('succeeded', found.notices), findings('unproven', found.blind_spots)),
-    element('p', {}, users(found.audience), found.next_run ? ` The next run is due on ${minute(found.next_run)}.` : null),
+    element('p', {}, users(found.audience), found.next_run ? [' The next run is due on ', time(found.next_run), '.'] : null),
     found.remarks.length ? element('p', { class: 'note' }, users(found.remarks.join(' '))) : null,
     element('h3', {}, 'What would have paged'), element('p', {}, found.history), missList(found),
     yaml(found, showsYaml),
