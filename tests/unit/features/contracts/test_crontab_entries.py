@@ -2,8 +2,7 @@
 
 import json
 import re
-import threading
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from contextlib import closing
 
 import pytest
 import yaml
@@ -11,6 +10,7 @@ from typer.testing import CliRunner
 
 from finality.cli.contracts import app
 from finality.features.contracts.crontabs.suggest import suggest_from_crontab
+from support.web.raw_servers import RawServer, response
 
 
 def suggested(tmp_path, *lines):
@@ -109,14 +109,10 @@ def test_a_suggested_line_is_not_wrapped_again(tmp_path):
     assert ("already reports" in second.text, "WARNING" in second.text) == (True, False)
 
 
-class Session(BaseHTTPRequestHandler):
-    def do_GET(self):
-        is_known = (self.path, self.headers["Authorization"]) == ("/api/v1/session", "Bearer team")
-        body = json.dumps({"name": "n", "role": "operator", "tenants": ["acme"]}).encode()
-        self.send_response(200 if is_known else 401)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
+def session(request):
+    is_known = (request.target, request.headers["authorization"]) == ("/api/v1/session", "Bearer team")
+    body = json.dumps({"name": "n", "role": "operator", "tenants": ["acme"]}).encode()
+    return response(200 if is_known else 401, body)
 
 
 @pytest.mark.parametrize(("token", "tenant"), [("team", "acme"), ("wrong", None)])
@@ -125,13 +121,12 @@ def test_suggestions_carry_the_tenant_of_the_token(tmp_path, monkeypatch, token,
     (tmp_path / "tab").write_text("0 3 * * * a\n")
     runs = [{"job": f"default/canonical/x/run/{n}", "series": "s", "at": str(10**18 + n * 10**12)} for n in range(5)]
     (tmp_path / "runs").write_text("".join(json.dumps(run | {"phase": "SUCCEEDED"}) + "\n" for run in runs))
-    with HTTPServer(("127.0.0.1", 0), Session) as server:
-        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
-        variables = {"FINALITY_URL": f"http://127.0.0.1:{server.server_port}", "FINALITY_TOKEN": token}
+    with closing(RawServer()) as server:
+        server.reply = session
+        variables = {"FINALITY_URL": server.url, "FINALITY_TOKEN": token}
         answers = [
             CliRunner().invoke(app, ["suggest", *words], env=variables) for words in (["--crontab", "tab"], ["runs"])
         ]
-        server.shutdown()
     for answer in answers:
         assert yaml.safe_load(answer.stdout)["metadata"].get("tenant") == tenant
         assert ("the token's tenant is unknown" in answer.stderr) == (tenant is None)
