@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
-from functools import partial
 from heapq import nsmallest
 from typing import NamedTuple, cast
 
@@ -123,6 +122,11 @@ class Line:
         """Whether a response is outstanding."""
         return self.channel.is_sending
 
+    @property
+    def leaving(self) -> set[str]:
+        """The keys of the alerts that the outstanding request is about."""
+        return {request.ident for request in self._requests}
+
     def wants(self, alert: Standing) -> bool:
         """Whether this receiver gets such alerts."""
         if alert.is_summary:
@@ -151,30 +155,23 @@ class Line:
             alert = alerts[request.ident]
             with self._failed.guard(alert.title):
                 news = self._news(alert, request.message, has_top_cause=len(batch) < _ANALYSED)
-                batch.append((self._with_stray_request(request), complete(request.ident, news, request.message)))
+                news = complete(request.ident, news, request.message)
+                news = news.for_people() if self._kind.rhythm.is_human else news
+                batch.append((self._with_stray_request(request), news))
         self._requests = self._render(alerts, batch, now)
         return {one.ident for one in self._requests if self._mark_as_leaving(alerts[one.ident], one)}
 
-    def show_recoveries(
-        self,
-        alerts: Mapping[str, Standing],
-        now: int,
-        is_held: Callable[[str], bool],
-        complete: Callable[[str, News, Told], News],
-    ) -> None:
-        """Keep the live messages of open alerts current when their jobs recover before the alert can end."""
-
-        def current(ident: str, told: Told) -> News:
-            return complete(ident, self._news(alerts[ident], told, has_top_cause=False), told)
-
+    def follow(self, alerts: Mapping[str, Standing], now: int, complete: Callable[[str, News], News]) -> None:
+        """Make the live messages of these alerts show what is failing now."""
         if self._threads is None:
             return
-        leaving = {request.ident for request in self._requests}
+        leaving = self.leaving
         for ident, alert in alerts.items():
             told = alert.told.get(self.name)
             if alert.is_open and told is not None and told.open and ident not in leaving:
                 with self._failed.guard(alert.title):
-                    self._threads.follow(alert.id, is_held(ident), partial(current, ident, told), now)
+                    news = complete(ident, self._news(alert, told, has_top_cause=False))
+                    self._threads.follow(news.for_people(), now)
 
     def dispatch(self) -> None:
         """Send the prepared request, if there is one."""

@@ -105,6 +105,7 @@ def alert_row(row: Listed) -> dict[str, Any]:
     """In plain words, with ISO times."""
     alert = row.alert
     news = news_of(alert, alert.turn, True, "")._replace(affected=alert.affected, affected_count=alert.affected_count)
+    news = news.for_people()
     root = alert.root or next(iter(alert.worst), None)
     return {
         "id": alert.id,
@@ -119,7 +120,7 @@ def alert_row(row: Listed) -> dict[str, Any]:
         "worst": list(map(_job_row, alert.worst)),
         "title": news.title,
         "root": root and _job_row(root),
-        "error": root.error if root else "",
+        "error": news.subject.error if news.subject else "",
         "affected": list(alert.affected),
         "affected_count": alert.affected_count,
         "notified": sorted(

@@ -6,7 +6,7 @@ A note says where the message is and what it should show, so another validator o
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from hashlib import sha256
 from typing import NamedTuple
 
 import msgspec
@@ -27,7 +27,10 @@ _DAY_NS = 86_400 * 10**9
 
 
 class LiveMessage(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A message in Slack. `redacted` is what it shows once one of its `jobs` is redacted, if that differs."""
+    """A message in Slack. `redacted` is what it shows once its `jobs` are redacted, if that differs.
+
+    If it has the text of several jobs, `without` has the card for the redaction of only one.
+    """
 
     tenant: str
     receiver: str
@@ -35,13 +38,14 @@ class LiveMessage(msgspec.Struct, frozen=True, omit_defaults=True):
     card: Card
     redacted: Card | None = None
     jobs: tuple[str, ...] = ()
+    without: dict[str, Card] = {}
     channel_id: str = ""
     ts: str = ""
     alert: str = ""  # The ID, the turn and the opening time of its alert.
     turn: int = 0
     opened: int = 0
     is_open: bool = False  # It heads the thread of an open incident.
-    is_held: bool = False  # The incident is open, but the jobs that this channel has heard of have recovered.
+    gist: str = ""  # It changes when the open incident needs another card.
     acknowledged_by: str = ""
     is_stale: bool = False  # Slack shows something else.
 
@@ -83,7 +87,9 @@ class Threads:
             self._outstanding = _Outstanding(key, head, None)
             return self._bot.message(head.card)
         reply = self._message(news, now, shows_error=not news.is_good)
-        head = replace(head, channel_id=known.channel_id, ts=known.ts, is_stale=True)
+        is_shown = head.is_open and head.card == known.card and not known.is_stale
+        head = replace(head, channel_id=known.channel_id, ts=known.ts, is_stale=not is_shown)
+        head = replace(head, acknowledged_by=known.acknowledged_by) if is_shown else head
         self._outstanding = _Outstanding(key, head, reply)
         return self._bot.message(reply.card, known.ts)
 
@@ -106,12 +112,12 @@ class Threads:
             MESSAGES.put(self._notes, f"{key}/{ts}", replace(reply, channel_id=channel_id, ts=ts), now * 10**6)
         MESSAGES.put(self._notes, key, head, now * 10**6)
 
-    def follow(self, alert: str, is_held: bool, current: Callable[[], News], now: int) -> None:
-        """Show that an open alert's jobs have recovered, or that they fail again. This notifies nobody."""
-        key = f"{alert}/{self._name}"
+    def follow(self, news: News, now: int) -> None:
+        """Have the message of an open alert edited if it no longer says what is failing. This notifies nobody."""
+        key = f"{news.id}/{self._name}"
         known = MESSAGES.get(self._notes, key, now * 10**6)
-        if known is not None and known.is_open and known.is_held != is_held:
-            head = self._head(current()._replace(is_held=is_held), now)
+        if known is not None and known.is_open and known.gist != _gist(news):
+            head = self._head(news, now)
             head = replace(
                 head, receiver=known.receiver, channel=known.channel, channel_id=known.channel_id, ts=known.ts
             )
@@ -119,7 +125,7 @@ class Threads:
 
     def _head(self, news: News, now: int) -> LiveMessage:
         message = self._message(news._replace(reminder=0, is_update=False), now)
-        return replace(message, is_open=news.is_open, is_held=news.is_open and news.is_held)
+        return replace(message, is_open=news.is_open, gist=_gist(news) if news.is_open else "")
 
     def _continues(self, known: LiveMessage, news: News) -> bool:
         """An ending whose response was lost is repeated in the same thread."""
@@ -140,7 +146,18 @@ class Threads:
         message = LiveMessage(
             news.tenant, self._receiver, self._bot.channel, card, alert=news.id, turn=news.turn, opened=news.opened
         )
-        return message if redacted == card else replace(message, redacted=redacted, jobs=jobs)
+        if redacted == card:
+            return message
+        cards = {job: card_of(_as_if_redacted(news, (job,), now), shows_error=shows_error) for job in jobs}
+        without = {job: other for job, other in cards.items() if other != redacted}
+        return replace(message, redacted=redacted, jobs=jobs, without=without)
+
+
+def _gist(news: News) -> str:
+    """A hash of the card. It leaves out what is not worth an edit, such as how often one series has failed."""
+    number = 1 if news.series else news.number
+    card = card_of(news._replace(reminder=0, is_update=False, top_cause="", budget_figures=(), number=number))
+    return sha256(msgspec.json.encode(card)).hexdigest()[:8]
 
 
 def _as_if_redacted(news: News, jobs: tuple[str, ...], now: int) -> News:

@@ -73,8 +73,12 @@ class MessageEditor:
         if before is None or not self._may_edit(before) or self._failures.get(key, (0, 0))[1] > now:
             return None
         after = replace(before, is_stale=False)
-        if before.redacted and any(REDACTIONS.get(self._notes, job, now * 10**6) for job in before.jobs):
-            after = replace(after, card=before.redacted, redacted=None, jobs=())
+        hidden = [job for job in before.jobs if REDACTIONS.get(self._notes, job, now * 10**6)]
+        if len(hidden) == 1 and hidden[0] in before.without:
+            others = tuple(job for job in before.jobs if job not in hidden)
+            after = replace(after, card=before.without[hidden[0]], jobs=others, without={})
+        elif hidden and before.redacted:
+            after = replace(after, card=before.redacted, redacted=None, jobs=(), without={})
         if before.is_open:
             known = ACKNOWLEDGEMENTS.get(self._notes, before.alert, now * 10**6)
             after = replace(after, acknowledged_by=known.owner if known and known.covers(before.opened) else "")

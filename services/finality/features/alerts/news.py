@@ -12,7 +12,7 @@ from finality.features.alerts.standing import ANY_CONTRACT, BrokenJob, Standing
 from finality.features.alerts.times import moment
 from finality.features.alerts.title import title_of
 from finality.features.alerts.wording import one_line
-from finality.features.series.profile import NO_PROFILE, Profile
+from finality.features.series.profile import NO_PROFILE, Profile, with_texts_of
 from finality.site.audit.changes import Change
 
 __all__ = ["News", "brief_of", "iso", "moment", "news_of", "text_of", "words_of"]
@@ -65,6 +65,30 @@ class News(NamedTuple):
     budget_figures: tuple[str, ...] = ()  # How much is left of each of `budgets`.
     recovered: tuple[str, ...] = ()  # The series that have recovered.
     is_held: bool = False  # Its jobs have recovered, and it stays open only so that it cannot flap.
+    profiles: tuple[Profile, ...] = ()  # Those of `jobs`, if they are known.
+    is_root_ok: bool = False  # The root has recovered, but a run that followed from it has not.
+    former_root: str = ""  # The series of that root, once `for_people` has replaced it.
+
+    def for_people(self) -> News:
+        """Once the root has recovered, people need the run that still fails, and its owner. Programs keep the root."""
+        root = self.root
+        if root is None or not self.is_root_ok or self.is_summary:
+            return self
+        others = tuple(job for job in self.jobs if job.series != root.series)
+        if not others:
+            return self
+        return self._replace(
+            root=others[0],
+            jobs=others,
+            profiles=tuple(self.profile_of(job) for job in others),
+            profile=with_texts_of(self.profile_of(others[0]), self.profile),
+            is_root_ok=False,
+            former_root=root.series,
+        )
+
+    def profile_of(self, job: BrokenJob) -> Profile:
+        """The profile of one of its jobs, or else its own."""
+        return next((own for one, own in zip(self.jobs, self.profiles, strict=False) if one is job), self.profile)
 
     @property
     def subject(self) -> BrokenJob | None:
@@ -100,8 +124,8 @@ class News(NamedTuple):
     @property
     def facts(self) -> list[tuple[str, str]]:
         """What it affects, and who is responsible. Each row is a label and users' text."""
-        named = self.root.series if self.root and not self.is_summary and self.cause != "NOT_JUDGED" else None
-        others = [name for name in self.affected if name != named]
+        named = self.root if not self.is_summary and self.cause != "NOT_JUDGED" else None
+        others = [name for name in self.affected if named is None or not named.is_of(name)]
         count = self.affected_count - (len(self.affected) - len(others))
         budgets = [f"{name}: {text}" for name, text in zip(self.budgets, self.budget_figures, strict=False)]
         is_one_run = self.subject is not None and not self.is_summary and self.cause not in (*NOTICES, "BUDGET")
@@ -180,6 +204,7 @@ def news_of(alert: Standing, turn: int, is_open: bool, link: str) -> News:
         series=alert.series,
         part=alert.id if alert.is_summary or alert.cause == "NOT_JUDGED" else ",".join(alert.receivers),
         root=alert.root,
+        is_root_ok=is_open and alert.is_root_ok,
         why=alert.why or "recovered",
         profile=alert.shown_profile,
         is_held=is_open and not alert.count and not alert.has_misses and alert.cause != "NOT_JUDGED",
@@ -215,20 +240,29 @@ def brief_of(news: News) -> list[tuple[str, str]]:
     rows += [("Unmet", clause) for clause in subject.unmet if clause not in title]
     note, _, downstream = subject.text.partition("affects downstream: ")
     rows += [("Note", note.removesuffix("; "))]
-    rows += [("Also", _sentence(job)) for job in _other_jobs(news, subject)]
+    rows += [("Also", _sentence(job) + _responsible(news, job)) for job in _other_jobs(news, subject)]
     facts = news.facts
     rows += [] if "Affects" in dict(facts) else [("Needed by", downstream)]
     return [row for row in (*rows, *facts) if row[1]]
 
 
 def _other_jobs(news: News, subject: BrokenJob) -> list[BrokenJob]:
-    """One run of each other series or host. The dependants of a root that has missed are only named as affected."""
-    if news.is_incident and any(job.job == subject.job for job in news.jobs):
-        return []
+    """One run of each other series or host. A dependant without an error of its own is only named as affected."""
+    jobs = news.jobs
+    if news.is_incident and any(job.job == subject.job for job in jobs):
+        jobs = tuple(job for job in jobs if job.error)
     found = {(subject.series or subject.title, subject.host, subject.instance): subject}
-    for job in news.jobs:
+    for job in jobs:
         found.setdefault((job.series or job.title, job.host, job.instance), job)
     return list(found.values())[1:]
+
+
+def _responsible(news: News, job: BrokenJob) -> str:
+    """The owner and the runbook of another job, where they are not those of the message."""
+    own = news.profile_of(job)
+    rows = (("owner", own.owner, news.profile.owner), ("runbook", own.runbook, news.runbook))
+    text = ", ".join(f"{label}: {value}" for label, value, shown in rows if value and value != shown)
+    return text and f" ({text})"
 
 
 def _sentence(job: BrokenJob) -> str:

@@ -31,7 +31,7 @@ from finality.features.alerts.live_messages import Threads
 from finality.features.alerts.message_editor import MessageEditor
 from finality.features.alerts.news import News
 from finality.features.alerts.outbox.delivery import Backlog, condition_backlog
-from finality.features.alerts.outbox.digest import describe_news
+from finality.features.alerts.outbox.digest import describe_news, describe_present
 from finality.features.alerts.outbox.machine import Outbox
 from finality.features.alerts.outbox.receipts import Receiver
 from finality.features.alerts.outbox.records import CLOSINGS, MISSES, RETENTION_MS, miss_of
@@ -56,7 +56,7 @@ _CURSOR_NS = 5 * 10**9
 _CLOSE_S = 5.0
 _HANDOVER_S = 2.0
 _CALM_S = 30.0
-_RECOVERIES_MS = 5_000  # How often the live messages of open alerts are compared with their misses.
+_FOLLOW_MS = 5_000  # How often the live messages of open alerts are compared with their misses.
 _NOTHING = Backlog()
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
@@ -229,6 +229,8 @@ class Alerting:
             self._prepare(line, outbox, alerts, now)
         for line, own in self._destinations.assign(outbox, alerts):
             self._prepare(line, outbox, own, now)
+        if self._is_time_to_follow(now):
+            outbox.refreshed &= {ident for line in self._all_lines() for ident in line.leaving}
         if self._store():
             self._revision = self._notes_revision()
             self._followed.follow()
@@ -372,9 +374,18 @@ class Alerting:
             for ident, alert in alerts.items()
             if alert.remind and ((alert.id in known and known[alert.id].covers(alert.opened)) or is_dropped(ident))
         }
-        if now // _RECOVERIES_MS != self._last_step // _RECOVERIES_MS:
-            line.show_recoveries(alerts, now, lambda ident: outbox.has_recovered_for(ident, line.name), complete)
+
+        def current(ident: str, news: News) -> News:
+            news = describe_present(news, alerts[ident], outbox.misses.find("carrier", ident), line.name)
+            news = news._replace(is_held=outbox.has_recovered_for(ident, line.name))
+            return redacted_news(news, self._notes, now)
+
+        if self._is_time_to_follow(now):
+            line.follow({ident: alert for ident, alert in alerts.items() if ident in outbox.refreshed}, now, current)
         outbox.changed |= line.prepare(alerts, now, backlog, handled, complete)
+
+    def _is_time_to_follow(self, now: int) -> bool:
+        return now // _FOLLOW_MS != self._last_step // _FOLLOW_MS
 
     def _receivers(self) -> list[Receiver]:
         return [Receiver(one.name, self._options.receivers[one.name], one.is_gone, one.renewed) for one in self._lines]

@@ -113,6 +113,10 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
         """What people call it."""
         return self.name or self.series or self.job
 
+    def is_of(self, series: str) -> bool:
+        """Whether it is a run of this series. Its own field has only a short, printable form of the name."""
+        return self.series == _cut(series, _NAME)
+
 
 class Told(msgspec.Struct, frozen=True, omit_defaults=True):
     """What a receiver knows of an alert. open: that it is, or that it is over. how: taken; doubtful: no answer came, so
@@ -177,6 +181,7 @@ class Standing(msgspec.Struct, omit_defaults=True):
     dismissal: str = ""  # Why an alert on a condition was closed.
     has_misses: bool = False  # The outbox has a record of each of its misses.
     root: BrokenJob | None = None
+    is_root_ok: bool = False  # The root has recovered, but a run that followed from it has not.
     affected: tuple[str, ...] = ()  # The first of its failing series.
     affected_count: int = 0
     incident: str = ""  # The ID of the alert in which the `covered` receivers hear of this one.
@@ -326,6 +331,7 @@ class Standing(msgspec.Struct, omit_defaults=True):
         self.turn, self.opened, self.held, self.covered = self.turn + 1, now, False, ()
         self.summary = self.incident = ""
         self.root_profile = None
+        self.is_root_ok = False
         self.since = self.met = self.most = 0
 
     def _forget(self, jobs: Mapping[str, int]) -> None:

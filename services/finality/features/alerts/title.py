@@ -56,7 +56,10 @@ def _problem(news: News) -> list[str]:
     if news.cause == "BUDGET":
         figures = root.text if root and news.is_open else ""
         return _joined(["", _contract(news), " is using its error budget too fast"], _after(": ", figures))
-    if root is not None and _is_about_one_job(news, root):
+    if root is not None and news.former_root:
+        parts = ["", f"{news.former_root} ({news.tenant})", " is OK again, but ", root.series or root.title]
+        parts += [f" is still failing{_extent(news, root)}"]
+    elif root is not None and _is_about_one_job(news, root):
         parts = ["", _name(news, root), f" {root.what}{_extent(news, root)}"]
     else:
         parts = _count(news)
@@ -73,7 +76,7 @@ def _is_about_one_job(news: News, root: BrokenJob) -> bool:
 
 
 def _extent(news: News, root: BrokenJob) -> str:
-    if others := news.affected_count - (root.series in news.affected):
+    if others := news.affected_count - any(map(root.is_of, news.affected)):
         return f" ({others:,} more series affected)"
     return f" ({news.number:,} runs)" if news.number > 1 and not news.is_incident else ""
 
@@ -115,11 +118,11 @@ def _healthy(news: News) -> list[str]:
     count = len(news.recovered)
     if news.is_summary:
         return [f"{count or news.number:,} series of ", news.tenant, f" {'is' if count == 1 else 'are'} OK again"]
-    if root is not None and news.is_incident and root.series not in news.recovered:
+    if root is not None and news.is_incident and not any(map(root.is_of, news.recovered)):
         return ["the jobs that depend on ", _name(news, root), " are OK again"]
     if not count:
         return ["", _group(news), " is OK again" if news.series else " has a successful job again"]
-    first = root.series if root is not None and root.series in news.recovered else news.recovered[0]
+    first = root.series if root is not None and any(map(root.is_of, news.recovered)) else news.recovered[0]
     rest = " is OK again" if count == 1 else f" and {count - 1:,} more series are OK again"
     return ["", f"{first} ({news.tenant})", rest]
 

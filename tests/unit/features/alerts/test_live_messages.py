@@ -8,6 +8,7 @@ import pytest
 from finality.features.alerts.acknowledgements import ACKNOWLEDGEMENTS, Acknowledgement
 from finality.features.alerts.changes import news_of_change
 from finality.features.alerts.http_post import http_post
+from finality.features.alerts.listing import Listed, alert_row
 from finality.features.alerts.live_messages import MESSAGES
 from finality.features.alerts.receivers.chosen import kind_of
 from finality.features.alerts.try_receivers import try_receivers
@@ -40,6 +41,19 @@ def acknowledge(case):
     ACKNOWLEDGEMENTS.put(case.kept.notes, alert.id, Acknowledgement(alert.opened, "dana", case.now), case.wall_ns())
     case.run(3_000)
     return alert
+
+
+def add_bot(site):
+    server = site.case.servers["bot"] = SlackApiServer(lambda: site.case.now, "#all")
+    server.release = lambda: None
+    site.use_receivers(bot=ReceiverOptions("slack", server.url, TOKEN, recipients=("#all",)))
+    return server.channels["#all"]
+
+
+def pass_minutes(site, minutes):
+    for _ in range(minutes):
+        site.wait(MINUTE * 10**6)
+        site.sent()
 
 
 @pytest.mark.parametrize("restarts", [False, True])
@@ -192,3 +206,95 @@ def test_the_bot_takes_a_test_alert_and_an_audit_entry_without_a_thread():
         http_post(kind_of("bot", bot, "#audit").post(news_of_change(change), 1), 30)
         (message,) = slack.channels["#audit"]
         assert ("<!here>" in message.text, message.mentions_and_links) == (True, [])
+
+
+def test_the_message_turns_to_the_series_that_still_fails(case):
+    case.fail("a", by_series=False, message="KeyError: a", profile=Profile("team-a", runbook=RUNBOOK))
+    case.run(1_000)
+    case.fail("b", by_series=False, message="KeyError: b", profile=Profile("team-b"))
+    case.run(MINUTE)
+    (message,) = case.slack.channels["#all"]
+    assert message.text.startswith("b (acme) failed")
+    case.recover("b")
+    case.run(10_000)
+    title, _, owner = message.text.splitlines()
+    assert (title, owner) == ("a (acme) failed: KeyError: a", "Owner: team-a")
+    assert (message.colour, message.buttons["Runbook"], message.replies) == ("red", RUNBOOK, [])
+    case.fail("c", by_series=False, message="KeyError: c")
+    case.run(MINUTE)
+    assert f"Also: a failed: KeyError: a (owner: team-a, runbook: {RUNBOOK})" in message.text
+
+
+def test_further_runs_with_the_same_error_cause_no_edit(case):
+    _, message = open_incident(case)
+    for _ in range(3):
+        case.fail("load")
+        case.run(10_000)
+    case.restart()
+    case.run(10_000)
+    assert message.edits == 0
+
+
+def test_the_recovery_keeps_the_value_that_missed(case):
+    _, message = open_incident(case, message="", owed={"metrics.rows": "> 0"}, got={"metrics.rows": "0"})
+    case.recover("load")
+    case.run(5_000)
+    problem = "The problem was: failed: wrote 0 rows; the contract requires more than 0"
+    assert (message.colour, message.text.splitlines()[1:]) == ("green", [problem])
+
+
+@pytest.mark.parametrize("name", ["two\nlines", "x" * 200])
+def test_a_series_with_an_unusual_name_does_not_affect_itself(case, name):
+    case.fail(name)
+    case.run(5_000)
+    (message,) = case.slack.channels["#all"]
+    assert "ffect" not in message.text
+    case.recover(name)
+    case.run(5_000)
+    assert (message.colour, "ffect" in message.text) == ("green", False)
+
+
+def test_a_redaction_keeps_the_error_of_another_job(case):
+    jobs = [case.fail(name, by_series=False, message=f"KeyError: secret-{name}") for name in "ab"]
+    case.run(5_000)
+    (message,) = case.slack.channels["#all"]
+    for job, left in zip(jobs, ([False, True], [False, False]), strict=True):
+        REDACTIONS.put(case.kept.notes, job, Redaction("acme"), case.wall_ns())
+        case.run(10_000)
+        for text in (str(message.arguments), str(MESSAGES.all(case.kept.notes, case.wall_ns()))):
+            assert [f"secret-{name}" in text for name in "ab"] == left
+
+
+def test_a_dependant_has_its_own_error_and_leads_once_the_root_has_recovered(watched):
+    dependant = {"owner": "analytics", "runbook": RUNBOOK, "after": [{"series": "src", "within": "1h"}]}
+    site = watched(src={"owner": "ingest"}, dep=dependant)
+    messages = add_bot(site)
+    site.run("src", "FAILED", message="OSError: disk full")
+    site.run("dep", "FAILED", message="KeyError: day")
+    pass_minutes(site, 2)
+    (message,) = messages
+    assert message.text.startswith("src (default) failed (1 more series affected): OSError: disk full")
+    assert f"Also: dep on prod failed: KeyError: day (owner: analytics, runbook: {RUNBOOK})" in message.text
+    site.run("src")
+    pass_minutes(site, 1)
+    title = "src (default) is OK again, but dep is still failing: KeyError: day"
+    lines = message.text.splitlines()
+    assert (lines[0], lines[-1], message.buttons["Runbook"]) == (title, "Owner: analytics", RUNBOOK)
+    (alert,) = site.case.alerting.outbox.alerts.values()
+    row = alert_row(Listed(alert, ""))
+    assert (row["title"], row["error"], row["root"]["series"]) == (title, "KeyError: day", "src")
+    site.run("src", "FAILED", message="OSError: disk full")
+    pass_minutes(site, 1)
+    assert "OK again" not in message.text
+
+
+def test_the_message_says_how_late_an_overdue_run_has_ended(watched):
+    site = watched(load={"deadline": "2m"})
+    messages = add_bot(site)
+    started = site.start("load")
+    pass_minutes(site, 4)
+    (message,) = messages
+    assert "had not ended by its 00:02 UTC deadline" in message.text
+    site.end(started)
+    pass_minutes(site, 1)
+    assert " after its 00:02" in message.text

@@ -12,7 +12,7 @@ from finality.features.alerts.outbox.records import Miss
 from finality.features.alerts.standing import KNOWN, NAMED_SERIES, WORST, BrokenJob, Standing, Told, short_name
 from finality.features.series.profile import Profile, combined, with_texts_of
 
-__all__ = ["describe_alert", "describe_news"]
+__all__ = ["describe_alert", "describe_news", "describe_present"]
 
 _RECOVERED = ("recovered", "repaired")
 
@@ -23,6 +23,8 @@ class _Digest(NamedTuple):
     series: tuple[str, ...]
     is_incident: bool
     lead: Profile  # that of the root
+    profiles: tuple[Profile, ...]  # those of `jobs`
+    is_root_ok: bool  # The root has recovered, but a run that followed from it has not.
 
 
 def describe_alert(alert: Standing, misses: Collection[Miss]) -> None:
@@ -30,7 +32,9 @@ def describe_alert(alert: Standing, misses: Collection[Miss]) -> None:
     runs = _without_budgets(misses)
     counted = [miss for miss in runs if _counts(miss)] or runs
     digest = _digest(counted, runs, lambda miss: False)
-    alert.root, alert.worst = digest.root, digest.jobs
+    alert.root = digest.root
+    alert.worst = digest.jobs
+    alert.is_root_ok = digest.is_root_ok
     alert.profile = combined([miss.profile for miss in counted], None if alert.is_summary else digest.lead)
     is_own = alert.is_summary or with_texts_of(digest.lead, alert.profile) == alert.profile
     alert.root_profile = None if is_own else replace(digest.lead, tags=())
@@ -48,7 +52,17 @@ def describe_news(news: News, alert: Standing, misses: Collection[Miss], name: s
     def is_new(miss: Miss) -> bool:
         return miss.receipts[name].is_waiting
 
-    misses = _covered(misses, name, message)
+    return _described(news, alert, _covered(misses, name, message), name, message, is_new)
+
+
+def describe_present(news: News, alert: Standing, misses: Collection[Miss], name: str) -> News:
+    """Likewise for the live message of an open alert. It shows what is failing now, whether that is news or not."""
+    return _described(news, alert, misses, name, alert.told[name], lambda miss: False)
+
+
+def _described(
+    news: News, alert: Standing, misses: Collection[Miss], name: str, message: Told, is_new: Callable[[Miss], bool]
+) -> News:
     first_turn = 0 if alert.is_summary else message.turn - (not message.open)
     own = [miss for miss in misses if name in miss.receipts and miss.receipts[name].reaches]
     if not (own := [miss for miss in own if miss.turn >= first_turn or is_new(miss)]):
@@ -67,6 +81,8 @@ def describe_news(news: News, alert: Standing, misses: Collection[Miss], name: s
         number=len(digest.series) if alert.is_summary else sum(1 + miss.replaced for miss in shown),
         jobs=digest.jobs if (message.open or has_news) and alert.cause != "NOT_JUDGED" else (),
         root=digest.root,
+        profiles=digest.profiles,
+        is_root_ok=digest.is_root_ok and message.open,
         affected=digest.series[:NAMED_SERIES],
         affected_count=len(digest.series),
         budgets=named_budgets,
@@ -82,7 +98,7 @@ def describe_news(news: News, alert: Standing, misses: Collection[Miss], name: s
 
 def _recovered_series(own: list[Miss], everything: Collection[Miss], root: BrokenJob) -> tuple[str, ...]:
     """Those of the receiver's own series, and the root's, whose latest miss has recovered."""
-    runs = [*own, *(miss for miss in _without_budgets(everything) if miss.series == root.series)]
+    runs = [*own, *(miss for miss in _without_budgets(everything) if root.is_of(miss.series))]
     latest = {miss.series: miss for miss in sorted(runs, key=lambda miss: miss.missed) if miss.series}
     return tuple(name for name, miss in latest.items() if miss.why in _RECOVERED)
 
@@ -114,12 +130,21 @@ def _digest(shown: list[Miss], everything: list[Miss], is_new: Callable[[Miss], 
     for miss in ordered:
         leading.setdefault(miss.owner, miss)
     chosen = [*list(leading.values())[:WORST], *ordered[:WORST]]
-    jobs = {one.key: one.run for miss in chosen for one in (roots[miss.incident], miss)}
+    named = list({one.key: one for miss in chosen for one in (roots[miss.incident], miss)}.values())[:WORST]
     root = roots[ordered[0].incident]
     series = dict.fromkeys(miss.series for miss in ordered if miss.series)
     is_incident = any(miss.upstream or roots[miss.incident].series != miss.series for miss in shown)
     lead = root.upstream_profile if root.upstream else root.profile
-    return _Digest(root.upstream or root.run, tuple(jobs.values())[:WORST], tuple(series), is_incident, lead)
+    is_root_ok = not ordered[0].why and _has_recovered(root, everything)
+    jobs = tuple(miss.run for miss in named)
+    profiles = tuple(miss.profile for miss in named)
+    return _Digest(root.upstream or root.run, jobs, tuple(series), is_incident, lead, profiles, is_root_ok)
+
+
+def _has_recovered(root: Miss, everything: list[Miss]) -> bool:
+    if root.upstream or not root.series or root.why not in _RECOVERED:
+        return False
+    return all(miss.why for miss in everything if miss.series == root.series)
 
 
 def _roots(misses: list[Miss]) -> dict[str, Miss]:

@@ -42,7 +42,10 @@ _Why = Literal["recovered", "repaired", "aged", "closed"]
 
 
 class Outbox:
-    """`changed` has the keys of the alerts that must be stored, and `backlogs` what each receiver still lacks."""
+    """`changed` has the keys of the alerts that must be stored, and `backlogs` what each receiver still lacks.
+
+    `refreshed` collects the keys of the open alerts that were brought up to date, until its user clears it.
+    """
 
     def __init__(
         self,
@@ -56,6 +59,7 @@ class Outbox:
         self.choices = choices
         self.alerts = {ident: alert.copy() for ident, alert in alerts.items()}
         self.misses, self.changed = MissTable(), set[str]()
+        self.refreshed: set[str] = set()
         self.backlogs: dict[str, dict[str, Backlog]] = {}
         self.kept_ms = max(quiet, GIVEN_UP_MS)
         self._quiet, self._receivers, self._bursts = quiet, receivers, Bursts()
@@ -362,6 +366,7 @@ class Outbox:
             self._settle(ident, alert, now)
         if alert.is_open:
             due = self._follow(ident, alert, now)
+            self.refreshed.add(ident)
         self._open.update(ident, alert)
         if alert != before:
             self.changed.add(ident)

@@ -15,7 +15,9 @@ from urllib.parse import urlencode
 import msgspec
 
 from finality.features.alerts.news import News, brief_of
+from finality.features.alerts.problem import ENDINGS
 from finality.features.alerts.receivers.slack import title_markup
+from finality.features.alerts.standing import BrokenJob
 
 __all__ = ["Card", "card_of", "content_of"]
 
@@ -53,6 +55,8 @@ def card_of(news: News, *, shows_error: bool = True) -> Card:
     if error and news.is_good:
         rows = [*rows, ("The error was", error)]
         error = ""
+    if shows_error and root is not None and not news.is_open and news.cause in ENDINGS and not news.is_summary:
+        rows = [*rows, *_past_problem(root, [news.title, *(text for _, text in rows)])]
     links = (_page(news), ("Runbook", news.runbook))
     return Card(
         title=news.title,
@@ -78,6 +82,14 @@ def content_of(card: Card, acknowledged_by: str = "") -> dict[str, Any]:
         buttons = [{"type": "button", "text": label, "url": url} for label, url in card.links]
         attachments.append({"color": colour, "fallback": card.links[0][0], "actions": buttons})
     return {"attachments": attachments, "parse": "none", "link_names": False}
+
+
+def _past_problem(root: BrokenJob, shown: list[str]) -> list[tuple[str, str]]:
+    """The ending replaces the opening, so it keeps the value that missed."""
+    missed = next(iter(root.unmet), "")
+    if root.reason == root.error or any(missed in text for text in shown):
+        return []
+    return [("The problem was", ": ".join(filter(None, (root.what, missed))))]
 
 
 def _page(news: News) -> tuple[str, str]:
