@@ -73,12 +73,15 @@ _SUMMARY = re.compile(
 _ERROR = re.compile(
     r"\b(?:ERROR|FATAL|CRITICAL|PANIC|SEVERE)\b(?!=)|(?:^|: )(?:[Ee]rror|[Ff]atal|fatal error|panic)(?:\[\w+\])?: "
     r"|^[\w.$]*(?:Error|Exception)(?: \[\w+\])?(?::|$)|^\[[A-Z]+_[A-Z_.]+\] |level\"?[=:] ?\"?(?:error|fatal)"
-    r"|(?i:: (?:no such file or directory|permission denied|no space left on device|connection refused))"
-    r"|: (?:command )?not found$|: unbound variable$|: parameter not set|Segmentation fault"
+    r"|: unbound variable$|: parameter not set|Segmentation fault"
+)
+_SYSTEM_ERROR = re.compile(  # A shell script carries on after a command has failed with one of these.
+    r"(?i:: (?:no such file or directory|permission denied|no space left on device|connection refused))"
+    r"|: (?:command )?not found$"
 )
 _TROUBLE = re.compile(
     r"(?i)(?<!\b0 )(?<!\bno )\b(?:errors?|exception|fail(?:ed|ure)?|cannot|can't|could not|unable to|denied|refused"
-    r"|invalid|not found|no such|timed out|killed|missing)\b(?![=:] ?0\b)"
+    r"|invalid|not found|no such|timed out|killed|missing|rejected|exceeded|forbidden|unauthorized)\b(?![=:] ?0\b)"
 )
 _HEADING = re.compile(  # The error itself is on the next line.
     r"\s*(?:(?:Compilation|Database|Runtime|Parsing|Dependency) Error(?: in \w+ .*)?|Failure in \w+ \S+ \(.*\))$"
@@ -177,7 +180,7 @@ def _rank(line: str, below: str) -> _Rank:
         return _Rank.NOISE
     if _is_heading(line) or _RUST_PANIC.match(line):
         return _Rank.ERROR
-    label = _ERROR.search(line)
+    label = _ERROR.search(line) or _SYSTEM_ERROR.search(line)
     if (routine := _ROUTINE.match(line)) and (label is None or routine.end() <= label.start() + 2):
         return _Rank.ROUTINE
     if _EXIT.match(line):
@@ -198,11 +201,20 @@ def _continues_error(ranks: list[_Rank]) -> bool:
 
 
 def _lower_survived_errors(lines: list[str], ranks: list[_Rank]) -> None:
+    """A script has also survived a command's system error if its last words name another problem."""
+    plain = [number for number, rank in enumerate(ranks) if rank in (_Rank.ORDINARY, _Rank.TROUBLE)]
+    last_trouble = plain[-1] if plain and ranks[plain[-1]] == _Rank.TROUBLE else 0
     later = 0
     for number in reversed(range(len(lines))):
-        if later > _CARRIED_ON and ranks[number] == _Rank.ERROR:
-            ranks[number] = _Rank.TROUBLE
+        if ranks[number] == _Rank.ERROR:
+            is_superseded = number < last_trouble and _is_error_of_command(lines[number])
+            if later > _CARRIED_ON or is_superseded:
+                ranks[number] = _Rank.TROUBLE
         later += ranks[number] in (_Rank.ORDINARY, _Rank.TROUBLE)
+
+
+def _is_error_of_command(line: str) -> bool:
+    return bool(_SYSTEM_ERROR.search(line)) and not _ERROR.search(line) and not _LEAD_IN.match(line)
 
 
 def _is_heading(line: str) -> bool:

@@ -45,6 +45,8 @@ EXPECTED = {
     "shell-tar": "tar: orders: Cannot stat: No such file or directory",
     "shell-trace": "cp: cannot stat 'orders.csv': No such file or directory",
 }
+RM = "rm: cannot remove 'old.lock': No such file or directory"
+QUOTA = "upload rejected: quota exceeded for bucket backups"
 NAMES = sorted(path.stem for path in FOLDER.glob("*.txt"))
 
 
@@ -91,6 +93,12 @@ def test_an_excerpt_keeps_the_error_and_the_order_of_the_lines(name, limit, shor
         ("ERROR: retrying\n" + "copied a table\n" * 20 + "cannot lock the ledger\nbye", "cannot lock the ledger"),
         ("copied 3 tables with 0 errors\nthe quota is used up", "the quota is used up"),
         ("copying the ledger\nBackup failed", "Backup failed"),
+        (f"{RM}\nuploading\n{QUOTA}", QUOTA),
+        (f"job.sh: 2: figlet: not found\n{QUOTA}", QUOTA),
+        (f"{QUOTA}\n{RM}", RM),
+        (f"{RM}\ncleaning up", RM),
+        (f"{RM}\nBackup failed", RM),
+        (f"ERROR: open x: permission denied\n{QUOTA}", "ERROR: open x: permission denied"),
         ("cannot lock the ledger\nBackup failed", "cannot lock the ledger"),
         ("the quota is used up\nexit status 1", "the quota is used up"),
         ("WARN could not reach the cache\nthe quota is used up", "the quota is used up"),
