@@ -86,6 +86,8 @@ def destination_problems(
     alerts = [alert for alert in ALERTS.all(notes, now).values() if alert.tenant == tenant]
 
     def problem(name: str) -> str:
+        if not receivers:
+            return "The configuration in use has no alert receivers, so this destination cannot be checked."
         if not receiver_for(receivers, tenant, name):
             return "The site no longer allows this destination, so it gets no messages."
         results = [

@@ -120,6 +120,11 @@ def require_allowed(receivers: Mapping[str, ReceiverOptions], tenant: str, desti
     for destination in destinations:
         if receiver_for(receivers, tenant, destination):
             continue
+        if not receivers:
+            raise UsageError(
+                f"{destination} cannot be checked, because the configuration in use has no alert receivers; if the "
+                "running site has them, use --api URL or the site's configuration file"
+            )
         is_channel = destination.startswith("#")
         noun = "channels" if is_channel else "mail domains"
         entries = allowed(receivers, tenant, "slack" if is_channel else "email")

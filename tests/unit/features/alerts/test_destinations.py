@@ -6,7 +6,9 @@ import pytest
 from aiosmtpd.controller import Controller
 from msgspec.structs import replace
 
+from finality.core.errors import UsageError
 from finality.features.alerts.tenant_receivers import destination_problems
+from finality.features.series.destinations import require_allowed
 from finality.lab.stack.tcp_ports import choose_ports
 from finality.settings import ReceiverOptions
 from support.api.alert_case import HOUR, MINUTE
@@ -186,3 +188,10 @@ def test_a_route_to_a_receiver_without_recipients_falls_back_to_all_receivers(ca
     job = case.fail("load", receivers=("bot",))
     case.run(5_000)
     assert (states(case, job), case.slack.requests) == ({"webhook": "sent"}, [])
+
+
+def test_a_configuration_without_receivers_makes_no_claim_about_the_site(case):
+    with pytest.raises(UsageError, match=r"has no alert receivers; .* use --api URL"):
+        require_allowed({}, "acme", ["#data"])
+    problems = destination_problems({}, "acme", ["#data"], case.kept.notes, case.wall_ns())
+    assert problems["#data"].endswith("cannot be checked.")
