@@ -15,8 +15,9 @@ from finality.core.event import ENDED
 from finality.core.plurals import counted
 from finality.features.alerts.times import clock_time, exact_duration, rounded_duration
 
-__all__ = ["unmet_in_words"]
+__all__ = ["NO_ENDING", "unmet_in_words"]
 
+NO_ENDING = "it has not reported an ending"
 _TIME_LIMITS = ("deadline", "finishBy", "runTime", "latency")
 _NO_VALUE = {
     "MISSING": "was not reported",
@@ -109,7 +110,7 @@ def _phase(expected: str, actual: str) -> str:
         return _PHASES[actual]
     if actual in ENDED:
         return f"it ended as {actual}; the contract requires {expected}"
-    return "it has not reported an ending"
+    return NO_ENDING
 
 
 def _neighbour(group: str, series: str, expected: str, actual: str) -> str:

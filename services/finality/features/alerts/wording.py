@@ -11,7 +11,7 @@ from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.error_excerpt import end_with_error
 from finality.core.error_line import in_original_order, without_colours
 from finality.core.event import MAX_MESSAGE
-from finality.features.alerts.requirements import unmet_in_words
+from finality.features.alerts.requirements import NO_ENDING, unmet_in_words
 from finality.features.alerts.times import clock_time, exact_duration
 from finality.index.runs import Run
 
@@ -45,9 +45,15 @@ def what_missed(run: Run) -> str:
     """The value that missed, in words. It is "" for a run that has only reported a failure."""
     if run.reason == "NEVER_BEGAN":
         return _missed_slot(run)
+    if run.is_repeating and run.is_overdue and run.standing_failure is None:
+        return f"a further attempt had not ended by {clock_time(run.overdue_ns, with_seconds=True)}, its time limit"
     expected = {item: run.expected.get(item, "") for item in run.delta}
     actual = {item: run.actual.get(item, "unknown") for item in run.delta}
-    return next(iter(unmet_in_words(expected, actual, _deadline_ns(run))), "")
+    deadline_ns = _deadline_ns(run)
+    clause = next(iter(unmet_in_words(expected, actual, deadline_ns)), "")
+    if clause == NO_ENDING and deadline_ns and run.outcome == "EXPIRED":  # `finishBy` has no value before the end.
+        return f"had not ended by its {clock_time(deadline_ns, with_seconds=True)} deadline"
+    return clause
 
 
 def host_of(run: Run) -> str:

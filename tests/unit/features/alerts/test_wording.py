@@ -10,7 +10,7 @@ from finality.features.alerts.standing import described
 from finality.features.alerts.times import rounded_duration
 from finality.settings import ReceiverOptions
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
-from support.across_runs.watched_site import HOUR
+from support.across_runs.watched_site import HOUR, MIDNIGHT
 from support.api.alert_case import AlertCase, problem
 from support.tree import ROOT
 from support.web.alert_receivers import SlackServer
@@ -69,6 +69,23 @@ def test_a_run_that_is_open_at_its_deadline_names_the_time(watched):
     site.start("load")
     site.wait(HOUR + MINUTE)
     assert titles(site, 2 * MINUTE) == ["load (default) timed out: had not ended by its 01:00 UTC deadline"]
+
+
+def test_a_run_that_is_open_at_its_finish_time_names_the_time(watched):
+    site = watched(load=ROWS | {"expect": {"cron": "0 3 * * *", "finishBy": "04:00"}})
+    site.until(MIDNIGHT + 3 * HOUR)
+    site.start("load")
+    site.wait(HOUR + MINUTE)
+    assert titles(site, 2 * MINUTE) == ["load (default) timed out: had not ended by its 04:00 UTC deadline"]
+
+
+def test_a_further_attempt_that_is_open_at_its_deadline_names_the_time(watched):
+    site = watched(load={"deadline": "10m"})
+    job = site.run("load", attempt=1).job
+    site.until(MIDNIGHT + HOUR)
+    site.event({"job": job, "attempt": 2, "start": str(site.time), "phase": "RUNNING", "at": str(site.time)})
+    site.wait(11 * MINUTE)
+    assert titles(site) == ["load (default) timed out: a further attempt had not ended by 01:10 UTC, its time limit"]
 
 
 def test_a_run_that_ended_late_says_by_how_much(watched):
