@@ -204,6 +204,11 @@ class Alerting:
         self.outbox.close_contracts(until, reason, self.now())
 
     @_locked
+    def close_budget(self, job: str, reason: str) -> None:
+        """See `Outbox.close_budget`."""
+        self.outbox.close_budget(job, reason, self.now())
+
+    @_locked
     def met(self, tenant: str, contract: str, at: int) -> None:
         """A run met this contract at `at`, in ns UTC. That recovers the earlier misses that have no series."""
         self.outbox.succeeded((tenant, "", contract), "", at // 10**6 - 1, self.now())

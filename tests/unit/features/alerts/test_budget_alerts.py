@@ -3,6 +3,7 @@
 import pytest
 
 from finality.features.alerts.silences import SILENCES, Silence
+from finality.features.series.editor import Editor
 from support.across_runs.dependent_runs import MINUTE
 from support.across_runs.watched_site import DAY, HOUR
 from support.api.alert_case import AlertCase, problem
@@ -96,3 +97,13 @@ def test_a_silence_on_a_series_covers_the_conditions_of_its_runs(cause):
         case.run(5_000)
         assert case.servers["webhook"].requests == number
     case.close()
+
+
+def test_an_excuse_closes_the_alert_of_a_budget_with_its_reason(watched):
+    site = watched(ledger=LEDGER | {"alerts": {"failureThreshold": 3}})
+    run = site.run("ledger", "FAILED")
+    assert sent_during(site, 2) == ["BUDGET"]
+    Editor(site.registry, site.jobs, "planned").excuse(run)
+    assert sent_during(site, 3) == ["closed"]
+    (alert,) = site.case.alerting.outbox.alerts.values()
+    assert "planned" in alert.dismissal

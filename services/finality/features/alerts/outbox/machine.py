@@ -180,6 +180,14 @@ class Outbox:
                 alert.end(now, "closed", reason)
                 self.delivered([ident])
 
+    def close_budget(self, job: str, reason: str, now: int) -> None:
+        """Close the alert for which this miss stands, because all misses that burn its budget are dismissed."""
+        for ident, alert in self.alerts.items():
+            is_own = alert.is_open and alert.cause == "BUDGET" and alert.jobs.keys() == {short_name(job)}
+            if is_own and not alert.has_misses and not stands_for_others(alert, self.alerts):
+                alert.end(now, "closed", reason)
+                self.delivered([ident])
+
     def reassign(self, miss: Miss, profile: Profile, route: tuple[str, ...]) -> None:
         """The settings of a failing series have changed, so that its miss may now be for other receivers."""
         if (profile, route) != (miss.profile, miss.route):

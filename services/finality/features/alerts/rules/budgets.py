@@ -99,16 +99,21 @@ class Budgets:
         status = status_of(self._jobs, contract, now)
         self._statuses[place] = status
         firing = [burn for burn in status.burns if burn.firing]
-        if not firing or self._is_dismissed(self._burning.get(place, "")):
+        job = self._burning.get(place, "")
+        dismissal = self._dismissal(job) if firing else ""
+        if not firing or dismissal:
             self._burning.pop(place, None)
         counts = [burn.missed for burn in firing]
         if firing and (place not in self._burning or self._counted.get(place) != counts):
             self._report(contract, now, max(parse_duration(burn.window) for burn in firing))
             self._counted[place] = counts
+        if dismissal and place not in self._burning:
+            self._alerting.close_budget(job, dismissal)
 
-    def _is_dismissed(self, job: str) -> bool:
+    def _dismissal(self, job: str) -> str:
         registry = self._alerting.registry
-        return bool(job and registry.dismissals and (row := self._jobs.job(job)) and registry.dismissal(row.run))
+        row = self._jobs.job(job) if job and registry.dismissals else None
+        return registry.dismissal(row.run) if row else ""
 
     def _report(self, contract: Contract, now: int, window: int) -> None:
         """Raise the alert unless it is open, and record the series whose misses burn the budget."""
