@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from itertools import chain, islice
 from urllib.parse import quote
@@ -23,6 +24,7 @@ from finality.index.redaction import proof_text
 
 __all__ = ["figures_csv", "run_url", "runs_csv", "unmet_text"]
 
+_BELOW_MILLISECONDS = re.compile(r"(?<=\dms)(?:\d+us)?(?:\d+ns)?\b")
 _FIGURES = ("target", "attained", "verdict", "met", "missed", "budget", "remaining")
 _RUN = ("job", "name", "ended", "outcome", "counts_as", "version", "unmet", "url")
 _PROOF = (
@@ -96,7 +98,10 @@ def run_url(link: str, job: str) -> str:
 def unmet_text(row: Row) -> str:
     """The requirements that a run did not meet."""
     run = row.run
-    return "; ".join(f"{item} {run.expected.get(item, '')}, got {run.actual.get(item, '?')}" for item in run.delta)
+    if run.reason == "NEVER_BEGAN":
+        return "no run started for its slot"
+    actual = {item: _BELOW_MILLISECONDS.sub("", run.actual.get(item, "?")) for item in run.delta}
+    return "; ".join(f"{item} {run.expected.get(item, '')}, got {actual[item]}" for item in run.delta)
 
 
 def _run(run: CountedRun, link: str) -> tuple[object, ...]:

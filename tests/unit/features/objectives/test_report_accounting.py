@@ -4,6 +4,7 @@ import csv
 import json
 from collections import Counter
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import asdict
@@ -18,6 +19,7 @@ from finality.core.notes import Notes
 from finality.features.objectives.budget import status_of
 from finality.features.objectives.contract_row import MAX_AMENDMENTS
 from finality.features.objectives.inputs import Notice
+from finality.features.objectives.report_tables import unmet_text
 from finality.features.objectives.verification import read_report
 from finality.features.schedules.expected_runs import TIMETABLES, Decided
 from finality.features.schedules.placeholders import missed_job
@@ -25,6 +27,7 @@ from finality.features.schedules.schedule import slots
 from finality.features.schedules.unjudged_slots import record_unjudged
 from finality.features.series.records import EXCUSES, Excuse
 from finality.index.read_index import IndexReader
+from finality.index.runs import Run
 from finality.index.tables import open_tables
 from finality.index.write_index import IndexWriter, Mark
 from support.api.reports import report_and_files
@@ -296,3 +299,16 @@ def test_a_file_that_cannot_be_verified_is_rejected(tmp_path, content, message):
     (tmp_path / "report").write_bytes(content)
     with pytest.raises(UsageError, match=message):
         read_report(tmp_path / "report")
+
+
+@pytest.mark.parametrize(
+    ("reason", "actual", "text"),
+    [
+        ("", "50s68ms200us663ns", "runTime <= 50s, got 50s68ms"),
+        ("", "50s200us", "runTime <= 50s, got 50s200us"),
+        ("NEVER_BEGAN", "MISSING", "no run started for its slot"),
+    ],
+)
+def test_an_unmet_requirement_is_readable_and_still_differs_from_its_limit(reason, actual, text):
+    run = Run(reason=reason, delta={"runTime": ""}, expected={"runTime": "<= 50s"}, actual={"runTime": actual})
+    assert unmet_text(SimpleNamespace(run=run)) == text
