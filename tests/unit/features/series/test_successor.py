@@ -48,3 +48,10 @@ def test_an_older_series_or_one_with_another_schedule_is_no_successor(site, name
         run_at(site, 2 * HOUR + minute * MINUTE, name)
     assert successor_at(site, 2 * HOUR + 30 * MINUTE) == ""
     assert site.series("backup").last_run.state == "missed"
+
+
+def test_the_alert_of_the_missed_slot_names_the_new_series(site):
+    run_at(site, 2 * HOUR, "backup-v2")
+    site.until(MIDNIGHT + 2 * HOUR + 10 * MINUTE)
+    site.sent()
+    assert "the new series backup-v2 runs in its slots" in site.bodies[-1]["data"]["jobs"][0]["text"]

@@ -270,7 +270,8 @@ class Problems:
         contract = self._contract(run)
         needed = 1 if run.member.has_lost_label else self._rules(run).failure_threshold
         streak = self._facts.streak(tenant, run, needed) if needed > 1 else 1
-        text = _remarks(run, streak, downstream := self._downstream(tenant, run.group))
+        downstream = self._downstream(tenant, run.group)
+        text = _remarks(run, streak, downstream, self._facts.successor(tenant, run))
         miss = miss_of(self._alerting.routed(self.problem(run.miss, row, text)))
         slot = run.slot_ns if run.slot and run.reason == "NEVER_BEGAN" else 0
         miss.missed = arrival_bound(row, run, slot or missed_limit(run) or miss.missed * 10**6)
@@ -381,12 +382,13 @@ def _described(upstream: Upstream, since: int) -> BrokenJob:
     return job if run.miss else replace(job, owed={}, got={}, lacks=0, state="", miss="")
 
 
-def _remarks(run: Run, streak: int, downstream: list[str]) -> str:
+def _remarks(run: Run, streak: int, downstream: list[str], successor: str) -> str:
     """What a notification adds to the run's state."""
     more = f" and {len(downstream) - 3} more" if len(downstream) > 3 else ""
     lost = "a report" if run.outcome == "UNPROVEN" else "its ending"
     remarks = (
         _latest_attempt(run),
+        f"the job may have been renamed, because the new series {successor} runs in its slots" if successor else "",
         f"{lost} may have been lost while Finality could not receive reports" * (GAP_IN_REPORTS in run.marks),
         f"at least {streak} runs in a row missed the contract" if streak > 1 else "",
         what_to_send(run.miss, run.delta, run.actual),

@@ -8,6 +8,7 @@ from finality.core.contracts.finish_time import finish_time
 from finality.core.contracts.quantity import parse_duration
 from finality.core.contracts.schedule_fields import FINISH_METRIC
 from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
+from finality.features.series.successor import successor_of
 from finality.index.find_runs import RunQuery
 from finality.index.members import Activity, is_placeholder_key
 from finality.index.read_index import IndexReader, Row
@@ -18,6 +19,7 @@ __all__ = ["SeriesFacts", "arrival_bound", "can_recover", "missed_limit", "recov
 
 _MORE_RUNS = 100  # A lookup passes over this many runs that decide nothing.
 _SKEW_MS = 5_000
+_MAX_SUCCESSORS = 10  # When more series miss their slots at once, an outage is likelier than a new name.
 
 
 def arrival_bound(row: Row, run: Run, time_ns: int) -> int:
@@ -59,6 +61,7 @@ class SeriesFacts:
     def __init__(self, jobs: IndexReader) -> None:
         self._jobs = jobs
         self._answers: dict[RunQuery, list[tuple[Row, Run]]] = {}
+        self._successors: dict[tuple[str, str], str] = {}
 
     def has_recovered(self, tenant: str, subject: Run, missed: int) -> bool:
         """Whether a run has succeeded that started after this time, in ms."""
@@ -88,6 +91,15 @@ class SeriesFacts:
             self._runs(_peers(tenant, subject, _MORE_RUNS)) if subject.group and subject.reason == "NEVER_BEGAN" else ()
         )
         return next((run.job for _, run in runs if run.slot == subject.slot and not is_placeholder_key(run.job)), "")
+
+    def successor(self, tenant: str, subject: Run) -> str:
+        """The new series that runs in place of this missed slot's own, or ""."""
+        if subject.reason != "NEVER_BEGAN" or not subject.group:
+            return ""
+        key = (tenant, subject.group)
+        if key not in self._successors and len(self._successors) < _MAX_SUCCESSORS:
+            self._successors[key] = successor_of(self._jobs, *key)
+        return self._successors.get(key, "")
 
     def is_recurring(self, tenant: str, series: str) -> bool:
         """Whether a series has run on three different days."""
