@@ -76,5 +76,5 @@ def _audience(backend: Backend, tenant: str, notify: list[str]) -> str:
     if audience:
         return f"Alerts go to {' and '.join(filter(None, (', '.join(audience[:-1]), audience[-1])))}."
     if allowed(options.receivers, tenant, "slack") or allowed(options.receivers, tenant, "email"):
-        return "Alerts would notify nobody, because no destination is chosen."
-    return "Alerts would notify nobody, because the site's configuration has no receiver for this tenant."
+        return "Alerts would notify no one, because no destination is chosen."
+    return "Alerts would notify no one, because the site's configuration has no receiver for this tenant."
