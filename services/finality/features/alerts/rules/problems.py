@@ -402,7 +402,7 @@ def _latest_attempt(run: Run) -> str:
     """What a notification says about an attempt that is open, or that was cancelled after a failure."""
     if (failure := run.standing_failure) is not None and failure.phase in ENDED:
         return "its rerun was cancelled" if run.outcome and not run.is_repeating else "its rerun is still running"
-    if run.is_repeating and run.is_overdue:
+    if failure is not None and run.is_repeating and run.is_overdue:  # Otherwise `what_missed` says so.
         return "a further attempt is still open beyond its time limit"
     return ""
 
