@@ -26,7 +26,7 @@ from finality.features.actions.known_actions import KnownActions, action_faults,
 from finality.features.contracts.known_names import name_warnings
 from finality.features.contracts.neighbours import Neighbours
 from finality.features.schedules.example_job import example_job, example_series
-from finality.features.schedules.schedule import fault_of, schedule_warnings
+from finality.features.schedules.schedule import SHORT_SETTLE, fault_of, schedule_warnings
 
 if TYPE_CHECKING:
     from finality.site.open_site import OpenSite
@@ -149,6 +149,8 @@ class Admission:
         refusing = [fault for fault in faults if not fault.warning]
         if refusing:
             raise UsageError(f"{contract.name}: {refusing[0].render()}")
+        if SHORT_SETTLE in faults and self._fold_version >= 4:
+            faults.remove(SHORT_SETTLE)
         if contract.compensations:
             faults += action_faults(contract, self._actions)
         faults += name_warnings(self._site, contract, others + self._batch if contract.terms else (), self._notes)

@@ -17,10 +17,16 @@ from finality.features.schedules.calendar.compiled import is_rolling, schedule_o
 from finality.features.schedules.calendar.debian_cron import day_warning
 from finality.features.schedules.calendar.pattern import ScheduleError
 
-__all__ = ["fault_of", "next_slots", "schedule_warnings", "slots"]
+__all__ = ["SHORT_SETTLE", "fault_of", "next_slots", "schedule_warnings", "slots"]
 
 _YEAR_2024 = int(datetime(2024, 1, 1, tzinfo=UTC).timestamp()) * 10**9
 _SHORTEST_SETTLE = 10 * 10**9
+SHORT_SETTLE = Fault(
+    ("spec", "settle"),
+    "is so short that, below fold version 4, a brief run can be UNPROVEN until its finishBy time arrives",
+    "use at least 10s",
+    warning=True,
+)
 
 
 def fault_of(expect: Expect) -> tuple[str, str, str]:
@@ -47,8 +53,7 @@ def schedule_warnings(contract: Contract) -> list[Fault]:
         doubts = {doubt for line in expect.cron.splitlines() if (doubt := day_warning(line))}
         found += [Fault(("spec", "expect", "cron"), *doubt, warning=True) for doubt in sorted(doubts)]
     if contract.finish_by and contract.settle < _SHORTEST_SETTLE:
-        reason = "is so short that, below fold version 4, a brief run can be UNPROVEN until its finishBy time arrives"
-        found.append(Fault(("spec", "settle"), reason, "use at least 10s", warning=True))
+        found.append(SHORT_SETTLE)
     pattern = contract.series or contract.names
     if expect is not None and expect.per is None and pattern is not None and _is_wide(pattern.pattern):
         reason = f"is not set, so a run of any one job that matches {pattern.pattern!r} fills a slot for all"
