@@ -68,6 +68,8 @@ class _Site:
     def wall_ns(self) -> int:
         return self.now
 
+    monotonic_ns = wall_ns
+
     def close(self) -> None:
         """There is no connection."""
 

@@ -179,6 +179,8 @@ def preview_from_api(client: Finality, contracts: Sequence[Contract], history: s
     if answer.history is None:
         raise DependencyError("the API did not evaluate the history; upgrade it, or run the command without --api")
     rows = [msgspec.structs.asdict(row) for row in sorted(answer.results, key=lambda row: row.key)]
+    for row in rows:
+        del row["error"]  # The dashboard needs it, but the command's JSON is the same with and without an API.
     results = [{"tenant": row["key"].partition("/")[0], "job": row.pop("key"), **row} for row in rows]
     found = Preview(results, answer.jobs, answer.rejected, answer.history, answer.objectives, answer.notes)
     return found, answer.outcomes

@@ -68,6 +68,7 @@ def _chaos_with_servers() -> list[Group]:
         _chaos("chaos-sites", *(f"tests/sites/test_{name}.py" for name in copier)),
         _chaos("chaos-services", *services, holds=("browser",)),
         _chaos("chaos-airflow", "tests/producers", holds=("airflow",)),
+        _chaos("chaos-alertmanager", "tests/systems/alertmanager", holds=("alertmanager",)),
         _chaos("chaos-kubelet", "tests/systems/kubelet", holds=("kubelet", "cgroups")),
         _chaos("chaos-models", *models, "tests/unit/features/alerts/test_any_order.py"),
     ]

@@ -98,6 +98,8 @@ class Live:
     def wall_ns(self):
         return self.now
 
+    monotonic_ns = wall_ns
+
     def close(self):
         """There is no connection."""
 
