@@ -36,6 +36,8 @@ def suggested(tmp_path, *lines):
         ("perl -e 'sleep int(rand(600))' && certbot -q renew", "certbot-renew"),
         ("restic --password s3cret backup", "restic-backup"),
         ("curl -fsS https://me:s3cret@example.com/s3cret?s3cret", "example-com"),
+        ('echo "$(/opt/report.sh)" | mail -s report ops', "report"),
+        ("cd /tmp && rm -f old.log", "rm"),
         ("for x in a b; do /opt/rotate.sh $x; done", "rotate"),
     ],
 )

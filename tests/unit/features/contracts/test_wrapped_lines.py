@@ -157,3 +157,40 @@ def test_a_daemon_that_the_job_leaves_behind_does_not_keep_the_run_open(folder):
     finally:
         (folder / "stop").write_text("")
     assert done.returncode == 3
+
+
+@pytest.mark.parametrize(
+    ("line", "healthy", "failed", "comment"),
+    [
+        (". ./profile; one | logger", 0, 3, ""),
+        ("{ . ./profile; one; } | logger && two", 0, 3, ""),
+        (". ./profile && one | logger", 1, 1, ""),
+        ("rm none 2>/dev/null; one | logger", 0, 3, ""),
+        ("rm none; one", 0, 3, ""),
+        ("one; rm none", 0, 3, ""),
+        ("mkdir bin || true; one | logger", 0, 3, ""),
+        ("(rm none) && one | logger", 1, 1, ""),
+        ("rm none || exit 0; one | logger", 1, 1, ""),
+        ("cd /none; one", 0, 3, "even if 'cd' fails"),
+        ("cd /none; one | logger", 0, 3, "even if 'cd' fails"),
+        ("one || one=0 one retry", 0, 0, "taken to be a second try"),
+        ("one || (sleep 0; one=0 one) | logger", 0, 0, "taken to be a second try"),
+        ("one || one", 0, 3, "taken to be a second try"),
+        ("one sync || one=0 one alert", 0, 3, "CHECK: a failure before '||'"),
+        ("[ -d /none ] && one", 0, 0, "add '|| exit 1'"),
+        ("echo a | grep -q b && one | logger", 0, 0, "add '|| exit 1'"),
+        ("[ -d /none ] && one || exit 1", 1, 1, ""),
+        ("[ -d / ] && one || exit 1", 0, 3, ""),
+    ],
+)
+def test_the_steps_around_a_job_count_only_if_it_depends_on_them(folder, line, healthy, failed, comment):
+    (folder / "profile").write_text("[ -f /none ] && . /none\n")
+    (folder / "tab").write_text(f"0 3 * * * {line}\n")
+    (suggestion,) = suggest_from_crontab(folder / "tab", "default", "UTC").contracts
+    (wrapped,) = re.findall(r"(?m)^#   0 3 \* \* \* (.*)", suggestion.text)
+    assert suggestion.series == "one"
+    assert [run_as_cron(wrapped, "/bin/sh", folder, failing).reports for failing in ([], ["one"])] == [
+        [healthy],
+        [failed],
+    ]
+    assert comment in suggestion.text if comment else "CHECK" not in suggestion.text

@@ -11,7 +11,7 @@ from itertools import pairwise
 from pathlib import PurePosixPath
 
 from finality.features.contracts.crontabs.launchers import is_launcher, launched_by
-from finality.features.contracts.crontabs.roles import is_known_command, role_of
+from finality.features.contracts.crontabs.roles import has_work, is_chore, is_known_command, role_of
 from finality.features.contracts.crontabs.shell import Unparsed, commands_in, parse_line
 
 __all__ = ["UNNAMED", "name_of"]
@@ -44,17 +44,25 @@ _KEYWORDS = ("if", "then", "else", "elif", "fi", "do", "done", "while", "until",
 
 
 def name_of(code: str) -> str:
-    """A name for the first command that does work, or else for the first command."""
+    """A name for the first job, or else for one in a substitution, the first chore, or the first command."""
     try:
         commands = list(commands_in(parse_line(code)))
     except Unparsed:
         return _name_without_parser(code)
     folder = ""
+    substituted: list[str] = []
+    chores = []
     for command in commands:
         if command.program == "cd":
             folder = command.words[-1]
-        if role_of(command) == "work" and not re.search(r"-[ec] .*\bsleep\b.*rand", " ".join(command.words)):
+        if is_chore(command):
+            chores.append(_name(command.words, folder))
+        elif role_of(command) != "work":
+            substituted += filter(has_work, command.substituted)
+        elif not re.search(r"-[ec] .*\bsleep\b.*rand", " ".join(command.words)):
             return _name(command.words, folder) if command.words else name_of(command.substituted[0])
+    if substituted or chores:
+        return name_of(substituted[0]) if substituted else chores[0]
     return next((command.program for command in commands if command.program not in ("", "cd", "[")), UNNAMED)
 
 

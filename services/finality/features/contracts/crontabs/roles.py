@@ -8,10 +8,10 @@ from typing import Literal
 from finality.features.contracts.crontabs.launchers import launched_by
 from finality.features.contracts.crontabs.shell import Command, Unparsed, commands_in, parse_line
 
-__all__ = ["has_work", "is_known_command", "role_of", "stops_reading"]
+__all__ = ["has_work", "is_chore", "is_known_command", "role_of", "stops_reading"]
 
-# A failure of "work" or "setup" fails the run. A "test" answers a question with its exit code. A "helper" logs, mails
-# or sets something in the shell.
+# A failure of "work" fails the run, and so does one of "setup" that a job depends on. A "test" answers a question with
+# its exit code. A "helper" logs, mails or sets something in the shell.
 Role = Literal["work", "setup", "test", "helper"]
 
 _GREPS = ("grep", "egrep", "fgrep", "zgrep", "rg")
@@ -22,6 +22,7 @@ _LISTS: dict[Role, str] = {
     "basename dirname expr shuf true : sleep wait exit exec export readonly declare unset set umask ulimit trap read",
 }
 _ROLES: dict[str, Role] = {name: role for role, names in _LISTS.items() for name in names.split()}
+_CHORES = ("rm", "rmdir", "unlink", "touch")
 _TESTS = re.compile(r"command -[vV] |(\S*/)?systemctl (-\S+ )*is-")
 _STOPS_EARLY = {
     **dict.fromkeys(_GREPS, re.compile(r"-[a-zA-Z]*[qmlL].*|--(quiet|silent|max-count|files-with).*")),
@@ -34,6 +35,11 @@ _READ_NOTHING_MORE = ("head", "read", "cmp", "true", ":", "echo", "printf", "tes
 def is_known_command(word: str) -> bool:
     """Whether a word is one of the commands that do no work of their own."""
     return word in _ROLES
+
+
+def is_chore(command: Command) -> bool:
+    """Whether a simple command only removes or touches files, as lines do before and after their job."""
+    return _program(command) in _CHORES
 
 
 def role_of(command: Command) -> Role:

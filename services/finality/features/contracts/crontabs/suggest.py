@@ -90,6 +90,8 @@ def _draft(entry: Entry, tenant: str, zone: str, taken: set[tuple[str, str]], st
         draft.remark(f"  {entry.head}{command}")
         if wrapped.note:
             draft.remark(wrapped.note)
+        for check in wrapped.checks:
+            draft.remark(check)
         hidden_by = wrapped.hidden_by
     if hidden_by:
         draft.hidden_failure = (

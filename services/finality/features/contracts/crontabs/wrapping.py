@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from itertools import pairwise, takewhile
 from pathlib import PurePosixPath
 from typing import NamedTuple
@@ -18,6 +18,7 @@ from typing import NamedTuple
 from finality.features.contracts.crontabs.launchers import launched_by
 from finality.features.contracts.crontabs.roles import has_work, role_of, stops_reading
 from finality.features.contracts.crontabs.shell import Command, Unparsed, commands_in, parse_line
+from finality.features.contracts.crontabs.steps import checks_for, excused_steps
 
 __all__ = ["Wrapped", "hidden_by_launchers", "wrap"]
 
@@ -27,11 +28,15 @@ _SIGPIPE = 141
 
 
 class Wrapped(NamedTuple):
-    """hidden_by: what may still hide a failure, or "". note: a sentence on how the line keeps the exit code, or ""."""
+    """hidden_by: what may still hide a failure, or "". note: a sentence on how the line keeps the exit code, or "".
+
+    checks: comments on results that the user may not expect.
+    """
 
     code: str
     hidden_by: str = ""
     note: str = ""
+    checks: Sequence[str] = ()
 
 
 def wrap(code: str, shell: str, wrapper: Sequence[str]) -> Wrapped:
@@ -42,23 +47,26 @@ def wrap(code: str, shell: str, wrapper: Sequence[str]) -> Wrapped:
     except Unparsed as error:
         return Wrapped(whole, str(error))
     hidden_by = _hidden_inside(commands)
-    if _keeps_code(commands, shell):
-        return Wrapped(whole, hidden_by)
+    excused = excused_steps(commands)
+    checks = checks_for(commands)
+    if _keeps_code(commands, shell, excused):
+        return Wrapped(whole, hidden_by, checks=checks)
     note = ""
     if any(command.then == "&" for command in _all(commands)):
         note = " The run lasts until the background job ends, so do not wrap a service that keeps running."
-    if _is_job_first(commands):
+    if commands[0] not in excused and _is_job_first(commands):
         note = f"The wrapper runs only the job, so it reports the job's own exit code.{note}"
-        return Wrapped(f"{shlex.join(wrapper)} {code}", hidden_by, note)
+        return Wrapped(f"{shlex.join(wrapper)} {code}", hidden_by, note, checks)
     spare = [number for number in "876543" if not re.search(rf"(?<!\w){number}[<>]|[<>]&{number}", code)]
     if PurePosixPath(shell).name not in _POSIX_SHELLS:
         return Wrapped(whole, f"several commands under {shell}")
     if len(spare) < 2:
         return Wrapped(whole, "too many file descriptors")
     cut: list[str] = []
-    recording = _recording(code, commands, list(_counted(commands, "", cut)), spare[0], spare[1])
+    counted = [command for command in _counted(commands, "", cut) if command not in excused]
+    recording = _recording(code, commands, counted, spare[0], spare[1])
     note = f"The function 'failed' keeps the exit code of the first command that fails.{note}"
-    return Wrapped(shlex.join([*wrapper, shell, "-c", recording]), hidden_by or "".join(cut[:1]), note)
+    return Wrapped(shlex.join([*wrapper, shell, "-c", recording]), hidden_by or "".join(cut[:1]), note, checks)
 
 
 def hidden_by_launchers(code: str) -> str:
@@ -103,7 +111,7 @@ def _hidden_inside(commands: list[Command]) -> str:
     return ""
 
 
-def _keeps_code(commands: list[Command], shell: str) -> bool:
+def _keeps_code(commands: list[Command], shell: str, excused: Container[Command] = ()) -> bool:
     """Whether these commands fail if their work does, and succeed if it does not."""
     if not any(role_of(command) == "work" for command in commands_in(commands)):
         return len(commands) < 2 or not any(role_of(command) == "test" for command in commands_in(commands))
@@ -114,9 +122,9 @@ def _keeps_code(commands: list[Command], shell: str) -> bool:
         if command.then in ("&", "||") or (command.both_outputs is not None and not shell.endswith("bash")):
             return False
         if command.is_piped or not is_last_list:
-            if "work" in roles:
+            if any(role_of(one) == "work" and one not in excused for one in commands_in([command])):
                 return False
-        elif "test" in roles or (command.inner and not _keeps_code(command.inner, shell)):
+        elif "test" in roles or (command.inner and not _keeps_code(command.inner, shell, excused)):
             return False
     return True
 
