@@ -11,7 +11,7 @@ from finality.api.declarations import alerts as operations
 from finality.cli.destinations import try_destination
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.target import Target, routed, with_target
-from finality.client import Finality
+from finality.client import Finality, Refused
 from finality.clock import NS_PER_MS, SystemClock, moment_of
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.contracts.quantity import format_duration
@@ -19,7 +19,7 @@ from finality.core.errors import Failed, UsageError
 from finality.features.alerts.listing import silence_row
 from finality.features.alerts.news import iso
 from finality.features.alerts.silences import Silence
-from finality.features.alerts.try_receivers import Tried
+from finality.features.alerts.try_receivers import Tried, require_own_recipients
 from finality.features.series.destinations import is_destination
 from finality.features.series.profile import parse_labels
 from finality.settings import local_server_of
@@ -31,6 +31,7 @@ app = typer.Typer(no_args_is_help=True, help="List, explain, acknowledge, silenc
 
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")]
 _Id = Annotated[str, typer.Argument(metavar="ID", help="ID of the job alert.")]
+_NO_RECIPIENTS_ADVICE = "name a #channel or a mail address to test, or add a table [alerts.receivers.NAME]"
 _OPTIONAL_COLUMNS = (
     "recovered",
     "closes",
@@ -157,7 +158,7 @@ def try_out(
 
     Example: finality alerts test oncall
     """
-    _use_running_server(target)
+    _use_running_server(target, receiver)
     if is_destination(receiver):
         try_destination(target, tenant, receiver, as_json)
         return
@@ -286,7 +287,7 @@ def unsilence(target: Target, ident: Annotated[str, typer.Argument(metavar="ID",
     note(f"silence {plain(ident)} has ended")
 
 
-def _use_running_server(target: Target) -> None:
+def _use_running_server(target: Target, receiver: str) -> None:
     """A test with this command's own reading of a file could pass while the server has no such receiver."""
     server = None if target.api else local_server_of((target.ctx.obj or {}).get("config"))
     if server is not None and server.url:
@@ -296,14 +297,28 @@ def _use_running_server(target: Target) -> None:
         note(plain(f"testing through the server at {server.url}, which uses {used}"))
         if server.problem:
             note(plain(f"warning: {server.problem}"))
+        elif not server.config:
+            raise UsageError(
+                "no receiver for job alerts is configured; create finality.toml in this folder, and add a table "
+                "[alerts.receivers.NAME]"
+            )
+        else:  # The API does not list a receiver that has only destinations.
+            require_own_recipients(target.backend.settings.alerts, receiver)
 
 
 @routed("alerts:send_test_alerts")
 def _send_test_alerts(client: Finality, receiver: str) -> list[Tried]:
     names = [receiver] if receiver else [row.name for row in client.receivers().receivers]
     if not names:
-        raise UsageError("no receiver for job alerts is configured; add a table [alerts.receivers.NAME]")
-    return [Tried(*msgspec.structs.astuple(row)) for name in names for row in client.test_receiver(name).answers]
+        raise UsageError(f"the site has no receiver with recipients of its own; {_NO_RECIPIENTS_ADVICE}")
+    try:
+        return [Tried(*msgspec.structs.astuple(row)) for name in names for row in client.test_receiver(name).answers]
+    except Refused as error:
+        if error.status != 404 or client.receivers().receivers:
+            raise
+        raise UsageError(
+            f"the site has no receiver {receiver[:80]!r} with recipients of its own; {_NO_RECIPIENTS_ADVICE}"
+        ) from error
 
 
 def _when(row: Silence) -> str:

@@ -148,6 +148,9 @@ def test_a_receiver_passes_its_test_only_once_the_server_has_it(site, tmp_path):
     slack = KINDS["slack"](lambda: time.time_ns() // 10**6)
     with closing(slack), closing(gate.gate), closing(Server(app, Address("127.0.0.1", 0))) as server:
         site.settings.record_url(f"http://{server.address}")
+        for words in ([], ["chat"], ["#jobs"]):
+            missing = finality("alerts", "test", *words, folder=tmp_path)
+            assert (missing.code, "create finality.toml" in missing.err, "--api" in missing.err) == (2, True, False)
         write(f'[alerts.receivers.chat]\nkind = "slack"\nurl = "{slack.url}{PATHS.get("slack", "")}"\n', 0o664)
         loaded.append(site.settings.load())
         early = finality("--config", "finality.toml", "alerts", "test", "chat", folder=tmp_path)
@@ -158,3 +161,8 @@ def test_a_receiver_passes_its_test_only_once_the_server_has_it(site, tmp_path):
         done = finality("alerts", "test", "chat", folder=tmp_path)
         assert (done.code, [word for word, _ in slack.told]) == (0, ["opened", "resolved"]), done
         assert "which uses the settings in finality.toml" in done.err
+        write(f'[alerts.receivers.chat]\nkind = "slack"\nurl = "{slack.url}"\nkey = "xoxb-1"\nallow.acme = ["#jobs"]\n')
+        loaded.append(site.settings.load())
+        for words in ([], ["chat"]):
+            bot = finality("alerts", "test", *words, folder=tmp_path)
+            assert (bot.code, "finality alerts test '#jobs' --tenant acme" in bot.err) == (2, True), bot

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import time
 from collections.abc import Iterator
 from secrets import token_hex
@@ -16,7 +17,7 @@ from finality.features.alerts.receivers.kind import Verdict
 from finality.features.alerts.standing import BrokenJob
 from finality.settings import AlertOptions
 
-__all__ = ["Tried", "sample_news", "try_receivers"]
+__all__ = ["Tried", "require_own_recipients", "sample_news", "try_receivers"]
 
 _TIMEOUT_S = 20.0
 _LASTS_MS = 120_000
@@ -35,16 +36,14 @@ class Tried(NamedTuple):
 def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
     """Ask all receivers, or that one; each message once. Raises `UsageError` for none, and for a key that is wrong."""
     if not options.receivers:
-        raise UsageError("no receiver for job alerts is configured; add a table [alerts.receivers.NAME]")
+        raise UsageError(
+            "no receiver for job alerts is configured; add a table [alerts.receivers.NAME] to finality.toml"
+        )
     if name and name not in options.receivers:
         raise UsageError(f"receiver {name!r} is not configured; use one of {', '.join(options.receivers)}")
     selected = {known: row for known, row in options.receivers.items() if name in ("", known)}
     kinds = {known: kind_of(known, row) for known, row in selected.items() if not row.has_only_destinations}
-    if not kinds:
-        raise UsageError(
-            f"receiver {next(iter(selected))} has no recipients of its own; test one of its destinations, for example "
-            "with finality alerts test '#data-oncall'"
-        )
+    require_own_recipients(options, name)
     route = receiver_route(options)
     for known, kind in kinds.items():
         opened = time.time_ns() // 10**6
@@ -63,6 +62,21 @@ def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
                 news = news._replace(turn=2, is_open=False, ended=now)
             answer = http_post(kind.post(news, now), _TIMEOUT_S, route)
             yield Tried(known, message, kind.verdict(answer) is Verdict.TAKEN, _shown(answer))
+
+
+def require_own_recipients(options: AlertOptions, name: str = "") -> None:
+    """Raise `UsageError`, with a command to use instead, if that receiver or all of them have only destinations."""
+    selected = {known: row for known, row in options.receivers.items() if name in ("", known)}
+    if not selected or not all(row.has_only_destinations for row in selected.values()):
+        return
+    known, row = next(iter(selected.items()))
+    text = f"receiver {known} has no recipients of its own; test one of its destinations"
+    for tenant, entries in row.allow.items():
+        for entry in entries:
+            destination = f"NAME@{entry}" if row.kind == "email" else entry
+            words = [destination] if tenant == "default" else [destination, "--tenant", tenant]
+            raise UsageError(f"{text}, for example with finality alerts test {shlex.join(words)}")
+    raise UsageError(text)
 
 
 def sample_news(link: str, now: int, tenant: str = "test") -> News:

@@ -122,8 +122,9 @@ def require_allowed(receivers: Mapping[str, ReceiverOptions], tenant: str, desti
             continue
         if not receivers:
             raise UsageError(
-                f"{destination} cannot be checked, because the configuration in use has no alert receivers; if the "
-                "running site has them, use --api URL or the site's configuration file"
+                f"{destination} cannot be checked, because the configuration in use has no alert receivers; add a "
+                "table [alerts.receivers.NAME] to finality.toml, which 'finality serve --local' reads from its folder. "
+                "For a site that has another configuration, use --api URL"
             )
         is_channel = destination.startswith("#")
         noun = "channels" if is_channel else "mail domains"

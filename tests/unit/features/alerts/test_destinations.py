@@ -191,7 +191,7 @@ def test_a_route_to_a_receiver_without_recipients_falls_back_to_all_receivers(ca
 
 
 def test_a_configuration_without_receivers_makes_no_claim_about_the_site(case):
-    with pytest.raises(UsageError, match=r"has no alert receivers; .* use --api URL"):
+    with pytest.raises(UsageError, match=r"has no alert receivers; add .* to finality.toml.* use --api URL"):
         require_allowed({}, "acme", ["#data"])
     problems = destination_problems({}, "acme", ["#data"], case.kept.notes, case.wall_ns())
     assert problems["#data"].endswith("cannot be checked.")
