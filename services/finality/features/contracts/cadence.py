@@ -25,6 +25,8 @@ _LEAST_FOR_CRON, _LEAST_FOR_INTERVAL, _MOST = 6, 8, 25_000  # runs
 _MATCHING = 0.8  # of the runs must have a slot, and of the slots a run
 # The widths of a cluster. The first reveals a clock change, and the second suits schedulers that start jobs late.
 _WIDTHS = (2_400, 5_400)
+_STEPS = [60 * minutes for minutes in (1, 2, 3, 4, 5, 6, 10, 12, 15, 20, 30, 120, 180, 240, 360, 480, 720)]
+_LEAST_DRIFT = 2  # Smaller differences between the delays of starts are noise.
 # One zone for each widespread set of clock changes.
 _ZONES = ("UTC", "Europe/Berlin", "America/New_York", "Australia/Sydney", "Pacific/Auckland", "America/Santiago")
 
@@ -56,7 +58,7 @@ def cadence_of(runs: Iterable[tuple[float, float]], zone: str = "UTC") -> Cadenc
     if len(times) < _LEAST_FOR_CRON or quantile(gaps, 0.5) < 50:
         return None
     best, interval = _best_fit(times, starts, gaps, zone), _interval(gaps)
-    if best is None or (interval is not None and 2 * _spread(gaps) < _spread(best.offsets)):
+    if best is None or (interval is not None and max(2 * _spread(gaps), _LEAST_DRIFT) < _spread(best.offsets)):
         return interval  # Starts that drift steadily also fit a cron line for a while.
     grace = round_up(max(2 * quantile(best.delays, 0.95), min(300, quantile(gaps, 0.25) * 0.4)))
     return Cadence({"cron": best.cron, "zone": best.zone, "grace": duration_text(grace)}, grace, best.zone != zone)
@@ -91,8 +93,8 @@ def _fit(times: Sequence[float], starts: dict[float, float], gap: float, zone: s
     info = ZoneInfo(zone)
     local = [datetime.fromtimestamp(at, info).replace(tzinfo=UTC).timestamp() for at in times]
     best: _Fit | None = None
-    for cycle in (_HOUR, _DAY) if gap < 1.25 * _HOUR else (_DAY,):
-        cron = _cron(local, cycle, width, gap)
+    cycles = (_HOUR, _DAY) if gap < 1.25 * _HOUR else (_DAY,)
+    for cron in (*(_cron(local, cycle, width, gap) for cycle in cycles), _stepped_cron(local, width, gap)):
         if not cron or fault_of(expect := Expect(cron=cron, zone=zone))[0]:
             continue
         ahead = (slot / 1e9 for slot in slots(expect, int((times[0] - width) * 1e9)))
@@ -132,6 +134,18 @@ def _cron(local: Sequence[float], cycle: int, width: float, gap: float) -> str:
     for offset in offsets:
         by_minute[offset // 60 % 60].append(offset // _HOUR)
     return "\n".join(f"{minute} {_field(hours, 24)} {days}" for minute, hours in by_minute.items())
+
+
+def _stepped_cron(local: Sequence[float], width: float, gap: float) -> str:
+    """A line with an even step, for a history so short that its times have hardly recurred in an hour or a day."""
+    step = min(_STEPS, key=lambda one: abs(one - gap))
+    if local[-1] - local[0] >= 4 * (_HOUR if step < _HOUR else _DAY) or abs(step - gap) > width:
+        return ""
+    offsets = _clusters(sorted(at % step for at in local), step, width)
+    if len(offsets) != 1:
+        return ""
+    times = range(offsets[0], _DAY, step)
+    return f"{_field({at // 60 % 60 for at in times}, 60)} {_field({at // _HOUR for at in times}, 24)} * * *"
 
 
 def _clusters(phases: list[float], cycle: int, width: float) -> list[int]:

@@ -60,14 +60,15 @@ def draft_series(
         cadence = None
     else:
         cadence = _add_cadence(draft, given.zone, end)
-    _add_limits(draft, good)
+    if given.deadline:
+        draft.given.add("deadline")
+    else:  # A derived limit could page for runs that the user's deadline allows.
+        _add_limits(draft, good)
     if cadence is not None and "cron" in cadence.expect and not draft.has_starts:
         draft.spec |= _for_endings(cadence, draft.starts, has_slots=any(own_slot(run, applied) for run in good))
         draft.remark("The runs report no start time, so the schedule follows their endings. Enter the real one.")
     if given.deadline:
-        draft.spec.pop("limits", None)  # A shorter limit would page for runs that the user has allowed.
         draft.spec["deadline"] = given.deadline
-        draft.given.add("deadline")
     draft.spec["targetState"] = {
         "phase": ["SUCCEEDED", "SKIPPED"] if any(run.phase == "SKIPPED" for run in runs) else [],
         "metrics": metric_bounds(good) if len(good) >= LEAST_RUNS else {},

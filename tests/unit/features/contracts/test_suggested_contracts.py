@@ -17,6 +17,7 @@ from finality.core.event import encode_event
 from finality.features.contracts.cadence import cadence_of
 from finality.features.contracts.limits import metric_bounds
 from finality.features.contracts.rehearsal import Rehearsal
+from finality.features.contracts.series_draft import Given, draft_series
 from finality.features.contracts.stored_runs import Effort
 from finality.features.contracts.suggest import suggest_from_events
 from finality.features.schedules.schedule import slots
@@ -76,6 +77,17 @@ def test_frequent_runs_need_only_a_short_history(step, cron):
     assert cadence_of(zip(starts, starts, strict=True)).expect["cron"] == cron
 
 
+@pytest.mark.parametrize("count", [6, 7, 8, 20, 170])
+@pytest.mark.parametrize(
+    ("step", "offset", "cron"),
+    [(60, 0, "* * * * *"), (300, 0, "*/5 * * * *"), (1800, 420, "7,37 * * * *"), (21_600, 900, "15 */6 * * *")],
+)
+def test_six_runs_show_a_line_with_a_step(count, step, offset, cron):
+    rng = random.Random(count)
+    starts = [BEGIN + offset + number * step + rng.uniform(1, 2) for number in range(count)]
+    assert cadence_of(zip(starts, starts, strict=True)).expect["cron"] == cron
+
+
 def test_long_delays_widen_the_grace_but_a_steady_drift_is_an_interval():
     rng = random.Random(5)
     late = [BEGIN + number * 8 * 3600 + rng.uniform(60, 4200) for number in range(60)]
@@ -84,6 +96,13 @@ def test_long_delays_widen_the_grace_but_a_steady_drift_is_an_interval():
     assert found.grace >= 4200
     drifting = [BEGIN + number * (6 * 3600 + 120) + rng.random() for number in range(24)]
     assert cadence_of(zip(drifting, drifting, strict=True)).expect["every"] == "6h2m"
+
+
+@pytest.mark.parametrize(("deadline", "is_derived"), [("", True), ("2h", False)])
+def test_only_a_derived_deadline_is_explained(deadline, is_derived):
+    draft = draft_series("default", "a", "a", [], {}, Given(cron="0 3 * * *", deadline=deadline))
+    assert ("The deadline comes from" in draft.text()) == is_derived
+    assert draft.spec["deadline"] == (deadline or "23h")
 
 
 def test_a_series_that_has_stopped_gets_no_schedule():
