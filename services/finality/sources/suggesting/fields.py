@@ -12,7 +12,7 @@ from finality.core.event import ENDED
 from finality.core.plurals import counted
 from finality.sources.declared.paths import MEMBER_NAME
 from finality.sources.suggesting.clocks import Clock, find_clocks
-from finality.sources.suggesting.columns import Column, columns_of, quoted
+from finality.sources.suggesting.columns import Column, columns_of, is_null, quoted
 from finality.sources.suggesting.statuses import Status, find_status
 from finality.sources.suggesting.subjects import is_subject, name_column, series_columns
 from finality.sources.suggesting.time_roles import assign_roles
@@ -54,6 +54,8 @@ class Guess:
         self._roles = assign_roles(clocks)
         self._clocks = self._roles.clocks
         self._take(*(clock.column for clock in clocks))
+        if self.status is not None:
+            self.status = self.status.with_endings(self._ended_rows())
         self._ids = sorted((one for one in self._free if self._id_rank(one)), key=self._id_rank, reverse=True)
         self.id = self._ids[0] if self._ids else None
         self._columns = [*self._free, *(clock.column for clock in clocks)]
@@ -83,6 +85,13 @@ class Guess:
         ]
         sorts = (ids, list(filter(is_subject, free)), [one for one in qualifiers if not is_subject(one)], times)
         return tuple([one.path for one in sort[:_MAX_TRIED]] for sort in sorts)
+
+    def _ended_rows(self) -> set[int]:
+        """The samples that have an end time or, if no field is an end time, a duration."""
+        if "endedAt" in self._clocks:
+            return {row for row, time in self._clocks["endedAt"].times().items() if time > 0}
+        durations = [column for column in self._free if _DURATION.fullmatch(column.name)]
+        return {row for column in durations for row in column.values if not is_null(column.text(row))}
 
     def _take(self, *columns: Column) -> None:
         taken = {column.path for column in columns}

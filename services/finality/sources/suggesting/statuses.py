@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from typing import NamedTuple
 
 from finality.sources.declared.tables import plain_name
@@ -41,6 +42,19 @@ class Status(NamedTuple):
     def is_blank(self, row: int) -> bool:
         """Whether a sample has no status."""
         return all(is_null(column.text(row)) for column in self.columns)
+
+    def with_endings(self, ended: set[int]) -> Status:
+        """A copy that proposes FAILED for each unknown status whose samples have all ended."""
+        rows: defaultdict[str, set[int]] = defaultdict(set)
+        for row in self.phases:
+            if not self.is_blank(row):
+                rows["/".join(column.text(row) for column in self.columns)].add(row)
+        proposals = {
+            f"    {_undecided(text, 'RUNNING')}": f"    {_undecided(text, 'FAILED')}"
+            for text, own in rows.items()
+            if own <= ended
+        }
+        return self._replace(lines=[proposals.get(line, line) for line in self.lines])
 
     def open_without_status(self) -> list[str]:
         """The lines for records in which a run that has not ended may lack a status."""
@@ -99,9 +113,13 @@ def find_status(columns: list[Column], count: int) -> Status | None:
 
 def _entry(text: str, word: str) -> str:
     if not word or "*" in text:
-        return f"# {quoted(text)}: RUNNING  # CHECK: choose the phase for this status, and uncomment the line."
+        return _undecided(text, "RUNNING")
     doubt = "  # CHECK: does your system also use this status for runs that failed?" if word in _DOUBTFUL else ""
     return f"{quoted(text)}: {_PHASES[word]}{doubt}"
+
+
+def _undecided(text: str, phase: str) -> str:
+    return f"# {quoted(text)}: {phase}  # CHECK: choose the phase for this status, and uncomment the line."
 
 
 def _by_exit_code(columns: list[Column]) -> Status | None:

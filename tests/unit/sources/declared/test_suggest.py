@@ -50,6 +50,15 @@ def test_what_is_unclear_is_marked_and_not_guessed(tmp_path: Path) -> None:
         checked(source_in(text), tmp_path / "x.csv")
 
 
+@pytest.mark.parametrize("ending", [{"ended_at": "2026-05-04T02:10:00Z"}, {"duration_ms": 600_000}])
+def test_an_unknown_status_of_ended_runs_is_proposed_as_a_failure(ending) -> None:
+    rows = [{"status": status} | ending for status in ("ok", "not_ok", "partial_success", "warming")]
+    rows.append({"status": "warming"})
+    text = suggest_source([row | {"id": at, "started_at": "2026-05-04T02:00:00Z"} for at, row in enumerate(rows)])
+    for proposal in ("not_ok: FAILED", "partial_success: FAILED", "warming: RUNNING"):
+        assert f"# {proposal}  # CHECK" in text
+
+
 def test_samples_of_a_topic_give_its_name_and_format() -> None:
     text = suggest_source(
         [None, b"broken", b'\0\0\0\0\1{"job": "a/b/c/d/e"}'], "n", "acme", ["t.1"], "avro", "far", "r"
