@@ -35,6 +35,8 @@ _WITHOUT_RECOVERY = {"aged": "Aged out without a recovery", "closed": "Closed by
 
 def title_of(news: News) -> list[str]:
     """The parts of the title."""
+    if news.mark:
+        return ["this is a sample alert" if news.is_open else "Resolved: the sample alert has ended"]
     if news.change is not None:
         return ["", news.change.summary, ""]
     if news.cause == "NOT_JUDGED" and not news.is_open:

@@ -43,7 +43,7 @@ def test_each_receiver_takes_a_test_and_its_end(servers: dict[str, Receiver], tm
     for kind, server in servers.items():
         wanted = ["opened"] if kind == "alertmanager" else ["opened", "resolved"]  # Its alert ends by `endsAt`.
         assert [word for word, _ in server.told] == wanted, kind
-        assert "TEST, nothing is wrong: 1 job" in str(server.bodies[0]), kind
+        assert "TEST, nothing is wrong: this is a sample alert" in str(server.bodies[0]), kind
 
 
 def test_one_that_refuses_is_named(servers: dict[str, Receiver], tmp_path: Path) -> None:
