@@ -76,6 +76,9 @@ _STATUSES = {
     "no-op": ("SKIPPED", "NO_OP"),
     "cancelled": ("CANCELLED", "USER"),
 }
+_SEPARATORS = str.maketrans("", "", " _-")
+_BY_LETTERS = {status.translate(_SEPARATORS): meaning for status, meaning in _STATUSES.items()}
+_UNKNOWN_ENDING = ("INCONCLUSIVE", "")
 
 
 class Dbt:
@@ -191,9 +194,9 @@ class Dbt:
         unknown: tuple[str, ...] = ()
         if name not in _OPEN_LINES:
             word = clip(_status(name, node, result), 64)
-            phase, reason = _STATUSES.get(word, ("INCONCLUSIVE", ""))
+            phase, reason = _meaning_of(word) or _UNKNOWN_ENDING
             end = iso(text_at(node, "node_finished_at"), UTC)[0]
-            if word not in _STATUSES:
+            if not _meaning_of(word):
                 unknown = (f"status {word}",)
         start = iso(text_at(node, "node_started_at"), UTC)[0]
         if start and end and int(start) > int(end):
@@ -232,8 +235,8 @@ class Dbt:
         written, precision = iso(text_at(document, "metadata", "generated_at"), UTC)
         events, unknown = [], set()
         for result in results_of(document):
-            phase, reason = _STATUSES.get(result.status, ("INCONCLUSIVE", ""))
-            if result.status not in _STATUSES:
+            phase, reason = _meaning_of(result.status) or _UNKNOWN_ENDING
+            if not _meaning_of(result.status):
                 unknown.add(f"status {clip(result.status, 64)}")
             resource = result.unique_id.partition(".")[0]
             is_backward = result.started and result.finished and int(result.started) > int(result.finished)
@@ -279,6 +282,11 @@ class Dbt:
         return Mapped(tuple(events), tuple(sorted(unknown)[:16]))
 
 
+def _meaning_of(status: str) -> tuple[str, str] | None:
+    """The phase and reason of a known status. dbt 2 writes some as `Pass`, so case and separators do not count."""
+    return _BY_LETTERS.get(status.lower().translate(_SEPARATORS))
+
+
 def _command_end(name: str, data: dict[str, Any]) -> tuple[str, str]:
     """Phase and word of a line about the whole command."""
     if name == "MainReportVersion":
@@ -304,7 +312,7 @@ def _status(name: str, node: dict[str, Any], result: dict[str, Any]) -> str:
     if name == "SkippingDetails":
         return "skipped"
     for word in (told, said):
-        if word.lower() in _STATUSES:
+        if _meaning_of(word):
             return word.lower()
     return "success" if name == "LogModelResult" and said else said or told
 

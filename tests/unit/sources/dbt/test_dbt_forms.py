@@ -146,6 +146,26 @@ def test_the_freshness_of_sources_is_read_alike() -> None:
     assert (states["source.a.b.c"].reason, states["source.a.b.d"].phase) == ("WARNING", "FAILED")
 
 
+@pytest.mark.parametrize(
+    ("status", "phase", "reason"),
+    [
+        ("Pass", "SUCCEEDED", ""),
+        ("Warn", "SUCCEEDED", "WARNING"),
+        ("Error", "FAILED", "ERROR"),
+        ("RuntimeError", "FAILED", "ERROR"),
+        ("PARTIAL_SUCCESS", "FAILED", "PARTIAL_SUCCESS"),
+        ("NoOp", "SKIPPED", "NO_OP"),
+    ],
+)
+def test_a_status_is_known_in_any_case_and_with_any_separator(status, phase, reason) -> None:
+    document = artifact(result("model.a.b", status, timing=[]), kind="sources/v3")
+    finished = line("NodeFinished", node={"node_status": status}, run_result={"status": status})
+    for record in (document, finished):
+        state = told([record])["model.a.b"]
+        assert (state.phase, state.reason, state.word) == (phase, reason, status)
+        assert SOURCE.map(json.dumps(record).encode(), ()).unknown == ()
+
+
 def test_log_and_artifact_of_one_command_agree() -> None:
     whole = told(LINES)
     nodes = [result(job, state.word) for job, state in whole.items() if job]
