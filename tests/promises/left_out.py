@@ -34,7 +34,7 @@ OPERATIONS = {
     "DELETE /api/v1/claims/{claim_id}": _CAPACITY,
     "POST /v1/policy/elastic": _CAPACITY,
     "DELETE /v1/policy/elastic/{policy_id}": _CAPACITY,
-    "POST /api/v1/destinations/show": _READS,
+    "POST /api/v1/monitors/apply": "It applies a suggested contract. `monitored_job.py` plays it.",
     "POST /api/v1/destinations/set": _DESTINATIONS,
     "POST /api/v1/destinations/test": _DESTINATIONS,
     "POST /api/v1/lineage/batch": _SECOND_FORM,

@@ -231,6 +231,7 @@ def announce_something_else(company, seen):
         "tenant": "_finality",
         "contract": "primary/receiver/beta",
         "count": 1,
+        "summary": "The receiver beta accepts no message.",
     }
     seen.notifications.append(Notification(company.begin + 60, "operations", "system-1", "opened", data))
 

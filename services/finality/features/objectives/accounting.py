@@ -130,10 +130,13 @@ class ContractRuns:
         if expect is None or not expect.every or fault_of(expect)[0] or not schedule_of(expect).is_rolling:
             return
         closed = missed.ended or missed.slot_ns
-        for job in self._jobs.between(self._place, (2 * missed.slot_ns - closed, closed + 1)):
+        earliest = 2 * missed.slot_ns - closed
+        for job in self._jobs.between(self._place, (earliest, closed + 1)):
             late = _runs_of(job)[-1]
-            is_started = not is_placeholder_key(late.run.job) and late.run.labels.get(TRIGGER) not in UNSCHEDULED
-            if is_started and job.id not in self.merged and _has_same_owner(missed, late.run):
+            if is_placeholder_key(late.run.job) or late.run.labels.get(TRIGGER) in UNSCHEDULED:
+                continue
+            is_earlier_run = max(late.run.slot_ns, late.run.appeared) < earliest  # It only ended in this span.
+            if not is_earlier_run and job.id not in self.merged and _has_same_owner(missed, late.run):
                 self.merged.add(job.id)
                 self._late[missed.job] = late
                 return
@@ -169,7 +172,8 @@ def _runs_of(job: JobEntries) -> list[CountedRun]:
 
 def _category_of(entries: list[Run]) -> str:
     last = entries[-1]
-    misses = [run for run in entries if run.miss and not _lacks_lost_report(run)]
+    is_in_gap = GAP_IN_REPORTS in last.marks  # An amendment can add the mark to an outcome that was too early for it.
+    misses = [run for run in entries if run.miss and not _lacks_lost_report(run, is_in_gap)]
     if last.outcome == "SATISFIED":
         return "repaired" if misses or last.reruns else "met"
     if any(run.outcome or run is last for run in misses):  # Only a success undoes a miss, not a cancelled rerun.
@@ -177,9 +181,9 @@ def _category_of(entries: list[Run]) -> str:
     return "not_judged" if last.miss else "cancelled" if last.outcome else "open"
 
 
-def _lacks_lost_report(run: Run) -> bool:
+def _lacks_lost_report(run: Run, is_in_gap: bool) -> bool:
     """Whether a run is UNPROVEN only for want of a start or of another run, whose report an outage may have lost."""
-    if run.outcome != "UNPROVEN" or GAP_IN_REPORTS not in run.marks:
+    if run.outcome != "UNPROVEN" or not (is_in_gap or GAP_IN_REPORTS in run.marks):
         return False
     return all(item.startswith(("after.", "followedBy.", "relative.", "runTime", "latency")) for item in run.delta)
 

@@ -165,6 +165,21 @@ def test_the_late_run_of_an_interval_counts_once_although_it_names_another_slot(
     assert categories(index.row((slot - HOUR, slot + HOUR // 2), [(slot, hourly)])) == {"missed": 1}
 
 
+def test_a_run_that_ends_when_the_next_is_due_does_not_repair_that_interval(index):
+    hourly = contract("", expect={"every": "1h", "grace": "10m"}, selector={"series": "load"})
+    slot = T0 + 2 * HOUR
+    shared = {"series": "load", "contract": ["nightly", hourly.version]}
+    missed = {"job": "acme/airflow/expected/run/nightly@02:00Z", "reason": "NEVER_BEGAN", "end": str(slot + HOUR // 6)}
+    index.add(run_entry("", 2, "VIOLATED", slot=str(slot), **shared | missed))
+    index.add(run_entry("long", 1, end=str(slot), **shared))
+    assert categories(index.row((T0, slot + HOUR), [(T0, hourly)])) == {"met": 1, "missed": 1}
+
+
+def test_a_run_is_not_judged_if_an_amendment_blames_a_gap(index):
+    index.add(LOST | {"marks": []})
+    assert categories(index.add(LOST | {"kind": "amendment"}).row()) == {"not_judged": 1}
+
+
 @pytest.mark.parametrize(
     ("outcome", "days_earlier", "expected"),
     [("VIOLATED", 0, {"missed": 1}), ("SATISFIED", 0, {"met": 1}), ("VIOLATED", 1, {"missed": 2})],
