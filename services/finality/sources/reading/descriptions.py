@@ -7,10 +7,21 @@ from decimal import Decimal
 from finality.core.event import MAX_SERIES, MAX_URL, TRIGGER
 from finality.sources.reading.payload import clip
 
-__all__ = ["MAX_ERROR_TEXT", "message_of", "seconds_of", "series_of", "url_of", "with_placement", "with_trigger"]
+__all__ = [
+    "MAX_ERROR_TEXT",
+    "OTHER_CAUSES",
+    "message_of",
+    "seconds_of",
+    "series_of",
+    "url_of",
+    "with_placement",
+    "with_trigger",
+]
 
 # Longer than an event's message, because masks must see a secret whole before `event_rules.py` cuts the text.
 MAX_ERROR_TEXT = 8_192
+# The triggers that sources give to a run that neither its schedule nor a person started.
+OTHER_CAUSES = ("push", "upstream", "asset", "event")
 _TROUBLE = frozenset(("FAILED", "RETRYING", "CANCELLED", "INCONCLUSIVE"))
 
 
@@ -46,5 +57,11 @@ def seconds_of(time: str) -> str:
 
 
 def with_trigger(labels: dict[str, str], trigger: str) -> dict[str, str]:
-    """The labels with `trigger`, if it is known. The scheduler's record overrides a user's label of that name."""
+    """The labels with `trigger`, if it is known.
+
+    The scheduler's record overrides a user's label of that name. One of `OTHER_CAUSES` does not, because a contract
+    may select by the user's value.
+    """
+    if trigger in OTHER_CAUSES:
+        return {TRIGGER: trigger} | labels
     return labels | {TRIGGER: trigger} if trigger else labels

@@ -15,7 +15,8 @@ A job cancelled before it ran has a start time all the same; where no node was a
 without a state is sent when a job starts. A word that nobody knows, with the time of an end, is INCONCLUSIVE.
 
 How rows are printed and read stands in `rows.py`. Without titles they have the 26 columns of `COLUMNS`.
-Left out: rows for a whole range of array tasks (`4700_[3-9]`), which are no single job: no events.
+A row for a range of array tasks (`4700_[3-9]`) gives no event while they wait, because each gets its own row when it
+starts. If the range has ended, that row is the only record of its tasks, so it gives an event for each.
 
 Codes: those of `payload` and of job keys; BAD_COLUMNS (another number of columns); NO_ID; NO_STATE.
 
@@ -35,17 +36,20 @@ from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from finality.core.errors import Rejected
 from finality.core.event import ENDED, Event, phase_rank
 from finality.core.job_key import MAX_KEY_BYTES, job_key
 from finality.sources.base import NOTHING, Headers, Mapped, Reading, SourceSettings
-from finality.sources.reading.descriptions import message_of, seconds_of, series_of, with_placement
+from finality.sources.reading.descriptions import message_of, seconds_of, series_of, with_placement, with_trigger
 from finality.sources.reading.documents import read_lines
 from finality.sources.reading.lenient_json import text_of
 from finality.sources.reading.members import members
 from finality.sources.reading.other_forms import OtherForm
 from finality.sources.reading.payload import MAX_BYTES, clip, json_object, number_text
 from finality.sources.reading.times import UNKNOWN_TIME, epoch, iso, zone_of
+from finality.sources.slurm.arrays import is_range, tasks_of
 from finality.sources.slurm.messages import is_message, messages_of, row_of
 from finality.sources.slurm.recurring import run_in, scripted_run, with_runs
 from finality.sources.slurm.rows import COLUMNS, COLUMNS_HEADER, cells_of, doubts_of, is_title, rows_of, titles_of
@@ -103,7 +107,6 @@ _NO_ZONE = "times without a zone: name it with --zone, or in the setting zone"
 _CLOCK_CHANGE = "times in an hour that a clock change repeats or leaves out"
 _NO_FORMAT = "times in another format than 2026-12-31T23:59:59: unset SLURM_TIME_FORMAT, or avoid a spreadsheet"
 _JOB_ID = re.compile(r"(\d{1,20}(?:_\d{1,20}|\+\d{1,20})?)(?:\.(?!\d+E\+)([A-Za-z0-9_+-]{1,64}))?", re.ASCII)
-_RANGE_ID = re.compile(r"\d{1,20}_\[[^]|]{0,4000}\]?", re.ASCII)
 _ELAPSED = re.compile(r"(?:(\d{1,6})-)?(\d{1,4}):(\d\d):(\d\d)", re.ASCII)
 _MEMORY = re.compile(r"(\d{1,19}(?:\.\d{1,4})?)([KMGTP])([nc])?", re.ASCII)
 _EXIT = re.compile(r"(\d{1,9}):(\d{1,9})", re.ASCII)
@@ -153,7 +156,10 @@ class Slurm:
         if value.lstrip()[:1] == b"{":
             message = json_object(value)
             row = row_of(message)
-            return NOTHING if row is None else self._account(row, UTC, scripted_run(message) or run_in(headers))
+            if row is None:
+                return NOTHING
+            scripted = scripted_run(message)
+            return self._account(row, UTC, scripted or run_in(headers), "scheduled" if scripted else "")
         if len(value) > MAX_BYTES:
             raise Rejected("TOO_LARGE", f"{len(value)} bytes, at most {MAX_BYTES}")
         if is_title(value):
@@ -178,10 +184,10 @@ class Slurm:
             whole = chain((first,), lines)
             yield from with_runs(messages_of(whole) if is_message(first.value) else rows_of(whole))
 
-    def _account(self, row: dict[str, str], zone: tzinfo | None, run: str = "") -> Mapped:
+    def _account(self, row: dict[str, str], zone: tzinfo | None, run: str = "", trigger: str = "") -> Mapped:
         ident = row.get("JobID", "") or row.get("JobIDRaw", "")
-        if _RANGE_ID.fullmatch(ident):
-            return NOTHING
+        if is_range(ident):
+            return self._range(ident, row, zone)
         match = _JOB_ID.fullmatch(ident)
         if match is None:
             raise Rejected("NO_ID", f"JobID {ident[:40]!r} is no job id")
@@ -220,7 +226,7 @@ class Slurm:
             name=clip(row.get("JobName", "")),
             series="" if step else series_of(row.get("JobName", "")),
             message=_message(state, row.get("ExitCode", "")) if phase == "FAILED" else "",
-            labels=_labels(row),
+            labels=with_trigger(_labels(row), trigger),
             metrics=metrics,
             parent=self._key(cluster, "job", job + suffix) if step else "",
             revision=revision,
@@ -229,6 +235,16 @@ class Slurm:
         )
         unknown = tuple(sorted({time.fault for time in told.values()} - {""}))
         return Mapped((event,), unknown if state in _STATES else (f"state:{event.word}", *unknown))
+
+    def _range(self, ident: str, row: dict[str, str], zone: tzinfo | None) -> Mapped:
+        """An event for each task of a range that has ended."""
+        if _STATES.get(_state(row.get("State", "")), ("", ""))[0] not in ENDED:
+            return NOTHING
+        tasks, gaps = tasks_of(ident)
+        first = self._account(row | {"JobID": tasks[0]}, zone)
+        cluster = row.get("Cluster", "")
+        events = [replace(first.events[0], job=self._key(cluster, "job", task), start="") for task in tasks]
+        return Mapped(tuple(events), (*gaps, *first.unknown))
 
     def _key(self, cluster: str, kind: str, ident: str) -> str:
         """ident: letters, digits and signs that need no encoding."""

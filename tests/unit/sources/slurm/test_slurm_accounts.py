@@ -188,7 +188,7 @@ def test_steps_and_array_tasks_have_keys_of_their_own() -> None:
     assert (step.job, step.parent) == ("default/slurm/birch/step/50102.batch", KEY + "50102")
     assert event(JobID="4700_11").job == KEY + "4700_11"
     assert event(JobID="4800+1").job == KEY + "4800+1"
-    assert mapped(JobID="4700_[3-9%2]") == Given(())
+    assert mapped(JobID="4700_[3-9%2]", State="PENDING") == Given(())
 
 
 def test_a_name_may_hold_a_bar_and_bytes_that_are_no_utf_8() -> None:
@@ -321,3 +321,27 @@ def test_anomalies_of_the_xdmod_dump_are_read_as_counted(outside_data: Path) -> 
         ("PREEMPTED", "0"): 86,
         ("TIMEOUT", "1"): 9,
     }
+
+
+@pytest.mark.parametrize(
+    ("written", "tasks", "is_whole"),
+    [
+        ("[1-3%2]", ["_1", "_2", "_3"], True),
+        ("[0,4-8:2,11]", ["_0", "_4", "_6", "_8", "_11"], True),
+        ("[1-2%", ["_1", "_2"], True),
+        ("[1,3,5-1", ["_1", "_3", "_5"], False),
+        ("[1,3,1...]", ["_1", "_3"], False),
+        ("[1+", [""], False),
+    ],
+)
+def test_a_cancelled_range_gives_a_cancelled_job_for_each_task(written, tasks, is_whole) -> None:
+    found = mapped(JobID=f"4700_{written}", State="CANCELLED by 1001")
+    assert [event.job.rpartition("/")[2] for event in found.events] == [f"4700{task}" for task in tasks]
+    assert {(event.phase, event.start) for event in found.events} == {("CANCELLED", "")}
+    assert any("SLURM_BITSTR_LEN" in word for word in found.unknown) != is_whole
+
+
+def test_a_huge_range_gives_a_limited_number_of_jobs_and_says_so() -> None:
+    found = mapped(JobID="4700_[0-999999999]", State="CANCELLED")
+    assert len(found.events) == 10_000
+    assert "array tasks beyond the first 10,000 of one row" in found.unknown
