@@ -104,7 +104,7 @@ _CELERY = {
     "received": "PENDING started revoked",
     "started": "RUNNING retried failed revoked succeeded",
     "retried": "RETRYING received",
-    **{"failed": "FAILED", "revoked": "CANCELLED", "succeeded": "SUCCEEDED"},
+    **{"failed": "FAILED received", "revoked": "CANCELLED", "succeeded": "SUCCEEDED"},
 }
 _PREFECT = {
     "PENDING/Pending": "PENDING RUNNING/Running",

@@ -12,6 +12,13 @@ spec:
   series: name
   parent: parent_id
   at: {from: timestamp, unit: s}
+  # The latest event of a worker wins, because the broker can deliver a task again after it has failed.
+  # task-sent always comes first, because the sender has its own clock. A success counts as five seconds later,
+  # because the worker of the previous attempt may report its retry only after a short task has finished elsewhere.
+  revision:
+    cel: >-
+      record.type == 'task-sent' ? 0
+      : int((double(record.timestamp) + (record.type == 'task-succeeded' ? 5.0 : 0.0)) * 1000000.0)
   phase:
     from: type
     map:

@@ -45,6 +45,27 @@ def test_celery(tmp_path: Path) -> None:
     }
 
 
+def test_celery_follows_a_redelivered_task_although_clocks_differ(tmp_path: Path) -> None:
+    steps = [
+        ("again", "started", 0),
+        ("again", "failed", 30),
+        ("again", "started", 30.2),
+        ("fast-sender", "started", 0),
+        ("fast-sender", "failed", 1),
+        ("fast-sender", "sent", 20),
+        ("late-retry", "started", 0),
+        ("late-retry", "started", 1.1),
+        ("late-retry", "succeeded", 1.2),
+        ("late-retry", "retried", 1.3),
+    ]
+    records = [{"type": f"task-{step}", "uuid": ident, "timestamp": T + at} for ident, step, at in steps]
+    assert endings("celery", records, tmp_path) == {
+        "again": ("RUNNING", 2),
+        "fast-sender": ("FAILED", 1),
+        "late-retry": ("SUCCEEDED", 2),
+    }
+
+
 def test_prefect(tmp_path: Path) -> None:
     steps = [
         ("flow-run.a", "PENDING", "Pending", 0),
