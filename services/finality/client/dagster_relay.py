@@ -34,6 +34,7 @@ _TAGS = {
     "partition": "dagster/partition",
     "schedule": "dagster/schedule_name",
     "sensor": "dagster/sensor_name",
+    "backfill": "dagster/backfill",
     "scheduled_at": ".dagster/scheduled_execution_time",
 }
 _OVERLAP = timedelta(minutes=5)  # for slow transactions, and for clocks that differ

@@ -36,7 +36,7 @@ from finality.features.rollouts.commands import send
 from finality.features.rollouts.controller import RolloutController, RolloutSite
 from finality.features.rollouts.ledger import Ledger
 from finality.features.schedules.checker import ScheduleChecker
-from finality.features.schedules.known_runs import known_runs
+from finality.features.schedules.known_runs import has_scheduled_run, known_runs
 from finality.features.schedules.series_slots import SeriesSlots
 from finality.features.self_monitoring.presence import PRESENCES
 from finality.features.series.registry import Registry
@@ -109,6 +109,7 @@ class ActiveTasks:
             jobs.job,
             SeriesSlots(jobs, registry),
             self._collectors.held_by,
+            partial(has_scheduled_run, jobs),
         )
         self._budgets = Budgets(jobs, alerting, clock, self._problems.problem, self._now, self._problems.is_history)
         probes = Probes(options.probes, pool, options.probe_proxy, options.ca_file)

@@ -30,7 +30,7 @@ from typing import Any
 from finality.core.errors import Rejected
 from finality.core.event import Event
 from finality.sources.base import NOTHING, Headers, Keys, Mapped, Reading, SourceSettings
-from finality.sources.reading.descriptions import message_of, series_of, url_of
+from finality.sources.reading.descriptions import message_of, series_of, url_of, with_trigger
 from finality.sources.reading.members import members
 from finality.sources.reading.payload import clip, json_object, object_at, read_json, text_at
 from finality.sources.reading.times import iso, zone_of
@@ -41,6 +41,7 @@ PREFIX = "dev.cdevents."
 CUSTOM = "dev.cdeventsx."
 _SUBJECTS = frozenset(("pipelinerun", "taskrun", "build", "testcaserun", "testsuiterun"))
 _PREDICATES = {"queued": "PENDING", "started": "RUNNING", "skipped": "SKIPPED", "finished": ""}
+_TRIGGERS = {"": "", "schedule": "scheduled", "manual": "manual", "pipeline": "upstream"}
 # By outcome: phase, reason.
 _OUTCOMES = {
     "": ("INCONCLUSIVE", ""),
@@ -106,11 +107,12 @@ class CDEvents:
             unknown = (f"outcome {clip(outcome, 64)}",) if known is None else ()
         at, precision = iso(text_at(context, "timestamp"), self._zone)
         source = text_at(subject, "source") or text_at(context, "source")
+        trigger = _TRIGGERS.get(text_at(content, "trigger", "type").lower(), "event")
         event = Event(
             at=at,
             created=at if predicate == "queued" else "",
             job=self._key(name, source, text_at(subject, "id")),
-            labels={"source": clip(source, 128)},
+            labels=with_trigger({"source": clip(source, 128)}, trigger),
             message=message_of(phase, text_at(content, "errors"), text_at(content, "reason")),
             name=clip(_name(content)),
             parent=self._parent(name, source, content),

@@ -27,6 +27,7 @@ from finality.sources.canonical import Canonical
 from finality.sources.former_descriptions import Dependants, KeepingFormer
 from finality.sources.google_borg import GoogleBorg
 from finality.sources.label_limit import with_room_for
+from finality.sources.reading.descriptions import OTHER_CAUSES
 from finality.sources.reading.payload import UNCUT, clip
 from finality.sources.reading.rerun_marks import MARK_LABELS, MARK_PREFIX, has_mark, with_repairs
 from finality.sources.unrevised import as_folded
@@ -39,7 +40,7 @@ _LINK = re.compile(r"https?://[^/?#\s\\]\S*", re.IGNORECASE)
 _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
 _KEY_PARTS = ("tenant", "instance", "kind", "id")
 _PLACEHOLDERS = (*_KEY_PARTS, "name", "series", "attempt", "parent_id")
-_TRIGGERS = ("scheduled", *UNSCHEDULED)
+_TRIGGERS = ("scheduled", *UNSCHEDULED, *OTHER_CAUSES)
 
 
 class RuleSettings(NamedTuple):

@@ -75,7 +75,13 @@ _API = "glab api projects/ID/pipelines"
 _HEADER = "x-gitlab-event"
 _RAILS = re.compile(r"(.+\d) (?:(UTC)|([+-]\d\d):?(\d\d))", re.ASCII)  # 2026-05-04 10:00:00 UTC
 _TIMES = ("created_at", "started_at", "finished_at")
-_TRIGGERS = {"schedule": "scheduled", "web": "manual"}
+_TRIGGERS = {
+    **dict.fromkeys(("", "unknown"), ""),
+    "schedule": "scheduled",
+    "web": "manual",
+    **dict.fromkeys(("push", "merge_request_event", "external_pull_request_event"), "push"),
+    **dict.fromkeys(("pipeline", "parent_pipeline"), "upstream"),
+}
 _PAGE = re.compile(r"https?://[^/]+/(.+?)/(?:-/)?(?:pipelines|jobs)/\d+", re.ASCII)
 _CREATION = 30 * 10**9  # GitLab creates the jobs of a new pipeline within this time.
 
@@ -267,7 +273,7 @@ def _described(event: Event, pages: str, box: Box, hook: Box) -> Event:
     )
     return replace(
         event,
-        labels=with_trigger(labels, _TRIGGERS.get(source, "")),
+        labels=with_trigger(labels, _TRIGGERS.get(source, "event")),
         message=message_of(event.phase, text_at(box, "failure_reason")) if event.phase == "FAILED" else "",
         series=series_of("@".join(filter(None, (project, ref))), part),
         url=url,

@@ -52,6 +52,12 @@ _RESULTS = {
 _STAGE_VIEW = {"IN_PROGRESS": "RUNNING", "PAUSED_PENDING_INPUT": "PAUSED", "QUEUED": "PENDING"}
 _PHASES = {"QUEUED": "PENDING", "STARTED": "RUNNING"}
 _CAUSES = {"TimerTriggerCause": "scheduled", "UserIdCause": "manual", "UserCause": "manual"}
+_FURTHER_CAUSES = {  # Plugins bring their own classes, so a part of the name decides.
+    "scheduled": re.compile("TimerTrigger"),
+    "upstream": re.compile("Upstream"),
+    "push": re.compile("SCMTrigger|Push|Branch|GitLabWebHook|Gerrit|Ghprb|BitBucket"),
+    "event": re.compile("."),
+}
 _OVER = ("COMPLETED", "FINALIZED")
 _BUILDS = ("builds", "allBuilds")
 _ADDRESS = re.compile(r"(?:\A|/)(job/.+)")
@@ -211,9 +217,11 @@ def _mapped(event: Event, state: tuple[str, str, str], at: str, start: str, end:
 
 
 def _trigger(build: Box) -> str:
-    """Whether a timer or a person started the build, if the record lists its causes."""
+    """What started the build, if the record lists its causes. A timer or a person counts before any other cause."""
     causes = (cause for action in rows_of(build, "actions") for cause in rows_of(action, "causes"))
-    return next(filter(None, (_CAUSES.get(text_at(cause, "_class").rpartition("$")[2]) for cause in causes)), "")
+    names = [text_at(cause, "_class").rpartition(".")[2].rpartition("$")[2] for cause in causes]
+    further = (trigger for trigger, pattern in _FURTHER_CAUSES.items() if any(map(pattern.search, names)))
+    return next(filter(None, map(_CAUSES.get, names)), "") or next(further, "")
 
 
 def _placement(build: Box) -> dict[str, str]:

@@ -40,7 +40,7 @@ from msgspec.structs import replace
 from finality.core.errors import Rejected
 from finality.core.event import ENDED, MAX_TIME, Event
 from finality.sources.base import Headers, Keys, Mapped, Reading, SourceSettings
-from finality.sources.reading.descriptions import message_of, series_of
+from finality.sources.reading.descriptions import message_of, series_of, with_trigger
 from finality.sources.reading.documents import read_json
 from finality.sources.reading.members import members
 from finality.sources.reading.other_forms import OtherForm
@@ -197,7 +197,7 @@ class Temporal:
             "name": clip(text_at(started, "workflowType", "name")),
             "series": series_of(text_at(started, "workflowType", "name")),
             "slot": _slot(started),
-            "labels": {name: clip(text, 256) for name, text in labels.items() if text},
+            "labels": with_trigger({name: clip(text, 256) for name, text in labels.items() if text}, _trigger(started)),
             "parent": self._optional_key(text_at(started, "parentWorkflowExecution", "runId")),
             "root": self._optional_key(text_at(started, "rootWorkflowExecution", "runId")),
         }
@@ -293,6 +293,13 @@ def _slot(started: dict[str, Any]) -> str:
     except ValueError:
         return ""
     return iso(said.strip('"'))[0]
+
+
+def _trigger(started: dict[str, Any]) -> str:
+    """Whether a schedule or a parent workflow started the run. The history of any other run names no cause."""
+    if text_at(started, "cronSchedule") or _slot(started):
+        return "scheduled"
+    return "upstream" if text_at(started, "parentWorkflowExecution", "runId") else ""
 
 
 def _reset(steps: list[_Step]) -> dict[str, str]:

@@ -12,7 +12,7 @@ from finality.core.records import KIND, Record
 from finality.features.alerts.rules.budgets import Budgets
 from finality.features.alerts.rules.problems import Problems
 from finality.features.schedules import checker, input_runs
-from finality.features.schedules.known_runs import known_runs
+from finality.features.schedules.known_runs import has_scheduled_run, known_runs
 from finality.features.schedules.series_slots import SeriesSlots
 from finality.features.series.overview import Overview, Selection
 from finality.features.series.registry import Registry
@@ -57,7 +57,12 @@ class WatchedSite(IndexedSite):
         """The new validator reads no earlier input."""
         stored = {"known_runs": partial(known_runs, self.jobs)} if with_index else {}
         self.schedules = checker.ScheduleChecker(
-            self, self.case.kept, self, **stored, series=SeriesSlots(self.jobs, self.registry)
+            self,
+            self.case.kept,
+            self,
+            **stored,
+            series=SeriesSlots(self.jobs, self.registry),
+            has_scheduled_run=partial(has_scheduled_run, self.jobs),
         )
         self.schedules.watch(self._contracts)
 

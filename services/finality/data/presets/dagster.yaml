@@ -7,7 +7,16 @@ spec:
   where: {dagster_event: "*"}
   at: timestamp
   message: error
-  labels: {job: job, partition: partition, schedule: schedule, sensor: sensor}
+  labels:
+    job: job
+    partition: partition
+    schedule: schedule
+    sensor: sensor
+    trigger:
+      cel: >-
+        has(record.schedule) && record.schedule != null ? 'scheduled'
+        : has(record.sensor) && record.sensor != null ? 'event'
+        : has(record.backfill) && record.backfill != null ? 'backfill' : ''
   startsOn: [RUN_START, STEP_START, STEP_RESTARTED]
   phase:
     from: dagster_event

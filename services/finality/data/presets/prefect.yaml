@@ -42,6 +42,14 @@ spec:
     - where: {event: "prefect.flow-run.*"}
       kind: flow-run
       series: related[prefect.resource.role=flow]["prefect.resource.name"]
+      labels:
+        # The scheduler tags its runs, an automation is a run's creator, and a subflow belongs to a task run.
+        trigger:
+          from:
+            - related[prefect.resource.id=prefect.tag.auto-scheduled]["prefect.resource.id"]
+            - related[prefect.resource.role=creator]["prefect.resource.id"]
+            - related[prefect.resource.role=task-run]["prefect.resource.id"]
+          map: {prefect.tag.auto-scheduled: scheduled, prefect.automation.*: event, prefect.task-run.*: upstream}
     # A task run's name has a random suffix, and its key ends with a hash of the code. Neither belongs in the series.
     # Its related resources are its tags, the flow run, perhaps an enclosing task run, and then the flow.
     - where: {event: "prefect.task-run.*", 'related[prefect.resource.role=flow]["prefect.resource.name"]': "*"}

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from finality.core.contracts.contract import Contract
 from finality.core.contracts.quantity import parse_duration
 from finality.core.contracts.schedule_fields import FINISH_METRIC
-from finality.core.event import ENDED, TRIGGER, Event
+from finality.core.event import ENDED, TRIGGER, UNSCHEDULED, Event
 from finality.features.contracts.coverage import replayable
 from finality.features.contracts.rehearsal import Rehearsal
 from finality.features.contracts.stored_runs import Effort, Period, is_placeholder, tenant_of
@@ -35,7 +35,7 @@ def first_start(run: Run) -> int | None:
 def own_slot(run: Run, applied: Applied) -> str:
     """The slot that the run's source reported. One that the validator derived belongs to the old schedule."""
     start = first_start(run)
-    if not run.slot or TRIGGER in run.labels or not run.contract[1]:
+    if not run.slot or run.labels.get(TRIGGER) in ("scheduled", *UNSCHEDULED) or not run.contract[1]:
         return run.slot
     contract, grace = applied.get((tenant_of(run), run.contract[0])), _HOUR
     if contract is not None and contract.version == run.contract[1]:

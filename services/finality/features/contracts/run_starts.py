@@ -26,10 +26,13 @@ def is_ending(run: Run) -> bool:
 def scheduled_starts(runs: Sequence[Run], applied: Applied) -> list[tuple[float, float]]:
     """When each scheduled run was due and when it began, in seconds and in order.
 
-    If enough runs name the schedule as their trigger, the others are left out. The tasks of an array count once.
+    If enough runs name the schedule as their trigger, the others are left out. If only a few do, those with another
+    trigger are left out. The tasks of an array count once.
     """
     labelled = [run for run in runs if run.labels.get(TRIGGER) == "scheduled"]
-    if len(labelled) < _LEAST_LABELLED:
+    if labelled and len(labelled) < _LEAST_LABELLED:
+        labelled += [run for run in runs if not run.labels.get(TRIGGER)]
+    elif not labelled:
         labelled = [run for run in runs if run.labels.get(TRIGGER) not in UNSCHEDULED]
     starts: dict[int, int] = {}
     for run in _first_tasks(labelled):

@@ -2,7 +2,7 @@
 
 A job belongs to the contract that selects it, and is selected again when its name or series arrives, as in the fold.
 It has begun once an event says that it runs or ran; one that only waits in a queue, or is suspended, has not.
-A manual run, a backfill or a rerun never fills a slot. Under
+A manual run, a backfill or a rerun never fills a slot, and `triggers.py` decides about other causes. Under
 `successEvery`, only the event that reports the target phase counts, whatever started the run. A date more than a day
 after the event arrived is ignored. The validator and dry runs share this module.
 """
@@ -55,6 +55,7 @@ class _Said(msgspec.Struct, gc=False):
     phase: str = ""
     series: str = ""
     slot: str = ""
+    snapshot: bool = False
     start: str = ""
 
 
@@ -72,9 +73,13 @@ class _Known(msgspec.Struct, gc=False):
     start: int = 0
     end: int = 0
     success: int = 0
+    created: int = 0
+    waited_until: int = 0
+    lacks_start: bool = True  # No event has given a start, and none was sent when the job started.
     is_cancelled: bool = False
     is_scheduled: bool = False
     is_unscheduled: bool = False
+    has_trigger: bool = False
     has_begun: bool = False
 
 
@@ -120,6 +125,8 @@ class BegunRuns:
             name=known.name,
             labels=tuple((name, value[:MAX_TEXT]) for name, value in labels),
             seen=known.seen,
+            has_other_cause=known.has_trigger and not (known.is_scheduled or known.is_unscheduled),
+            created=_earliest_start(known, at),
         )
         known.has_begun = True
         return Begun(contract.tenant, contract.name, run)
@@ -160,16 +167,28 @@ def _merge(known: _Known, said: _Said, arrived: int, now: int) -> bool:
     known.slot = max(known.slot, int(said.slot or 0))
     known.is_scheduled |= said.labels.get(TRIGGER) == "scheduled"
     known.is_unscheduled |= said.labels.get(TRIGGER) in UNSCHEDULED
+    known.has_trigger |= bool(said.labels.get(TRIGGER))
+    if is_time(said.created):
+        known.created = known.created or int(said.created)
+    if said.phase in ("PENDING", "PAUSED"):
+        known.waited_until = max(known.waited_until, first(said.at))
     known.is_cancelled = said.phase == "CANCELLED" or (known.is_cancelled and said.phase not in ENDED)
     if said.phase in ENDED:
         known.end = known.end or first(said.end, said.at)
     if said.phase == (known.contract.target_phase if known.contract else "SUCCEEDED"):
         known.success = first(said.end, said.at)
     if said.start or (said.phase not in _WAITING and said.phase not in ENDED):
+        known.lacks_start &= said.snapshot and not said.start
         # The start of a later attempt says nothing about the first one, which followed the job's creation.
         created = said.created if said.attempt > 1 and not known.start and is_time(said.created) else ""
         known.start = min(filter(None, (known.start, first(created, said.start, said.at))), default=0)
     return bool(said.start) or said.phase not in _WAITING
+
+
+def _earliest_start(known: _Known, at: int) -> int:
+    """When a run without a reported start was created or last seen waiting. A cancelled one may never have started."""
+    earliest = max(known.created, known.waited_until)
+    return earliest if known.created and known.lacks_start and not known.is_cancelled and earliest < at else 0
 
 
 def evidence_for(

@@ -53,6 +53,7 @@ class ScheduleChecker:
     known_until: for a contract and a log time, the time before which all its runs have arrived. Later slots wait.
     known_runs: the stored runs of a contract. not_judged: is called for each empty slot in a gap.
     has_job: whether the index has a job. held_by: see `WakeQueue`.
+    has_scheduled_run: whether the index has a scheduled run of a contract in a series.
     """
 
     def __init__(
@@ -66,11 +67,12 @@ class ScheduleChecker:
         has_job: Callable[[str], object] = lambda job: True,
         series: SeriesSlots | None = None,
         held_by: Callable[[Contract], Hashable] = lambda contract: None,
+        has_scheduled_run: Callable[[Contract, SelectorIndex, str], bool] = lambda contract, others, series: False,
     ) -> None:
         self._site = site
         self._clock = clock
         self._known_until = known_until
-        self._shared = Surroundings(notes, clock, known_runs, not_judged, has_job, series)
+        self._shared = Surroundings(notes, clock, known_runs, not_judged, has_job, series, has_scheduled_run)
         self._schedules: dict[str, ContractSchedule] = {}  # by the ID of their note
         self._unsaved: set[str] = set()
         self._retired: set[str] = set()
@@ -203,6 +205,7 @@ class ScheduleChecker:
             schedule = self._start(place, note, now)
         elif is_new_version:
             self._edit(schedule)
+            schedule.forget_series()
         if not schedule.periods.open():
             return
         self._schedules[ident] = schedule

@@ -24,6 +24,7 @@ from finality.features.schedules.placeholders import is_selected, missed_run, un
 from finality.features.schedules.series_slots import SeriesSlots
 from finality.features.schedules.slot_record import SlotRecord
 from finality.features.schedules.timetable import Owner, Run, Timetable
+from finality.features.schedules.triggers import ScheduledSeries
 from finality.features.schedules.unjudged_slots import record_unjudged
 from finality.features.schedules.versions import ContractVersions, Place
 from finality.runtime.service_log import SERVICE_LOG
@@ -48,6 +49,7 @@ class Surroundings:
     not_judged: Callable[[NotJudged], None]
     has_job: Callable[[str], object]
     series: SeriesSlots | None
+    has_scheduled_run: Callable[[Contract, SelectorIndex, str], bool]
     versions: ContractVersions = field(default_factory=ContractVersions)
     unsent: list[dict[str, Any]] = field(default_factory=list)
     unjudged: int = 0
@@ -67,11 +69,16 @@ class ContractSchedule:
         self._shared = shared
         self._record = SlotRecord(timetable_id(*place), note)
         self._noted_upto = 0
+        self._scheduled = ScheduledSeries(self._has_scheduled_run)
 
     @property
     def contract(self) -> Contract:
         """The newest version that has a schedule."""
         return self.periods.all[-1].timetable.contract
+
+    def forget_series(self) -> None:
+        """After an edit, the contract may select other runs, so the index is asked again which are scheduled."""
+        self._scheduled = ScheduledSeries(self._has_scheduled_run)
 
     def update_owners(self, is_new_version: bool) -> None:
         """Under `per: series`, add the series that have run before, and drop those that another contract selects."""
@@ -90,6 +97,7 @@ class ContractSchedule:
 
         A run that its own period does not need may be early for the first slot of a later one.
         """
+        run = self._scheduled.classify(run)
         own = self.periods.of_run(run)
         others = [
             period
@@ -107,7 +115,7 @@ class ContractSchedule:
         """Take a run that only a replaced version may have selected."""
         own = self.periods.of_run(run)
         if own.until != NEVER:
-            self._fill(run, [own])
+            self._fill(self._scheduled.classify(run), [own])
 
     def decide(self, complete_until: int, ticks: Completeness, blind_until: int) -> int:
         """Report the slots that have stayed empty until a time, and return their number."""
@@ -166,6 +174,9 @@ class ContractSchedule:
 
     def _stored_runs(self, timetable: Timetable) -> Iterable[Run]:
         return self._shared.known_runs(self.periods.latest.contract or timetable.contract, self._selectors)
+
+    def _has_scheduled_run(self, series: str) -> bool:
+        return self._shared.has_scheduled_run(self.periods.latest.contract or self.contract, self._selectors, series)
 
     def _fill(self, run: Run, periods: list[Period]) -> int | None:
         """A run fills a slot in the first of these periods that has one for it, and restarts every interval."""

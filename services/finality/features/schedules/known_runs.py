@@ -1,4 +1,4 @@
-"""Finds the series that ran before a contract with `per: series` was applied, so that they owe its first slot."""
+"""Finds a contract's stored runs: which series owe its first slot, and which of them have scheduled runs."""
 
 from __future__ import annotations
 
@@ -13,10 +13,23 @@ from finality.features.schedules.timetable import Run
 from finality.index.find_runs import RunQuery
 from finality.index.members import is_placeholder_key, member_of
 from finality.index.read_index import IndexReader
+from finality.index.runs import Run as StoredRun
 
-__all__ = ["known_runs"]
+__all__ = ["has_scheduled_run", "known_runs"]
 
 _MOST_RUNS = 20_000
+
+
+def has_scheduled_run(jobs: IndexReader, contract: Contract, others: SelectorIndex, series: str) -> bool:
+    """Whether the contract would select one of the latest runs of a series that are marked `scheduled`."""
+    query = RunQuery(contract.tenant, 20, series, contract.name, labels=(f"{TRIGGER}=scheduled",), newest_first=True)
+    return any(_is_run_of(contract, others, row.run) for row in jobs.runs(query))
+
+
+def _is_run_of(contract: Contract, others: SelectorIndex, run: StoredRun) -> bool:
+    key = parse_job_key(run.job)
+    chosen = others.select(key.source, key.kind, run.name, run.labels, run.series, key.instance)
+    return chosen is contract and not is_placeholder_key(run.job)
 
 
 def known_runs(jobs: IndexReader, contract: Contract, others: SelectorIndex) -> Iterator[Run]:
@@ -27,8 +40,6 @@ def known_runs(jobs: IndexReader, contract: Contract, others: SelectorIndex) -> 
     for name in names[:_MOST_RUNS]:
         for row in jobs.runs(RunQuery(contract.tenant, limit, name, newest_first=True)):
             run = row.run
-            key = parse_job_key(run.job)
-            chosen = others.select(key.source, key.kind, run.name, run.labels, run.series, key.instance)
-            if chosen is contract and not is_placeholder_key(run.job) and run.labels.get(TRIGGER) not in UNSCHEDULED:
+            if _is_run_of(contract, others, run) and run.labels.get(TRIGGER) not in UNSCHEDULED:
                 labels = member_of(run.job, run.labels, contract.split_by).labels
                 yield Run(run.job, run.began, series=run.series, name=run.name, labels=labels)

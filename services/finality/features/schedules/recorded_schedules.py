@@ -1,11 +1,13 @@
 """Internal. Evaluates `expect` on a recording, as the validator does on the input log.
 
 A contract's slots are checked from its first recorded run to the last event of the recording. The records may come in
-any order, so nothing is decided before the end.
+any order, so nothing is decided before the end. A run with another cause than the schedule is placed only then, when it
+is known whether its series has scheduled runs.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Any
@@ -14,12 +16,16 @@ from msgspec.json import encode
 
 from finality.core.contracts.contract import Contract
 from finality.core.event import Event, is_time
-from finality.features.schedules.begun_runs import BegunRuns, evidence_for, selectors_of
+from finality.core.plurals import counted
+from finality.features.schedules.begun_runs import Begun, BegunRuns, evidence_for, selectors_of
 from finality.features.schedules.example_job import example_job
+from finality.features.schedules.expected_runs import moment
 from finality.features.schedules.per_series import MOST_OWNERS, PerSeries, timetable_for
 from finality.features.schedules.placeholders import NO_START_ADVICE, missed_run, needs_start
+from finality.features.schedules.pruned_history import PrunedHistory
 from finality.features.schedules.schedule import fault_of, schedule_warnings
-from finality.features.schedules.timetable import Owner, Timetable
+from finality.features.schedules.timetable import Owner, Run, Timetable
+from finality.features.schedules.triggers import ScheduledSeries
 from finality.features.schedules.zone_hint import zone_hint
 
 __all__ = ["MOST_MISSED", "RecordedSchedules"]
@@ -42,6 +48,10 @@ class RecordedSchedules:
         self._first: dict[tuple[str, str], int] = {}
         self._last = 0
         self._strays: dict[tuple[str, str], dict[str, int]] = {}  # the starts of runs that filled no slot
+        self._scheduled = {place: ScheduledSeries() for place in self._timetables}
+        self._with_other_cause: list[Begun] = []
+        self._series: dict[tuple[str, str], set[str]] = defaultdict(set)
+        self._pruned = PrunedHistory()
         self.notes: list[str] = []
         for one in contracts:
             if (one.tenant, one.name) in self._timetables:
@@ -55,26 +65,39 @@ class RecordedSchedules:
             return [value]
         self._last = max([self._last, *[int(text) for text in (event.at, event.start, event.end) if is_time(text)]])
         begun = self._runs.take(value, self._selectors, 0, _NEVER)
-        timetable = self._timetables.get(begun[:2]) if begun is not None else None
-        if begun is None or timetable is None or begun.run.at <= 0:
+        self._pruned.take(event)
+        if begun is None or begun[:2] not in self._timetables or begun.run.at <= 0:
             return [value]
-        slot = timetable.began(begun.run)
-        if not begun.run.is_unscheduled or timetable.schedule.field == "successEvery":
-            first = begun.run.at if slot is None else slot
-            self._first[begun[:2]] = min(self._first.get(begun[:2], first), first)
-        if slot is None and not (begun.run.is_unscheduled or begun.run.is_ending or begun.run.is_repeat):
-            self._strays.setdefault(begun[:2], {}).setdefault(begun.run.job, begun.run.at)
-        after = evidence_for(timetable, begun.run, slot)
+        self._series[begun[:2]].add(begun.run.series)
+        run = self._scheduled[begun[:2]].classify(begun.run)
+        if run.has_other_cause and not run.is_unscheduled:
+            self._with_other_cause.append(begun)
+            return [value]
+        after = self._place(begun[:2], run)
         return [value, *([encode(after)] if after else [])]
 
+    def _place(self, place: tuple[str, str], run: Run) -> dict[str, Any] | None:
+        """Let a run fill its slot, and return the event that the validator would add."""
+        timetable = self._timetables[place]
+        slot = timetable.began(run)
+        if not run.is_unscheduled or timetable.schedule.field == "successEvery":
+            first = run.at if slot is None else slot
+            self._first[place] = min(self._first.get(place, first), first)
+        if slot is None and not (run.is_unscheduled or run.is_ending or run.is_repeat):
+            self._strays.setdefault(place, {}).setdefault(run.job, run.at)
+        return evidence_for(timetable, run, slot)
+
     def missed(self) -> Iterator[dict[str, Any]]:
-        """The event of each run that never began. Call it once, after the last event."""
+        """What is left to fold, such as the event of each run that never began. Call it once, after the last event."""
+        for begun in self._with_other_cause:
+            if after := self._place(begun[:2], self._scheduled[begun[:2]].classify(begun.run)):
+                yield after
         for place, timetable in self._timetables.items():
             if place not in self._first:
                 self.notes.append(f"{place[1]}: 'expect' was not checked, because the recording has no scheduled run")
                 continue
             timetable.start_at(self._first[place])
-            slots = list(islice(self._empty_slots(timetable), MOST_MISSED + 1))
+            slots = list(islice(self._missed_slots(place), MOST_MISSED + 1))
             if len(slots) > MOST_MISSED:
                 self.notes.append(f"{place[1]}: only the first {MOST_MISSED:,} missed runs are counted")
             if slots and needs_start(timetable):
@@ -86,6 +109,23 @@ class RecordedSchedules:
                 self.notes.append(f"{place[1]}: at most {MOST_OWNERS:,} series and label values are checked")
             for slot, owner in slots[:MOST_MISSED]:
                 yield missed_run(timetable, slot, self._selectors[place[0]], owner)
+
+    def _missed_slots(self, place: tuple[str, str]) -> Iterator[tuple[int, Owner | None]]:
+        """The empty slots, except for those whose run the recorded system may have deleted. Those get a note."""
+        timetable = self._timetables[place]
+        periods = {series: self._pruned.periods(place[0], series) for series in sorted(self._series[place])}
+        of_all = [period for own in periods.values() for period in own]
+        unjudged: dict[str, tuple[int, int, int]] = {}
+        for slot, owner in self._empty_slots(timetable):
+            own = periods.get(owner.series, []) if owner else of_all
+            if reason := next((one.reason for one in own if one.since < slot < one.until), ""):
+                count, first, _ = unjudged.get(reason, (0, slot, slot))
+                unjudged[reason] = (count + 1, first, slot)
+            else:
+                yield slot, owner
+        for reason, (count, first, last) in unjudged.items():
+            when = f"at {moment(first)}" if first == last else f"from {moment(first)} to {moment(last)}"
+            self.notes.append(f"{place[1]}: {counted(count, 'expected run')} {when} cannot be judged, because {reason}")
 
     def _empty_slots(self, timetable: Timetable) -> Iterator[tuple[int, Owner | None]]:
         while timetable.wake_time() <= self._last:

@@ -5,6 +5,7 @@ early: by `grace`, but no more than half way back to the slot before. A run that
 fills that one only if it is on time. A slot is missed when log time has passed its grace,
 so that everything from before has been read; whoever was away finds that out later, never wrongly. Pure.
 
+A run that reports no start fills the slot at which it was created, or else the one at which it ended.
 Under `reports: end`, an ending without a start fills the slot that it follows, and a slot waits until its run would
 have had to end.
 """
@@ -56,6 +57,8 @@ class Run(NamedTuple):
     is_scheduled: its scheduler started it for that slot. series: its series, if it has one. is_unscheduled: it is a
     manual run or a backfill. is_repeat: an earlier event already showed that it had begun. is_ending: no start was
     reported, so `at` is its end. labels: its values of the `splitBy` labels. seen: when its first event was stored.
+    has_other_cause: its trigger names another cause, such as a push; see `triggers.py`. created: for a run without a
+    reported start, the time after which it started, or 0.
     """
 
     job: str
@@ -70,6 +73,8 @@ class Run(NamedTuple):
     name: str = ""
     labels: tuple[tuple[str, str], ...] = ()
     seen: int = 0
+    has_other_cause: bool = False
+    created: int = 0
 
     @property
     def owner(self) -> Owner:
@@ -114,6 +119,10 @@ class Timetable:
         """The slot that a run fills; None where it fills none, or its slot is known."""
         if run.is_unscheduled:
             return None
+        if run.created and self._expect.reports != "end" and run.job not in self._runs:
+            by_creation = self.began(run._replace(at=run.created, created=0))
+            if by_creation is not None:
+                return by_creation
         self._note_start(run)
         if (taken := self._runs.get(run.job)) in self._by_ending and not run.is_ending:
             return self._place_again(run, taken or 0)

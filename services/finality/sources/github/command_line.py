@@ -14,7 +14,7 @@ from typing import Any
 from finality.core.errors import Rejected
 from finality.sources.reading.payload import text_at
 
-__all__ = ["MARKS", "as_answer", "is_from_cli"]
+__all__ = ["MARKS", "RUN_EVENT", "as_answer", "is_from_cli"]
 
 _NAMES = {
     "databaseId": "id",
@@ -26,6 +26,7 @@ _NAMES = {
     "workflowName": "workflow_name",
 }
 MARKS = ("databaseId", "workflowDatabaseId", "workflowName", "displayTitle", "headSha")
+RUN_EVENT = "finality_run_event"  # GitHub does not repeat in a job which event started its run.
 _RUN_OF_JOB = re.compile(r"/runs/(\d{1,20})/job/", re.ASCII)
 _HINT = (
     "gh printed no databaseId; ask for it: gh run list --json databaseId,attempt,status,conclusion,createdAt,updatedAt"
@@ -51,7 +52,8 @@ def as_answer(record: dict[str, Any]) -> dict[str, Any]:
     if type(jobs) is list:
         run = record.get("databaseId")
         answer["workflow_name"] = record.get("workflowName")
-        answer["jobs"] = [_job(job, run) if type(job) is dict else job for job in jobs]
+        cause = {RUN_EVENT: record.get("event")}
+        answer["jobs"] = [_job(job, run) | cause if type(job) is dict else job for job in jobs]
     return answer
 
 

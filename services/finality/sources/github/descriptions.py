@@ -8,13 +8,20 @@ from typing import Any
 from msgspec.structs import replace
 
 from finality.core.event import Event
+from finality.sources.github.command_line import RUN_EVENT
 from finality.sources.reading.descriptions import message_of, series_of, url_of, with_placement, with_trigger
 from finality.sources.reading.items import rows_of
 from finality.sources.reading.payload import number_text, text_at
 
 __all__ = ["described"]
 
-_TRIGGERS = {"schedule": "scheduled", "workflow_dispatch": "manual"}
+_TRIGGERS = {
+    "": "",
+    "schedule": "scheduled",
+    "workflow_dispatch": "manual",
+    **dict.fromkeys(("push", "pull_request", "pull_request_target", "merge_group"), "push"),
+    **dict.fromkeys(("workflow_run", "workflow_call"), "upstream"),
+}
 _TITLED_BY_CHANGE = ("push", "pull_request", "pull_request_target")
 _GROUPS = {"check_run": "checks", "check_suite": "check-suites", "status": "statuses"}
 _REPOSITORY = re.compile(r"https?://[^/]+/(?:(?:api/v3/)?repos/)?([^/]+/[^/]+)/", re.ASCII)
@@ -52,9 +59,10 @@ def described(event: Event, kind: str, box: dict[str, Any], body: dict[str, Any]
         commit=text_at(box, "head_sha") or text_at(box, "sha") or text_at(body, "deployment", "sha"),
         user=text_at(box, "actor", "login") or text_at(box, "creator", "login"),
     )
+    cause = event.labels.get("event") or text_at(box, RUN_EVENT)
     return replace(
         event,
-        labels=with_trigger(labels, _TRIGGERS.get(event.labels.get("event", ""), "")),
+        labels=with_trigger(labels, _TRIGGERS.get(cause, "event")),
         message=message_of(event.phase, *(f"Step failed: {step}" for step in steps[:1]), *texts),
         series=series_of(repository, *parts) if parts[1] else "",
         url=url_of(*pages, "" if _API.match(own) else own),

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 
+from finality.core.event import TRIGGER
 from finality.sources.kubernetes.custom import is_plan
 from finality.sources.kubernetes.words import Box, conditions
 from finality.sources.reading.descriptions import series_of
@@ -26,6 +27,12 @@ _DEFINITIONS = (  # Labels that name what an object is a run of, the most specif
     "velero.io/schedule-name",
 )
 _SLOTS = ("batch.kubernetes.io/cronjob-scheduled-timestamp", "workflows.argoproj.io/scheduled-time")
+_SCHEDULERS = ("CronJob", "CronWorkflow", "ScheduledSparkApplication")
+_EVENT_LABELS = (  # Argo Events, Tekton Triggers and Pipelines as Code put these labels on what they create.
+    "events.argoproj.io/sensor",
+    "triggers.tekton.dev/eventlistener",
+    "pipelinesascode.tekton.dev/event-type",
+)
 _ZONE = "topology.kubernetes.io/zone"
 _MINUTES = re.compile(r"-\d{8,10}\Z", re.ASCII)  # A CronJob appends the scheduled time to the name of each Job.
 _ERRORS = (
@@ -77,7 +84,17 @@ def schedule_of(metadata: Box) -> tuple[str, str]:
     if text_at(notes, "cronjob.kubernetes.io/instantiate") == "manual":
         return "", "manual"
     slot = next((time for name in _SLOTS if name in notes and (time := iso(text_at(notes, name))[0])), "")
-    return slot, "scheduled" if slot else ""
+    return slot, "scheduled" if slot else _trigger_without_slot(metadata)
+
+
+def _trigger_without_slot(metadata: Box) -> str:
+    """What the owner or the labels say about the cause. A user's own label `trigger` stays as it is."""
+    labels = object_at(metadata, "labels")
+    if TRIGGER in labels:
+        return ""
+    if any(text_at(owner, "kind") in _SCHEDULERS for owner in rows_of(metadata, "ownerReferences")):
+        return "scheduled"
+    return "event" if any(name in labels for name in _EVENT_LABELS) else ""
 
 
 def placement_of(box: Box) -> tuple[dict[str, str], str]:

@@ -15,7 +15,11 @@ from finality.sources.reading.times import iso
 
 __all__ = ["WANTED", "is_presumed_failure", "placement_of", "run_url", "schedule_of", "shares_run_id"]
 
-_TRIGGERS = ("scheduled", "manual", "backfill")
+_TRIGGERS = {
+    **{kind: kind for kind in ("scheduled", "manual", "backfill")},
+    **dict.fromkeys(("asset_triggered", "dataset_triggered"), "asset"),
+    "operator_triggered": "upstream",
+}
 
 
 def _only(*names: str, **inner: dict[str, Any]) -> dict[str, Any]:
@@ -62,7 +66,7 @@ def schedule_of(facets: dict[str, Any], started: str, zone: tzinfo | None) -> tu
     if run and (kind := text_at(run, "run_type").rpartition(".")[2].lower()):
         # Airflow 2 has no run_after. It starts a run when the run's data interval ends.
         due = text_at(run, "run_after") or text_at(run, "data_interval_end")
-        return iso(due, zone)[0] if kind in ("scheduled", "backfill") else "", kind if kind in _TRIGGERS else ""
+        return iso(due, zone)[0] if kind in ("scheduled", "backfill") else "", _TRIGGERS.get(kind, "event")
     if "nominalTime" not in facets:
         return "", ""
     begin, end = (iso(text_at(facets, "nominalTime", name), zone)[0] for name in ("nominalStartTime", "nominalEndTime"))

@@ -16,6 +16,7 @@ _COLUMN = re.compile(
 _SCHEDULED = re.compile(
     "(auto)?schedul(e|ed|er)(trigger|run)?|cron|timer(trigger)?|timetable|periodic|tumblingwindow.*"
 )
+_MANUAL = re.compile("manual(ly)?(trigger(ed)?|run)?|user|ui|web|adhoc|ondemand|onetime|runnow|workflowdispatch")
 _MOST_VALUES = 12
 
 
@@ -23,6 +24,8 @@ def _meaning(text: str) -> str:
     word = plain_name(text)
     if _SCHEDULED.fullmatch(word):
         return "scheduled"
+    if _MANUAL.fullmatch(word):
+        return "manual"
     return "backfill" if word.startswith("backfill") else ""
 
 
@@ -37,7 +40,7 @@ def trigger_entry(columns: Sequence[Column]) -> str:
             if "scheduled" in known.values():
                 table = "".join(f"{quoted(text)}: {meaning}, " for text, meaning in known.items() if meaning)
                 return (
-                    f'trigger: {{from: {quoted(column.path)}, map: {{{table}"*": manual}}}}  # CHECK: list every value '
-                    "that means a schedule. Other runs fill no slot."
+                    f'trigger: {{from: {quoted(column.path)}, map: {{{table}"*": event}}}}  # CHECK: list every value '
+                    "that means a schedule. In a series with such runs, others fill no slot."
                 )
     return ""

@@ -10,16 +10,19 @@ import pytest
 
 from finality.core.event import Event, check_event
 from finality.features.collectors.worker import system_of
+from finality.features.contracts.rehearsal import Rehearsal
 from finality.options import CollectorOptions
 from finality.sources.base import Reading, Source
 from finality.sources.declared.presets import preset_names, preset_text
 from finality.sources.registry import SOURCES, source_by_name
 from finality.sources.unrevised import as_folded
+from support.conformance.causes import CAUSES, WITHOUT_CAUSES
 from support.conformance.ci_models import GITHUB, GITLAB, JENKINS, show_github, show_gitlab, show_jenkins
 from support.conformance.lifecycle import JOBS, Model, Moment, runs_of
 from support.conformance.preset_models import PRESET_MODELS
 from support.conformance.source_models import SLURM, SOURCE_MODELS, slurm_message
 from support.conformance.workflow_models import WORKFLOW_MODELS
+from support.contract_documents import contract
 from support.records.declared_sources import source_in
 from support.records.folded import folded
 from support.systems.ci_stand_ins import GitHubApi, GitLabApi, JenkinsApi
@@ -54,6 +57,32 @@ def modelled(model: Model, events: list[Event]) -> list[Event]:
 def test_every_source_and_preset_has_a_model() -> None:
     shipped = {kind.name for kind in SOURCES} | {f"preset:{name}" for name in preset_names()}
     assert {model.source for model in MODELS} == shipped, "add a model in tests/support/conformance"
+    assert CAUSES.keys() ^ WITHOUT_CAUSES == shipped, "say in tests/support/conformance/causes.py what starts its runs"
+
+
+def missed_slots(events: list[Event]) -> int:
+    """The runs start on the hour, so the slots at half past always stay empty."""
+    rehearsal = Rehearsal([contract({"selector": {"series": events[0].series}, "expect": {"cron": "0,30 * * * *"}})])
+    for event in events:
+        rehearsal.fold(event)
+    rehearsal.finish()
+    assert rehearsal.rejected == 0
+    return sum(row["reason"] == "NEVER_BEGAN" for row in rehearsal.results())
+
+
+@pytest.mark.parametrize(
+    ("name", "cause", "trigger"), [(name, *row) for name, (_, rows) in CAUSES.items() for row in rows], ids=str
+)
+def test_only_a_scheduled_run_fills_a_slot_of_a_series_with_scheduled_runs(name: str, cause, trigger: str) -> None:
+    record, ((schedule, _), *_) = CAUSES[name]
+
+    def started(hour: int, why) -> Event:
+        return source_of(name).map(json.dumps(record(Moment(JOBS[0], hour, ("",)), why)).encode(), ()).events[0]
+
+    assert started(2, cause).labels["trigger"] == trigger
+    assert missed_slots([started(1, schedule), started(2, cause), started(3, schedule)]) == 2 + (trigger != "scheduled")
+    if trigger not in ("manual", "backfill"):
+        assert missed_slots([started(hour, cause) for hour in (1, 2, 3)]) == 2
 
 
 @each_model

@@ -66,7 +66,7 @@ def test_the_cause_of_a_run_becomes_its_trigger():
     records = [run | {"run_type": kind} for run, kind in zip(runs(ts=0), ("CRON", "backfill", "api"), strict=False)]
     source = source_in(suggest_source(records))
     triggers = [source.map_decoded(record, (), None, -1).events[0].labels["trigger"] for record in records]
-    assert triggers == ["scheduled", "backfill", "manual"]
+    assert triggers == ["scheduled", "backfill", "event"]
 
 
 @pytest.mark.parametrize("unfinished", [None, "null", "running"])

@@ -1,0 +1,43 @@
+"""Decides whether a run that a push or another event started can fill a slot.
+
+It cannot in a series that also has runs marked `scheduled`. In any other series it can, because an outside scheduler
+may start the runs. Only the runs that the contract selects count.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+
+from finality.core.errors import Retry
+from finality.features.schedules.timetable import Run
+
+__all__ = ["ScheduledSeries"]
+
+_MAX_SERIES = 10_000
+
+
+class ScheduledSeries:
+    """Remembers which series of one contract have scheduled runs. is_stored: whether the index has one of a series."""
+
+    def __init__(self, is_stored: Callable[[str], bool] = lambda series: False) -> None:
+        self._is_stored = is_stored
+        self._has_scheduled: dict[str, bool] = {}
+
+    def classify(self, run: Run) -> Run:
+        """Note a run. Returns it as an unscheduled one if it has another cause and its series has scheduled runs."""
+        series = run.series or run.name
+        if run.is_scheduled:
+            self._remember(series, True)
+        if not run.has_other_cause:
+            return run
+        if series not in self._has_scheduled:
+            with suppress(Retry):  # A busy index must not stop the schedule. The next such run asks again.
+                self._remember(series, self._is_stored(series))
+        return run._replace(is_unscheduled=True) if self._has_scheduled.get(series) else run
+
+    def _remember(self, series: str, has_scheduled: bool) -> None:
+        self._has_scheduled.pop(series, None)
+        self._has_scheduled[series] = has_scheduled
+        if len(self._has_scheduled) > _MAX_SERIES:
+            del self._has_scheduled[next(iter(self._has_scheduled))]
