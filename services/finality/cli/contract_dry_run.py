@@ -16,7 +16,7 @@ from finality.cli.namespaces import tenants_of
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import rules_of, short_error, show_filled
-from finality.cli.source_documents import MappingFile, declared_source, show_mapping_notes
+from finality.cli.source_documents import MappingFile, declared_source, mapping_warnings
 from finality.cli.sources import Zone, source_names
 from finality.cli.target import Target, with_target
 from finality.client import Finality, Refused
@@ -131,6 +131,7 @@ def _on_files(contracts: Sequence[Contract], records: FileRecords, limit: int, a
     rehearsal = Rehearsal(contracts)
     with Bar("folding") as bar:
         rehearsal.read(records, bar.show)
+    warnings = [*rehearsal.warnings(), *mapping_warnings(records, with_problems=True)]
     results = rehearsal.results()
     counts = rehearsal.count(results)
     objectives = objectives_of(contracts, results)
@@ -138,7 +139,7 @@ def _on_files(contracts: Sequence[Contract], records: FileRecords, limit: int, a
     notes = [*rehearsal.schedules.notes, *left_out_of_files(contracts)]
     if as_json:
         numbers = {"by_outcome": counts, "jobs": len(rehearsal.said), "selected": len(results), "rejected": rejected}
-        more = {"notes": notes, "objectives": msgspec.to_builtins(objectives)}
+        more = {"notes": notes, "warnings": warnings, "objectives": msgspec.to_builtins(objectives)}
         present = {name: rows for name, rows in more.items() if rows}
         show_json({**numbers, "results": results, **present} | ({} if results else {"names": rehearsal.names()}))
     else:
@@ -146,7 +147,8 @@ def _on_files(contracts: Sequence[Contract], records: FileRecords, limit: int, a
         _print_objectives(objectives)
     for line in rehearsal.schedules.notes if as_json else notes:
         note(line)
-    show_mapping_notes(records, with_problems=True)
+    for line in warnings:
+        note(plain(line))
     return Findings(counts, results, rejected + records.partly_read, records.unknown_statuses)
 
 
@@ -249,10 +251,6 @@ def _print_results(
         "rejected"
     )
     note("the settle time was allowed to pass after the last event; jobs that had not ended by then are OPEN")
-    tenants = sorted({job.partition("/")[0] for job in rehearsal.said})
-    for contract in contracts:
-        if tenants and contract.tenant not in tenants:
-            note(f"{contract.name} is for tenant {contract.tenant}, but these jobs belong to {', '.join(tenants)}")
 
 
 def unmet_text(row: Mapping[str, Any]) -> str:

@@ -16,7 +16,7 @@ from finality.cli.namespaces import tenants_of
 from finality.cli.output import note, plain, show_json
 from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import rules_of
-from finality.cli.source_documents import MappingFile, declared_source, show_mapping_notes
+from finality.cli.source_documents import MappingFile, declared_source, mapping_warnings
 from finality.cli.target import Target, routed, with_target
 from finality.client import Finality
 from finality.core.errors import FinalityError, UsageError
@@ -27,6 +27,7 @@ from finality.features.contracts.lineage import Lineage
 from finality.features.contracts.stored_runs import Effort
 from finality.features.contracts.suggest import suggest_from_events, zone_of
 from finality.sources.files import FileRecords
+from finality.sources.lookalike_names import lookalike_series
 
 __all__ = ["suggest"]
 
@@ -116,19 +117,21 @@ def _tenant_of_token(target: Target) -> str:
 
 def _from_files(records: FileRecords, tenant: str, owner: str, zone: str, lineage: Lineage | None) -> Suggestions:
     """tenant: the only one to read, or "". owner: the tenant for records that name none."""
+    series: set[str] = set()
 
     def events() -> Iterator[Event]:
         for reading, mapped in records:
             wanted = [event for event in mapped.events if not tenant or event.job.startswith(f"{tenant}/")]
             if lineage is not None:
                 lineage.take(reading.value, wanted)
+            series.update(event.series for event in wanted)
             yield from wanted
 
     with Bar("suggesting") as bar:
         found = suggest_from_events(events(), zone, Effort(MOST_RUNS, float("inf"), bar.show), lineage, owner)
     if refused := records.refused.total():
         found.notes.append(f"{counted(refused, 'record')} rejected; 'finality sources check' shows why")
-    show_mapping_notes(records, with_problems=True)
+    found.notes += [*lookalike_series(series), *mapping_warnings(records, with_problems=True)]
     return found
 
 

@@ -18,7 +18,7 @@ from finality.sources.declared.presets import preset_names, preset_text
 from finality.sources.files import FileRecords
 from finality.sources.suggesting.suggest import suggest_for_file
 
-__all__ = ["MappingFile", "declared_source", "preset", "show_mapping_notes", "suggest"]
+__all__ = ["MappingFile", "declared_source", "mapping_warnings", "preset", "suggest"]
 
 MappingFile = Annotated[
     Path | None,
@@ -47,19 +47,23 @@ def declared_source(mapping: Path | None, source: str, tenant_of: TenantOf = str
     return compile_source(chosen[0])
 
 
-def show_mapping_notes(records: FileRecords, with_problems: bool = False) -> None:
-    """Say what a mapping skipped, and which of its paths found nothing, because a misspelt path is not an error."""
+def mapping_warnings(records: FileRecords, with_problems: bool = False) -> list[str]:
+    """What a mapping skipped, and which of its paths found nothing, because a misspelt path is not an error."""
+    lines = []
     if with_problems:
         for word, count in records.unknown.most_common(_SHOWN):
-            note(plain(f"unknown: {word} ({count})"))
+            lines.append(f"unknown: {word} ({count})")
         for code, count in records.refused.most_common(_SHOWN):
-            note(plain(f"rejected: {code} ({count}), first {records.first[code]}"))
+            lines.append(f"rejected: {code} ({count}), first {records.first[code]}")
     if records.skipped:
-        note(f"{records.skipped} of {records.total} records gave no event: they are tombstones, or are filtered out")
+        lines.append(
+            f"{records.skipped} of {records.total} records gave no event: they are tombstones, or are filtered out"
+        )
     unmatched = records.unmatched_paths()
     if unmatched:
         more = f" and {len(unmatched) - _SHOWN} more" if len(unmatched) > _SHOWN else ""
-        note(plain(f"no record has a value for {', '.join(unmatched[:_SHOWN])}{more}"))
+        lines.append(f"no record has a value for {', '.join(unmatched[:_SHOWN])}{more}")
+    return lines
 
 
 @with_target(site=False)

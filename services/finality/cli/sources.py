@@ -16,7 +16,7 @@ from finality.cli.namespaces import tenants_of
 from finality.cli.output import plain, show_json
 from finality.cli.progress import Bar
 from finality.cli.recorded_jobs import rules_of, show_filled
-from finality.cli.source_documents import MappingFile, declared_source, preset, show_mapping_notes, suggest
+from finality.cli.source_documents import MappingFile, declared_source, mapping_warnings, preset, suggest
 from finality.cli.target import Target, with_target
 from finality.core.errors import Rejected
 from finality.core.event import ENDED, Event, encode_event
@@ -30,8 +30,10 @@ from finality.core.plurals import counted
 from finality.core.records import EVENT
 from finality.runtime.notes import note
 from finality.sources.files import FileRecords
+from finality.sources.lookalike_names import lookalike_series
 from finality.sources.registry import SOURCES
 from finality.sources.suggesting.identity import RunIdentity
+from finality.sources.unordered_endings import UnorderedEndings
 
 __all__ = ["Zone", "app", "check_files", "name_gap", "source_names"]
 
@@ -86,7 +88,8 @@ def check(
         show_json(found)
     else:
         _show(found, limit)
-    show_mapping_notes(records_read)
+    for line in mapping_warnings(records_read) if as_json else found.get("warnings", ()):
+        note(plain(line))
     records_read.check_read()
 
 
@@ -117,12 +120,6 @@ def _show(found: dict[str, Any], limit: int) -> None:
         note(f"  rejected: {code} ({count}), first {plain(found['first_rejections'][code])}")
     for word, count in list(found["unknown_words"].items())[:_CODES]:
         note(f"  unknown: {plain(word)} ({count})")
-    if merged := found.get("merged_runs"):
-        key, sign = next(iter(merged.items()))
-        note(
-            f"warning: {counted(len(merged), 'job')} may stand for several runs each: {plain(key)} {sign}; make the id "
-            "unique for each run, for example with id: {join: [...]} in a mapping"
-        )
     for row in [row for row in found["evidence"] if row["ended"]][:_KINDS]:
         note(
             f"a contract for source {plain(row['source'])}, kind {plain(row['kind'])} can evaluate the runTime of "
@@ -176,6 +173,7 @@ def _check(records: FileRecords) -> dict[str, Any]:
     fold = _rehearsal()
     position = 1
     identity = RunIdentity()
+    endings = UnorderedEndings()
     with Bar("reading") as bar:
         for reading, mapped in records:
             digest = sha256(reading.value).digest()
@@ -186,13 +184,21 @@ def _check(records: FileRecords) -> dict[str, Any]:
             for event in mapped.events:
                 position += 1
                 identity.take(event)
+                endings.take(event)
                 for code in _fold(fold, position, event):
                     records.refuse(Rejected(code), reading)
             if records.total % 1_000 == 0:
                 bar.show(records.total, counted(records.total, "record", grouped=True))
+    for event in endings.ties():
+        position += 1
+        _fold(fold, position, event)
     found = [job for _, job in sorted(_all_jobs(fold.state).items())]
     jobs = [_row(job) for job in found]
     rejected = records.refused.total()
+    merged = identity.merged()
+    doubts = [*_merged_warnings(merged), *endings.warnings(), *lookalike_series(job["series"] for job in jobs)]
+    warnings = [*(f"warning: {line}" for line in doubts), *mapping_warnings(records)]
+    optional = {"merged_runs": merged, "warnings": warnings}
     return {
         "jobs": jobs,
         "records": {"total": records.total, "unknown": unknown, "rejected": rejected, "duplicates": duplicates},
@@ -201,7 +207,17 @@ def _check(records: FileRecords) -> dict[str, Any]:
         "first_rejections": records.first,
         "unknown_words": dict(words.most_common()),
         "evidence": _evidence(found),
-    } | ({"merged_runs": merged} if (merged := identity.merged()) else {})
+    } | {name: value for name, value in optional.items() if value}
+
+
+def _merged_warnings(merged: dict[str, str]) -> list[str]:
+    if not merged:
+        return []
+    key, sign = next(iter(merged.items()))
+    return [
+        f"{counted(len(merged), 'job')} may stand for several runs each: {key} {sign}; make the id unique for each "
+        "run, for example with id: {join: [...]} in a mapping"
+    ]
 
 
 def _evidence(jobs: list[Job]) -> list[dict[str, Any]]:

@@ -24,8 +24,10 @@ from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
 from finality.core.plurals import counted
 from finality.core.records import COMMAND, EVENT, EVIDENCE
 from finality.features.across_runs.recorded import RecordedTerms
+from finality.features.contracts.near_misses import near_misses
 from finality.features.schedules.recorded_schedules import RecordedSchedules
 from finality.sources.files import FileRecords
+from finality.sources.unordered_endings import UnorderedEndings
 
 __all__ = ["OPEN", "Rehearsal", "rehearse"]
 
@@ -47,6 +49,7 @@ class Rehearsal:
         self._contracts = contracts
         self.schedules = RecordedSchedules(contracts)
         self.terms = RecordedTerms(contracts)
+        self._endings = UnorderedEndings()
         self.said: dict[str, dict[str, Any]] = {}
         self.rejected = 0
         for number, contract in enumerate(contracts, 1):
@@ -59,9 +62,23 @@ class Rehearsal:
         for _, mapped in records:
             for event in mapped.events:
                 self.fold(event)
+                self._endings.take(event)
             if records.total % _SHOW_EVERY == 0:
                 shown(records.total, f"{counted(records.total, 'record')}, {counted(len(self.said), 'job')}")
+        for event in self._endings.ties():
+            self._step(EVENT, encode_event(event))
         self.finish()
+
+    def warnings(self) -> list[str]:
+        """What may make the results differ from what the author of the contracts expects. Call it after `read`."""
+        tenants = sorted({job.partition("/")[0] for job in self.said})
+        elsewhere = [
+            f"{contract.name} is for tenant {contract.tenant}, but these jobs belong to {', '.join(tenants)}"
+            for contract in self._contracts
+            if tenants and contract.tenant not in tenants
+        ]
+        unselected = (said for said in self.said.values() if not said["contract"][1])
+        return [*elsewhere, *near_misses(self._contracts, unselected), *self._endings.warnings()]
 
     def fold(self, event: Event) -> None:
         """Fold one event, with what the validator would add to it."""

@@ -21,12 +21,25 @@ from finality.sources.reading.descriptions import url_of
 from finality.sources.reading.limits import MAX_ENTRIES
 from finality.sources.reading.payload import clip
 
-__all__ = ["NULLS", "Convert", "flag", "id_text", "link", "metric", "part_list", "reason_code", "text", "whole"]
+__all__ = [
+    "NULLS",
+    "Convert",
+    "flag",
+    "has_thousands_commas",
+    "id_text",
+    "link",
+    "metric",
+    "part_list",
+    "reason_code",
+    "text",
+    "whole",
+]
 
 Convert = Callable[[Any, list[str]], Any]  # Gives the converted value or None, and notes what is unknown.
 
 NULLS = ("NULL", "null", "\\N", "None", "NaT", "NA", "N/A", "#N/A")  # How exports write a missing number or time.
 _NUMBER = re.compile(r"[-+]?(?:[0-9]{1,40}(?:\.[0-9]{0,40})?|\.[0-9]{1,40})(?:[eE][-+]?[0-9]{1,3})?", re.ASCII)
+_THOUSANDS = re.compile(r"[-+]?[1-9][0-9]{0,2}(?:,[0-9]{2,3}){0,12},[0-9]{3}(?:\.[0-9]+)?", re.ASCII)
 _ROUNDED = re.compile(r"[0-9](?:[.,][0-9]+)?[eE]\+[0-9]{2}", re.ASCII)
 _NO_CODE = re.compile(r"[^A-Z0-9]+", re.ASCII)
 _EXACT = Context(prec=30)  # The thread's own context could differ between processes.
@@ -106,6 +119,19 @@ def _number(value: Any, take: Take, decimal: str) -> Decimal | None:
     return number if take.add is None else _EXACT.add(number, Decimal(repr(take.add)))
 
 
+def has_thousands_commas(text: str) -> bool:
+    """Whether the commas in a number can be read as separators of thousands, as in `5,100`."""
+    return _THOUSANDS.fullmatch(text) is not None
+
+
+def _comma_advice(text: str, decimal: str) -> str:
+    """With decimal commas, `5,100` would silently become 5.1, so that setting is advised only where it is right."""
+    if has_thousands_commas(text):
+        return "; its commas may separate thousands, so export the numbers without separators"
+    is_decimal = decimal != "," and "." not in text and _NUMBER.fullmatch(text.replace(",", "."))
+    return "; for decimal commas, set csv.decimal" if is_decimal and "," in text else ""
+
+
 def metric(take: Take, field: str, decimal: str) -> Convert:
     """Exact decimal text. decimal: the decimal separator of numbers that are written as text."""
     is_plain = take.scale is None and take.add is None
@@ -120,7 +146,7 @@ def metric(take: Take, field: str, decimal: str) -> Convert:
         if written and len(written) <= MAX_METRIC:
             return written
         if value not in NULLS:
-            hint = "; for decimal commas, set csv.decimal" if type(value) is str and "," in value else ""
+            hint = _comma_advice(value.strip(), decimal) if type(value) is str else ""
             unknown.append(f"{field} is not a plain number of at most {MAX_METRIC} digits{hint}")
             return UNREADABLE
         return None

@@ -1,8 +1,11 @@
 """Internal. Reads the times of a declared source.
 
-Without a `format` or `unit`, only spellings with one possible meaning are read: ISO 8601, and numbers whose length
-tells their unit. Anything else rejects the record, which can be replayed once the mapping is corrected. A valid local
-time that has no zone, or that a clock change makes ambiguous, is left out of the event and counted as unknown.
+Without a `format` or `unit`, only spellings with one possible meaning are read: ISO 8601, those of
+`spelled_times.py`, and numbers whose length tells their unit. Anything else rejects the record, which can be replayed
+once the mapping is corrected.
+
+A valid local time that has no zone, or that a clock change makes ambiguous, is left out of the event and counted as
+unknown.
 """
 
 from __future__ import annotations
@@ -17,11 +20,13 @@ from msgspec.structs import replace
 
 from finality.core.errors import Rejected
 from finality.core.event import MAX_TIME
+from finality.core.pasted_characters import ODD_SPACES
 from finality.sources.declared.conversions import NULLS
 from finality.sources.declared.paths import scalar_text
 from finality.sources.declared.shape import Take
 from finality.sources.own_events.key import shown
 from finality.sources.reading.payload import clip
+from finality.sources.reading.spelled_times import MONTH_NUMBERS, as_iso
 from finality.sources.reading.times import UNKNOWN_TIME, is_iso, iso, zone_of
 
 __all__ = ["TimeReader", "compile_pattern", "time_reader"]
@@ -34,21 +39,7 @@ _FINER = ("s", "ms", "ms", "ms", "us", "us", "us", "ns", "ns", "ns")
 _COUNT = re.compile(r"([0-9]{1,19})(?:\.([0-9]{1,30}))?", re.ASCII)
 _USUAL = re.compile(r"(2[01]\d\d-\d\d-\d\dT\d\d):([0-5]\d):([0-5]\d)(?:\.(\d{1,9}))?(Z|[-+]\d\d:\d\d)", re.ASCII)
 _UNSET = (*NULLS, "0", "-1", "0.0", "0001-01-01T00:00:00Z", "0000-00-00 00:00:00")
-_MONTHS = [
-    "january",
-    "february",
-    "march",
-    "april",
-    "may",
-    "june",
-    "july",
-    "august",
-    "september",
-    "october",
-    "november",
-    "december",
-]
-_MONTH_NUMBERS = {name[:length]: str(at) for at, name in enumerate(_MONTHS, 1) for length in (3, 9)}
+_PLAIN_SPACES = str.maketrans(dict.fromkeys(ODD_SPACES, " "))  # Browsers put a narrow space before AM and PM.
 _DAY_NUMBER = re.compile(r"[3-6][0-9]{4}(?:[.,][0-9]+)?")  # Spreadsheets count the days since 1900.
 _EXPORT_AS_TEXT = "it looks like a spreadsheet's day number; export the times as text, such as 2026-05-04 17:30:00"
 _DIRECTIVES = {
@@ -90,12 +81,12 @@ def compile_pattern(pattern: str) -> Callable[[str], str]:
         raise ValueError("lacks the year, month or day; write rfc3339 or a pattern such as '%d.%m.%Y %H:%M:%S'")
 
     def rewritten(text: str) -> str:
-        match = shape.fullmatch(text)
+        match = shape.fullmatch(text) or shape.fullmatch(text.translate(_PLAIN_SPACES))
         if match is None:
             return ""
         part = {"H": "0", "M": "00", "S": "00", "f": "", "z": "", "p": "", **match.groupdict()}
         hour = int(part["H"]) % 12 + 12 * (part["p"].lower() == "pm") if part["p"] else int(part["H"])
-        day = f"{part['Y'].rjust(4, '_').replace('__', '20')}-{_MONTH_NUMBERS.get(part['m'].lower(), part['m']):0>2}"
+        day = f"{part['Y'].rjust(4, '_').replace('__', '20')}-{MONTH_NUMBERS.get(part['m'].lower(), part['m']):0>2}"
         fraction = f".{part['f']}" if part["f"] else ""
         return f"{day}-{part['d']:0>2}T{hour:02}:{part['M']}:{part['S']}{fraction}{part['z']}"
 
@@ -124,6 +115,8 @@ def time_reader(take: Take, field: str, default_zone: str) -> TimeReader:
             found = _count(f"{value.get('seconds')}.{value.get('nanos', 0)!s:0>9}", "s")
         else:
             written = rewritten(text) if rewritten else text
+            if not take.format and not is_iso(text):
+                written = as_iso(text)
             found = iso(written, zone)
             if not found[0] and _is_valid(written):
                 unknown.append(_uncertain(field, text, zone))

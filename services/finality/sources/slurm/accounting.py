@@ -48,7 +48,8 @@ from finality.sources.reading.lenient_json import text_of
 from finality.sources.reading.members import members
 from finality.sources.reading.other_forms import OtherForm
 from finality.sources.reading.payload import MAX_BYTES, clip, json_object, number_text
-from finality.sources.reading.times import UNKNOWN_TIME, epoch, iso, zone_of
+from finality.sources.reading.spelled_times import as_iso
+from finality.sources.reading.times import UNKNOWN_TIME, epoch, is_iso, iso, zone_of
 from finality.sources.slurm.arrays import is_range, tasks_of
 from finality.sources.slurm.messages import is_message, messages_of, row_of
 from finality.sources.slurm.recurring import run_in, scripted_run, with_runs
@@ -280,6 +281,8 @@ def _time(text: str, zone: tzinfo | None) -> _Time:
     text = text.strip()
     if text in _NO_TIMES:
         return _Time(*UNKNOWN_TIME, 0, "")
+    if not is_iso(text):
+        text = as_iso(text) or text
     at, precision = epoch(int(text), "s") if _SECONDS.fullmatch(text) else UNKNOWN_TIME
     if not at and (zone is not None or len(text) != _PLAIN_TIME):
         at, precision = iso(text, zone)

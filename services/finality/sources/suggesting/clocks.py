@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import cache
 from typing import NamedTuple
 
 from finality.core.errors import Rejected
@@ -15,8 +16,10 @@ __all__ = ["ROLES", "Clock", "find_clocks"]
 
 _DATES = ("%Y-%m-%d", "%Y/%m/%d", "%d.%m.%Y", "%d/%m/%Y", "%m/%d/%Y", "%d-%m-%Y", "%m-%d-%Y", "%d/%m/%y", "%m/%d/%y")
 _NAMED_DATES = ("%d.%m.%y", "%d %b %Y", "%d-%b-%Y", "%d-%b-%y", "%b %d, %Y", "%b %d %Y", "%a, %d %b %Y")
-_TIMES = (" %H:%M:%S", " %H:%M:%S.%f", " %H:%M", " %I:%M:%S %p", " %I:%M %p", " %H:%M:%S %z", "T%H:%M", "T%H:%M%z", "")
-_PATTERNS = (*(date + time for date in (*_DATES, *_NAMED_DATES) for time in _TIMES), "%Y%m%d%H%M%S", "%Y%m%dT%H%M%S%z")
+_CLOCKS = ("%H:%M:%S", "%H:%M:%S.%f", "%H:%M:%S,%f", "%H:%M", "%I:%M:%S %p", "%I:%M %p", "%I.%M.%S.%f %p", "%H.%M.%S")
+_TIMES = (*(gap + clock + zone for gap in (" ", ", ") for clock in _CLOCKS for zone in ("", " %z")), "")
+_COMPACT = ("%Y%m%d%H%M%S", "%Y%m%dT%H%M%S%z", "%Y%m%dT%H%M%S", "%Y%m%d %H:%M:%S", "%Y%m%d_%H%M%S", "%Y%m%d-%H%M%S")
+_PATTERNS = (*(date + time for date in (*_DATES, *_NAMED_DATES) for time in _TIMES), *_COMPACT)
 ROLES = {  # the names that suggest each field
     "scheduledAt": "schedul|planned|nominal|^runafter$|^due(at|time)?$",
     "startedAt": "start|began|begin",
@@ -73,6 +76,12 @@ def _fit(column: Column, pattern: str) -> tuple[bool, bool]:
     return any(stamps) or bool(unknown), bool(unknown)
 
 
+@cache
+def _signs(pattern: str) -> frozenset[str]:
+    """The characters that every time in a format has. Checking them first saves compiling most formats."""
+    return frozenset(re.sub("%.", "", pattern))
+
+
 def _clock(column: Column) -> Clock | None:
     is_text = any(
         _DATE_LIKE.fullmatch(text[:40]) and not text.replace(".", "", 1)[:11].isdigit() for text in column.texts
@@ -82,10 +91,17 @@ def _clock(column: Column) -> Clock | None:
     fits, needs_zone = _fit(column, "")
     if fits:
         return Clock(column, ("",), needs_zone)
-    found = {pattern: zone for pattern in _PATTERNS for fits, zone in (_fit(column, pattern),) if fits}
+    sample = max(column.texts, key=len)[:100]
+    likely = [pattern for pattern in _PATTERNS if _signs(pattern) <= {*sample, " "}]
+    found = {pattern: zone for pattern in likely for fits, zone in (_fit(column, pattern),) if fits}
     return Clock(column, tuple(found), any(found.values())) if found else None
 
 
 def find_clocks(columns: list[Column]) -> list[Clock]:
-    """The columns that hold times."""
-    return [clock for column in columns if (clock := _clock(column))]
+    """The columns that hold times. If one column shows the order of day and month, that order applies to the others."""
+    clocks = [clock for column in columns if (clock := _clock(column))]
+    certain = {clock.formats[0] for clock in clocks if len(clock.formats) == 1}
+    return [
+        clock._replace(formats=tuple(one for one in clock.formats if one in certain) or clock.formats)
+        for clock in clocks
+    ]

@@ -10,6 +10,7 @@ from typing import Any
 
 from finality.core.event import ENDED
 from finality.core.plurals import counted
+from finality.sources.declared.conversions import has_thousands_commas
 from finality.sources.declared.paths import MEMBER_NAME
 from finality.sources.suggesting.clocks import Clock, find_clocks
 from finality.sources.suggesting.columns import Column, columns_of, is_null, quoted
@@ -240,7 +241,13 @@ class Guess:
                 if name:
                     entries.setdefault(name, f"  {quoted(name)}: {quoted(column.path)}")
             lines += [f"{box}:", *entries.values()] if entries else []
-        if is_csv and any("," in text for column in numbers for text in column.texts):
+        commas = [(column, text) for column in numbers for text in column.texts if "," in text]
+        if commas and all(has_thousands_commas(text) for _, text in commas):
+            lines.append(
+                f"# CHECK: the commas in {commas[0][0].path} may separate thousands, so such numbers are unreadable. "
+                "Export them without separators."
+            )
+        elif commas and is_csv:
             lines.append(
                 '# csv: {decimal: ","}  # CHECK: uncomment this line if the commas in numbers are decimal commas.'
             )
@@ -279,4 +286,4 @@ def _joined(columns: Sequence[Column]) -> str:
 
 
 def _is_number(column: Column) -> bool:
-    return all(_NUMBER.fullmatch(text) for text in column.texts)
+    return all(_NUMBER.fullmatch(text) or has_thousands_commas(text) for text in column.texts)

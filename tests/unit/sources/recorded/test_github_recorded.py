@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from finality.cli.sources import check_files
 from finality.core.errors import Rejected
 from finality.core.event import Event
 from finality.core.job_key import parse_job_key
@@ -252,3 +253,10 @@ def test_tenant_and_instance_of_the_settings_stand_in_the_key() -> None:
 def test_files_are_read_whole() -> None:
     assert (len(POLLS), len(HOOKS)) == (156, 32)
     assert all(not one.code for one in give_file(SOURCE, FOLDER / "webhooks.ndjson.gz"))
+
+
+def test_a_failure_without_times_conflicts_with_the_recorded_cancellation(tmp_path: Path) -> None:
+    failed = {"id": 686036126, "run_attempt": 1, "status": "completed", "conclusion": "failure"}
+    (tmp_path / "failed.json").write_text(json.dumps({"workflow_run": failed}))
+    found = check_files([FOLDER / "run-polls.ndjson.gz", tmp_path / "failed.json"])
+    assert [job["phase"] for job in found["jobs"] if job["id"] == "686036126"] == ["CONFLICT"]

@@ -345,3 +345,8 @@ def test_a_huge_range_gives_a_limited_number_of_jobs_and_says_so() -> None:
     found = mapped(JobID="4700_[0-999999999]", State="CANCELLED")
     assert len(found.events) == 10_000
     assert "array tasks beyond the first 10,000 of one row" in found.unknown
+
+
+def test_a_time_with_only_one_meaning_is_read_in_another_format_too() -> None:
+    (event,) = mapped(End="Mon May 4 14:05:00 UTC 2026").events
+    assert event.end == "1777903500000000000"

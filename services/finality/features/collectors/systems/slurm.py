@@ -119,8 +119,8 @@ def _records(rows: list[list[bytes]], runs: dict[bytes, str]) -> list[RawRecord]
 
 
 def _output(command: Sequence[str]) -> bytes:
-    """What the command prints. With these variables, `sacct` reads times as UTC and prints them as Unix times."""
-    environment = {**os.environ, "TZ": "UTC", "SLURM_TIME_FORMAT": "%s"}
+    """What the command prints. With these variables, `sacct` reads UTC, prints Unix times and cuts no task list."""
+    environment = {**os.environ, "TZ": "UTC", "SLURM_TIME_FORMAT": "%s", "SLURM_BITSTR_LEN": "0"}
     try:
         process = subprocess.Popen(
             command,

@@ -1,0 +1,79 @@
+"""Finds the jobs of a recording that have two different endings which nothing puts in order.
+
+The state machine ranks a missing time and a missing attempt number below all others, so one of the endings would win
+silently. Commands that read whole files give both the same rank, which makes them a conflict (ADR 68).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from finality.core.event import ENDED, Event, is_time
+from finality.core.plurals import counted
+
+__all__ = ["UnorderedEndings"]
+
+
+class _Ending(NamedTuple):
+    attempt: int
+    at: int
+    phase: str
+    reason: str
+    word: str
+
+
+class UnorderedEndings:
+    """Takes events in any order. An event with a revision is in order by that."""
+
+    def __init__(self) -> None:
+        self._dated: dict[str, _Ending] = {}
+        self._undated: dict[str, set[_Ending]] = {}
+        self._found: list[str] = []
+
+    def take(self, event: Event) -> None:
+        """Note an ending."""
+        if event.phase not in ENDED or event.revision or event.ends_children:
+            return
+        time = event.at or event.end
+        ending = _Ending(event.attempt, int(time) if is_time(time) else 0, event.phase, event.reason, event.word)
+        if ending.at:
+            self._dated[event.job] = max(ending, self._dated.get(event.job, ending))
+        else:
+            self._undated.setdefault(event.job, set()).add(ending)
+
+    def ties(self) -> Iterator[Event]:
+        """Each pair of such endings again, with one attempt and one time. Call it once, after the last event."""
+        for job, undated in self._undated.items():
+            dated = self._dated.get(job)
+            endings = sorted({*undated, dated} if dated else undated)
+            last = endings[-1]
+            rivals = [one for one in endings if one.phase != last.phase and _is_unordered(one, last)]
+            if not rivals:
+                continue
+            self._found.append(job)
+            at = max(one.at for one in (last, *rivals))
+            for one in (last, *rivals):
+                yield Event(
+                    job=job,
+                    attempt=last.attempt,
+                    at=str(at) if at else "",
+                    precision="ns" if at else "none",
+                    phase=one.phase,
+                    reason=one.reason,
+                    word=one.word,
+                )
+
+    def warnings(self) -> list[str]:
+        """One line about the jobs that `ties` has found."""
+        if not self._found:
+            return []
+        return [
+            f"nothing orders the different endings of {counted(len(self._found), 'job')}, such as {self._found[0]}, so "
+            "they conflict; send each ending with its time, or a live site keeps the one with an attempt or a time"
+        ]
+
+
+def _is_unordered(one: _Ending, last: _Ending) -> bool:
+    """Whether only a missing value ranks an ending below the last one. Endings of equal rank conflict by themselves."""
+    return one.attempt in (0, last.attempt) and (one.attempt, one.at) != (last.attempt, last.at)
