@@ -72,6 +72,7 @@ class Observer:
         self._day = day
         self._seen = day.seen
         self._versions = set()
+        self._repeating = set()  # A further attempt can become overdue without moving up in the list.
 
     def watch(self):
         while True:
@@ -145,6 +146,10 @@ class Observer:
         versions = [(job["key"], job["index"], job["changed"]) for job in jobs]
         is_complete = self._versions.issuperset(versions[-3:])
         self._versions.update(versions)
+        keys = {job["key"] for job in jobs}
+        is_complete = is_complete and keys >= self._repeating
+        self._repeating -= keys
+        self._repeating |= {job["key"] for job in jobs if job["state"] == "running" and (job.get("attempts") or 1) > 1}
         return is_complete
 
     def _note(self, jobs):

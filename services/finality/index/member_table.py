@@ -10,6 +10,7 @@ from finality.index.database import Database
 from finality.index.members import DAY, PACE_RUNS, SILENCE, Activity, Member, counts_until
 from finality.index.runs import Run, RunState
 from finality.index.tables import changed_ms, order_time
+from finality.index.time_limits import missed_limit
 
 __all__ = [
     "MOST_MEMBERS",
@@ -79,7 +80,9 @@ def miss_time(run: Run, at: int, place: int) -> int:
     if failure := run.standing_failure:
         return bounded_time(run, failure.missed_ns, place)
     has_end = run.outcome and run.end and run.reason != "NEVER_BEGAN"
-    return max(at, bounded_time(run, run.ended or 0, place)) if has_end else run.late_since or at
+    if has_end:
+        return max(at, bounded_time(run, run.ended or 0, place))
+    return run.late_since or max(at, bounded_time(run, missed_limit(run), place))
 
 
 def refresh_members(base: Database, members: Sequence[tuple[int, str]]) -> None:

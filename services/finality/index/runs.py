@@ -3,20 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from functools import lru_cache
 from typing import Literal, Protocol
 
 import msgspec
 
-from finality.core.contracts.quantity import parse_duration
 from finality.core.event import ENDED
 from finality.core.job_key import parse_job_key
 from finality.core.log.evidence import Findings
-from finality.index.attempts import EarlierResult, apply_earlier_result, inherit_result, is_reopened
+from finality.index.attempts import EarlierResult, apply_earlier_result, inherit_result, is_reopened, pending_cause
 from finality.index.members import Member, member_of
 from finality.index.misses import miss_cause
 from finality.index.search_text import searchable, tag_of
+from finality.index.time_limits import duration_limits
 from finality.index.usage_labels import usage_labels
 
 __all__ = ["LATEST", "RUN_ENTRY_KINDS", "History", "Run", "RunState", "decode_run", "merge_entries"]
@@ -109,11 +108,7 @@ class Run(msgspec.Struct, gc=False):
         if failure := self.standing_failure:
             return failure.missed_ns
         times = [int(self.time)] if self.time else []
-        for item, begin in (("runTime", self.start), ("latency", self.created)):
-            with suppress(ValueError):
-                if begin and item in self.expected:
-                    times.append(int(begin) + parse_duration(self.expected[item].removeprefix("<= ")))
-        return max(0, min(times, default=self.began))
+        return max(0, min([*times, *duration_limits(self)], default=self.began))
 
     @property
     def tenant(self) -> str:
@@ -207,7 +202,8 @@ class Run(msgspec.Struct, gc=False):
         if self.outcome:
             return "succeeded" if self.outcome == "SATISFIED" else "cancelled"
         if self.due:
-            return "failed" if self.phase == "FAILED" else "overdue"
+            has_failed = self.phase == "FAILED" or (self.phase == "SUCCEEDED" and pending_cause(self) == "VIOLATED")
+            return "failed" if has_failed else "overdue"
         return "running"
 
     @property

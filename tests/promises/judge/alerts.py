@@ -168,13 +168,15 @@ class Alerts:
         if not alert.members:
             return
         self._set_due(alert)
+        first_missed = min(miss.at for miss in alert.members)  # A receiver that is down gets the opening much later.
+        current_from = min(first_missed, alert.opening.at - _DEPENDANTS_S - MINUTE)
         is_growing = True
         while is_growing:
             is_growing = False
             for miss in case.possible:
                 if miss.at > min(alert.due, alert.ended) or miss in alert.members or miss.run.trigger == "import":
                     continue
-                is_current = self.over_by(miss) >= alert.opening.at - _DEPENDANTS_S - MINUTE
+                is_current = self.over_by(miss) >= current_from
                 if miss in named_at or (is_current and self._is_related(miss, alert)):
                     alert.members.append(miss)
                     self._set_due(alert)

@@ -91,7 +91,7 @@ def _first_shown(case, miss):
     times = []
     for history in case.histories(miss.run):
         for shown, following in zip_longest(history, history[1:]):
-            is_shown_late = shown.state == "overdue" and miss.reason.startswith("ended beyond")
+            is_shown_late = shown.state in ("overdue", "failed") and miss.reason.startswith("ended beyond")
             if (shown.is_miss or is_shown_late) and (following is None or following.at > miss.at - SKEW_S):
                 times.append(shown.at)
     return min(times, default=inf)

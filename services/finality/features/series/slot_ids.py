@@ -4,7 +4,15 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-__all__ = ["slot_id"]
+from finality.core.job_key import parse_job_key
+from finality.index.members import EXPECTED
+
+__all__ = ["contract_of_slot", "slot_id"]
+
+
+def contract_of_slot(job: str) -> str:
+    """The name of the contract that expected a missed slot, given the key of the slot's job."""
+    return parse_job_key(job).id.removeprefix(f"{EXPECTED}:").partition("@")[0]
 
 
 def slot_id(contract: str, slot: int) -> str:

@@ -67,6 +67,22 @@ def test_a_recovered_budget_stays_resolved_between_rare_runs(watched):
     assert site.sent() == []
 
 
+def test_a_hung_run_does_not_burn_the_budget_again_when_it_is_closed(watched):
+    site = watched(ledger=LEDGER | {"limits": {"runTime": "10m"}})
+    site.case.restart(causes=("BUDGET",))
+    site.use_receivers()
+    job = site.start("ledger")["job"]
+    site.wait(20 * MINUTE)
+    assert site.sent() == ["BUDGET"]
+    site.wait(20 * DAY)
+    assert site.sent() == ["recovered"]
+    for _ in range(100):
+        if not site.jobs.job(job).run.outcome:
+            site.wait(2 * DAY)
+    assert "STALE" in site.jobs.job(job).run.marks
+    assert site.sent() == []
+
+
 def test_a_silence_on_a_series_covers_the_budget_until_another_series_misses(watched):
     site = watched(ledger=LEDGER)
     site.case.restart(causes=("BUDGET",))

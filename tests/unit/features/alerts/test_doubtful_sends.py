@@ -25,6 +25,17 @@ def test_a_repeated_opening_leaves_later_misses_to_the_update(is_taken):
         assert named == [["import"]] * (1 + is_taken) + [["export", "import"]]
 
 
+def test_a_condition_that_is_over_gets_only_its_ending_after_a_doubtful_opening():
+    with closing(AlertCase("webhook")) as case:
+        server = case.servers["webhook"]
+        server.faults.extend([Fault(503, taken=True), Fault(503), Fault(503)])
+        case.alerting.broken(problem(1, case.now, "DRIFT"))
+        case.run(1_000)
+        case.alerting.only("DRIFT", ())
+        case.run(2 * HOUR, MINUTE)
+        assert [word for word, _ in server.told] == ["opened", "resolved"]
+
+
 @pytest.mark.parametrize("kind", ["slack", "teams"])
 def test_a_chat_that_was_down_gets_everything_in_one_message(kind):
     with closing(AlertCase(kind)) as case:

@@ -73,6 +73,8 @@ def next_message(
     if told is not None and told.how == "doubtful":
         if alert.is_open and not told.open and (backlog.due is not None or backlog.is_silenced):
             return _opening(alert, backlog, rhythm, now) if is_due else None  # The ending is no longer true.
+        if told.open and _is_past_condition(alert):  # Its opening would name no run, so only its ending is sent.
+            return None if alert.is_open else replace(_ending(alert, told, backlog, now), is_late=not told.reminders)
         if told.open and not alert.is_open and (backlog.is_silenced or rhythm.is_human):
             return replace(_ending(alert, told, backlog, now), is_late=not told.reminders)
         is_late = told.is_late or (told.open and not alert.is_open and not told.reminders)
@@ -91,6 +93,11 @@ def next_message(
 def is_repeat(before: Told | None, message: Told) -> bool:
     """Whether the message has the ID of the one before."""
     return before is not None and before.how != "refused" and before.identity == message.identity
+
+
+def _is_past_condition(alert: Standing) -> bool:
+    is_about_runs = alert.cause not in ("SYSTEM", "NOT_JUDGED") and not alert.is_summary
+    return is_about_runs and not alert.has_misses and not alert.count
 
 
 def _opening(alert: Standing, backlog: Backlog, rhythm: Rhythm, now: int) -> Told:

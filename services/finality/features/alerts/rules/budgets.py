@@ -123,7 +123,8 @@ class Budgets:
         latest: Row | None = None
         with self._jobs.ended((now - window, now + 1), _QUERY_S) as runs:
             for row in chain.from_iterable(runs.rows(place, "missed", _MOST_MISSES)):
-                if self._is_history(run := row.run) or self._alerting.registry.dismissal(run):
+                run = row.run
+                if self._is_history(run) or self._alerting.registry.dismissal(run) or _was_counted_when_overdue(run):
                     ignored.append(run.ended or run.late_since or 0)
                 else:
                     latest = latest or row
@@ -143,3 +144,8 @@ class Budgets:
         text = f"{burn.missed:,} of {burn.met + burn.missed:,} missed in {burn.window}; {left:.0%} of the budget left"
         self._alerting.broken(self._problem("BUDGET", latest, text))
         self._burning[status.tenant, status.contract] = latest.run.job
+
+
+def _was_counted_when_overdue(run: Run) -> bool:
+    """Whether Finality has closed a silent run that had become a miss long before, by exceeding a time limit."""
+    return "STALE" in run.marks and ("runTime" in run.expected or "latency" in run.expected)

@@ -22,13 +22,7 @@ from finality.features.alerts.progress import position_of
 from finality.features.alerts.rules.awaited_actions import certain_misses
 from finality.features.alerts.rules.log_cursor import LogCursor
 from finality.features.alerts.rules.managed import ManagedMisses
-from finality.features.alerts.rules.series_facts import (
-    SeriesFacts,
-    arrival_bound,
-    can_recover,
-    missed_limit,
-    recovery_time,
-)
+from finality.features.alerts.rules.series_facts import SeriesFacts, arrival_bound, can_recover, recovery_time
 from finality.features.alerts.rules.upstream import Upstream, upstream_of
 from finality.features.alerts.service import Alerting
 from finality.features.alerts.standing import UNFINISHED, BrokenJob, described, short_name
@@ -36,12 +30,14 @@ from finality.features.alerts.wording import excerpt, host_of, instance_of, stat
 from finality.features.schedules.placeholders import missed_job
 from finality.features.series.labels import labels_of_run
 from finality.features.series.profile import Profile
+from finality.features.series.slot_ids import contract_of_slot
 from finality.index.advice import what_to_send
 from finality.index.attempt_timers import overdue_attempts
 from finality.index.job_query import JobQuery
 from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import Run
+from finality.index.time_limits import missed_limit
 from finality.runtime.set_aside import SetAside
 
 __all__ = ["Problems", "problem_of", "said_of"]
@@ -229,15 +225,23 @@ class Problems:
         run = row.run
         problem = problem_of(cause, row, text, rules := self._rules(run))
         own = labels_of_run(self._jobs, run)
-        profile, labels = self._registry.describe(problem.tenant, run.group, self._contract(run), own)
-        return problem._replace(profile=profile, receivers=rules.receivers_for(labels) or ())
+        contract = self._contract(run)
+        profile, labels = self._registry.describe(problem.tenant, run.group, contract, own)
+        receivers = rules.receivers_for(labels) or ()
+        return problem._replace(
+            contract=contract.name if contract else problem.contract, profile=profile, receivers=receivers
+        )
 
     def _is_quiet(self, run: Run) -> bool:
         """Whether a run notifies nobody, because it was imported or excused, or its series was switched off."""
         return bool(self._registry.dismissal(run)) or self.is_history(run)
 
     def _contract(self, run: Run) -> Contract | None:
-        return self._contract_of(parse_job_key(run.job).tenant, *run.contract) if run.contract[1] else None
+        """A missed slot that reached the log just after its contract's removal still belongs to that contract."""
+        tenant = parse_job_key(run.job).tenant
+        if run.contract[1]:
+            return self._contract_of(tenant, *run.contract)
+        return self._contract_of(tenant, contract_of_slot(run.job), "") if is_placeholder_key(run.job) else None
 
     def _rules(self, run: Run) -> AlertRules:
         """Jobs without a contract are grouped by series. The built-in contract has no version."""

@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from itertools import takewhile
 
-from finality.core.contracts.finish_time import finish_time
-from finality.core.contracts.quantity import parse_duration
-from finality.core.contracts.schedule_fields import FINISH_METRIC
-from finality.core.event import ENDED, TRIGGER, UNSCHEDULED
+from finality.core.event import TRIGGER, UNSCHEDULED
 from finality.features.series.successor import successor_of
 from finality.index.find_runs import RunQuery
 from finality.index.members import Activity, is_placeholder_key
@@ -15,7 +12,7 @@ from finality.index.read_index import IndexReader, Row
 from finality.index.runs import LATEST, Run
 from finality.index.tables import changed_ms
 
-__all__ = ["SeriesFacts", "arrival_bound", "can_recover", "missed_limit", "recovery_time"]
+__all__ = ["SeriesFacts", "arrival_bound", "can_recover", "recovery_time"]
 
 _MORE_RUNS = 100  # A lookup passes over this many runs that decide nothing.
 _SKEW_MS = 5_000
@@ -27,22 +24,6 @@ def arrival_bound(row: Row, run: Run, time_ns: int) -> int:
     arrived = max(changed_ms(row.place), run.time_ns // 10**6, run.overdue_ns // 10**6 if run.is_overdue else 0)
     is_future = 0 < arrived < time_ns // 10**6 - _SKEW_MS
     return (int(run.stored or 0) // 10**6 or arrived) if is_future else time_ns // 10**6
-
-
-def missed_limit(run: Run) -> int:
-    """The deadline or finish time of a run that expired without an ending, in ns, or else 0.
-
-    Its outcome is later than that if it had to wait for an action.
-    """
-    if run.outcome != "EXPIRED" or run.end or run.phase in ENDED:
-        return 0
-    if "deadline" not in run.delta:
-        return finish_time(run.metrics.get(FINISH_METRIC)) or 0
-    try:
-        late = parse_duration(run.actual["deadline"]) - parse_duration(run.expected["deadline"].removeprefix("<= "))
-    except (KeyError, ValueError):
-        return 0
-    return run.time_ns - max(late, 0)
 
 
 def recovery_time(run: Run) -> int:

@@ -208,3 +208,29 @@ def test_only_an_action_that_starts_a_rerun_delays_the_notification(watched, is_
     assert site.sent() == later
     site.run("db")
     assert site.sent() == ["recovered"]
+
+
+def test_a_deadline_does_not_move_the_miss_of_a_run_that_was_overdue_before(watched):
+    site = watched(db=BY_SERIES | RUN_TIME | {"deadline": "20m", "settle": "5m"})
+    site.start("db")
+    site.wait(17 * MINUTE)
+    assert site.sent() == ["EXPIRED"]
+    site.run("db")
+    site.wait(4 * MINUTE)
+    site.wait(2 * MINUTE)
+    assert (site.sent(), site.series("db").status) == (["recovered"], "ok")
+
+
+def test_a_success_that_started_before_the_deadline_of_a_hung_run_recovers_neither_status_nor_alert(watched):
+    site = watched(db=BY_SERIES | {"deadline": "20m"})
+    site.start("db")
+    site.wait(5 * MINUTE)
+    site.run("db")
+    site.wait(20 * MINUTE)
+    assert (site.sent(), site.series("db").status) == (["EXPIRED"], "failing")
+
+
+def test_a_run_that_ended_below_its_contract_is_not_shown_as_overdue_while_it_waits(watched):
+    site = watched(db=RERUN | {"targetState": {"metrics": {"rows": "> 0"}}})
+    run = site.run("db", metrics={"rows": "0"})
+    assert (run.outcome, run.state) == ("", "failed")

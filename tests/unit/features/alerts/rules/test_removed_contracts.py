@@ -54,3 +54,12 @@ def test_a_miss_after_the_removal_is_sent_before_it_is_closed():
 def test_a_removed_contract_still_describes_its_runs():
     assert last_version(history((0, True), (1, False)), "acme", "nightly").version == NIGHTLY.version
     assert last_version(history((0, True)), "acme", "other") is None
+
+
+def test_a_missed_slot_that_its_contract_no_longer_selects_is_sent_under_that_contract(watched):
+    site = watched(db={"owner": "storage"})
+    slot = {"job": "default/canonical/expected/run/db@2024-10-04T00:00Z", "name": "other", "slot": str(site.time)}
+    site.end(slot, "FAILED", reason="NEVER_BEGAN")
+    assert site.jobs.job(slot["job"]).run.contract[1] == ""
+    assert site.sent() == ["VIOLATED"]
+    assert site.bodies[0]["data"].items() >= {"contract": "db", "owner": "storage"}.items()

@@ -1,0 +1,53 @@
+"""Finds the time at which a run that has reported no ending exceeded its first time limit."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from finality.core.contracts.finish_time import finish_time
+from finality.core.contracts.quantity import parse_duration
+from finality.core.contracts.schedule_fields import FINISH_METRIC
+from finality.core.event import ENDED
+
+if TYPE_CHECKING:
+    from finality.index.runs import Run
+
+__all__ = ["duration_limits", "missed_limit"]
+
+
+def duration_limits(run: Run, has_run_time: bool = True) -> list[int]:
+    """The times at which the run's limits `runTime` and `latency` end, in ns."""
+    times = []
+    for item, begin in (("runTime", run.start if has_run_time else ""), ("latency", run.created)):
+        with suppress(ValueError):
+            if begin and item in run.expected:
+                times.append(int(begin) + _limit_of(run, item))
+    return times
+
+
+def missed_limit(run: Run) -> int:
+    """The first limit that a run exceeded if it has an outcome but no ending, in ns, or else 0.
+
+    Its outcome is later than that if it had to wait for an action, or if it was overdue before it expired.
+    """
+    if not run.outcome or run.end or run.phase in ENDED:
+        return 0
+    times = [time for time in duration_limits(run, run.phase == "RUNNING") if time < run.time_ns]
+    if run.outcome == "EXPIRED":
+        times.append(_expiry(run) or run.time_ns)
+    return min(times, default=0)
+
+
+def _expiry(run: Run) -> int:
+    if "deadline" not in run.delta:
+        return finish_time(run.metrics.get(FINISH_METRIC)) or 0
+    try:
+        late = parse_duration(run.actual["deadline"]) - _limit_of(run, "deadline")
+    except (KeyError, ValueError):
+        return 0
+    return run.time_ns - max(late, 0)
+
+
+def _limit_of(run: Run, item: str) -> int:
+    return parse_duration(run.expected[item].removeprefix("<= "))
