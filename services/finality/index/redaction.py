@@ -14,6 +14,7 @@ from finality.core.log.read_entries import CertifiedEntry
 __all__ = ["REDACTED", "hide_entry", "hide_fields", "hide_history", "proof_text"]
 
 REDACTED = "[redacted]"
+_TEXTS = ("message", "earlier_message", "word", "error")  # Documents derive `error` from the message.
 
 
 class _Head(msgspec.Struct, gc=False):
@@ -29,7 +30,7 @@ _head = msgspec.json.Decoder(_Head).decode
 
 def hide_fields(fields: dict[str, Any], kept: Collection[str] = ()) -> dict[str, Any]:
     """A job's fields without their free text. `kept` are the labels that identify a member of its series."""
-    hidden: dict[str, Any] = {"message": REDACTED, "earlier_message": REDACTED, "word": REDACTED, "url": ""}
+    hidden: dict[str, Any] = dict.fromkeys(_TEXTS, REDACTED) | {"url": ""}
     hidden["labels"] = {
         name: value if name.startswith("finality") or name == TRIGGER or name in kept else REDACTED
         for name, value in (fields.get("labels") or {}).items()

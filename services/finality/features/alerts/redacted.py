@@ -25,8 +25,9 @@ def redacted_alert(alert: Standing, notes: Notes, now: int) -> Standing:
 def redacted_news(news: News, notes: Notes, now: int) -> News:
     """The notification as it may be sent. Its top cause could quote a hidden label."""
     jobs = tuple(_shown(job, notes, now) for job in news.jobs)
-    top_cause = news.top_cause if jobs == news.jobs else ""
-    return news._replace(jobs=jobs, root=news.root and _shown(news.root, notes, now), top_cause=top_cause)
+    root = news.root and _shown(news.root, notes, now)
+    top_cause = news.top_cause if (jobs, root) == (news.jobs, news.root) else ""
+    return news._replace(jobs=jobs, root=root, top_cause=top_cause)
 
 
 def _shown(job: BrokenJob, notes: Notes, now: int) -> BrokenJob:
