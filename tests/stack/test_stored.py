@@ -210,6 +210,17 @@ def comparable(name: str, document: dict[str, Any]) -> dict[str, Any]:
     return document
 
 
+def remove_added_words(alerts: list[dict[str, Any]]) -> None:
+    """Since the release, each run has gained `error` and `miss`, and one title has gained the value that missed."""
+    for alert in alerts:
+        if alert["contract"] == "load":
+            alert["title"], _, miss = alert["title"].partition(": ")
+            assert miss == alert["root"]["miss"]
+        for run in (alert["root"], *alert["worst"]):
+            del run["error"]
+            del run["miss"]
+
+
 def check_index_and_source(folder: Path, stored: Path) -> None:
     """The API continues from the stored index without rebuilding it, and shows a new record of the Source's topic."""
     index = folder / ".finality/index/finality.primary.sqlite"
@@ -244,6 +255,8 @@ def check_stored_answers(folder: Path, stored: Path, sample: Sample) -> None:
         rows, command = LISTS[name]
         old = comparable(name, json.loads((stored / name).read_text()))
         new = comparable(name, ask(folder, *command.split(), "--json").document)
+        if name == "alerts.json":
+            remove_added_words(new[rows])
         assert old[rows], name
         assert len(new[rows]) == len(old[rows]), name
         assert lacking(old[rows], new[rows]) == [], f"{name}: {new[rows][:3]}"
