@@ -43,6 +43,11 @@ include-path-regex = "^/api/v1/(operations/|excuses|series/(show|settings|pause|
 parameters = { "query.site" = "primary" }
 checks.positive_data_acceptance.enabled = false
 
+[[operations]]  # These need a known series, a valid schedule, and a destination that the site allows.
+include-path-regex = "^/api/v1/(destinations|monitors)/"
+parameters = { "query.site" = "primary" }
+checks.positive_data_acceptance.enabled = false
+
 [[operations]]  # A label must have the form name=value.
 include-path = "/api/v1/series"
 parameters = { "query.label" = "team=data" }

@@ -1,9 +1,13 @@
 """The declarations of the operations on the Slack channels and mail addresses that teams choose."""
 
-from finality.api.declarations.operation import operation
+from typing import Annotated
+
+from finality.api.declarations.operation import documented, operation
 from finality.features.series.documents import Destinations, DestinationTest
 
 __all__ = ["set_destinations", "show_destinations", "try_destination"]
+
+_Destination = Annotated[str, documented(pattern="^(#[^ @]+|[^ @]+@[^ @]+)$", maxLength=318)]
 
 
 @operation("/destinations/show", "reader")
@@ -19,5 +23,5 @@ def set_destinations(
 
 
 @operation("/destinations/test", "operator", is_heavy=True)
-def try_destination(tenant: str, destination: str) -> DestinationTest:
+def try_destination(tenant: str, destination: _Destination) -> DestinationTest:
     """Sends a test message to a destination that the tenant may use, at most once a minute."""

@@ -1,10 +1,18 @@
 """The declarations of the operations that give a series a contract and a destination in one step."""
 
+from typing import Annotated
+
 import msgspec
 
-from finality.api.declarations.operation import Wait, operation
+from finality.api.declarations.operation import Wait, documented, operation
 
-__all__ = ["Monitor", "PastMiss", "apply_monitor", "propose_monitor"]
+__all__ = ["MAX_LENGTHS", "Monitor", "PastMiss", "apply_monitor", "propose_monitor"]
+
+MAX_LENGTHS = {"cron": 4_000, "zone": 64, "deadline": 32}
+_Name = Annotated[str, documented(minLength=1, maxLength=512)]
+_Cron = Annotated[str, documented(maxLength=MAX_LENGTHS["cron"])]
+_Zone = Annotated[str, documented(maxLength=MAX_LENGTHS["zone"])]
+_Deadline = Annotated[str, documented(maxLength=MAX_LENGTHS["deadline"])]
 
 
 class PastMiss(msgspec.Struct, kw_only=True):
@@ -47,7 +55,13 @@ class Monitor(msgspec.Struct, kw_only=True):
 
 @operation("/monitors/propose", "reader", is_heavy=True)
 def propose_monitor(
-    tenant: str, name: str, *, cron: str = "", zone: str = "", deadline: str = "", notify: list[str] | None = None
+    tenant: str,
+    name: _Name,
+    *,
+    cron: _Cron = "",
+    zone: _Zone = "",
+    deadline: _Deadline = "",
+    notify: list[str] | None = None,
 ) -> Monitor:
     """Proposes a contract and destinations for a series. Omitted values are derived, and nothing changes."""
 
@@ -55,11 +69,11 @@ def propose_monitor(
 @operation("/monitors/apply", "operator", is_heavy=True)
 def apply_monitor(
     tenant: str,
-    name: str,
+    name: _Name,
     *,
-    cron: str = "",
-    zone: str = "",
-    deadline: str = "",
+    cron: _Cron = "",
+    zone: _Zone = "",
+    deadline: _Deadline = "",
     notify: list[str] | None = None,
     version: str = "",
     wait: Wait = 30,

@@ -15,12 +15,17 @@ import msgspec
 from finality.api import declarations
 from finality.api.visitor import Role
 
-__all__ = ["Operation", "Wait", "all_operations", "operation"]
+__all__ = ["Operation", "Wait", "all_operations", "documented", "operation"]
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
 
 Wait = Annotated[float, msgspec.Meta(ge=0, le=3_600, description="Seconds to wait for the partitions.")]
+
+
+def documented(**constraints: object) -> msgspec.Meta:
+    """Constraints for the OpenAPI document. The operation checks them, so that commands get the same message."""
+    return msgspec.Meta(extra_json_schema={"extra": constraints})  # Litestar copies this key into the schema.
 
 
 @dataclass(frozen=True)

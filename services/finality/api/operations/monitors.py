@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from finality.api.backend.backend import AnalysisLimits, Backend
 from finality.api.backend.freshness import Freshness
 from finality.api.declarations import monitors as declared
-from finality.api.declarations.monitors import Monitor
+from finality.api.declarations.monitors import MAX_LENGTHS, Monitor
 from finality.api.operations.caller import Caller, implements
 from finality.api.operations.contracts import store_contracts, visible_contracts
 from finality.api.operations.monitor_words import describe_monitor
@@ -31,7 +31,6 @@ from finality.index.runs import Run
 __all__ = ["apply_monitor", "propose_monitor"]
 
 _HISTORY = "30d"
-_MAX_LENGTHS = {"cron": 4_000, "zone": 64, "deadline": 32}
 
 
 @implements(declared.propose_monitor)
@@ -81,8 +80,8 @@ def apply_monitor(
 
 def _given(cron: str, zone: str, deadline: str) -> Given:
     for field, text in {"cron": cron, "zone": zone, "deadline": deadline}.items():
-        if len(text) > _MAX_LENGTHS[field] or not text.replace("\n", "").replace("\t", "").isprintable():
-            raise UsageError(f"{field} must be printable text of at most {_MAX_LENGTHS[field]:,} characters")
+        if len(text) > MAX_LENGTHS[field] or not text.replace("\n", "").replace("\t", "").isprintable():
+            raise UsageError(f"{field} must be printable text of at most {MAX_LENGTHS[field]:,} characters")
     own_zone = "" if "TZ=" in cron else zone.strip()  # A line with CRON_TZ= brings its zone.
     return Given(cron=cron.strip(), zone=own_zone, deadline=deadline.strip())
 
