@@ -47,6 +47,7 @@ QUERIES = """
 2 alerts acknowledge absent
 2 alerts close absent
 2 alerts test absent
+2 alerts test mail
 0 actions list [--json]
 0 actions list --waiting
 0 dead-letters list [--json]

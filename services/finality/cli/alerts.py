@@ -11,7 +11,7 @@ from finality.api.declarations import alerts as operations
 from finality.cli.destinations import try_destination
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.target import Target, routed, with_target
-from finality.client import Finality, Refused
+from finality.client import Finality
 from finality.clock import NS_PER_MS, SystemClock, moment_of
 from finality.core.contracts.duration_spellings import parse_written_duration
 from finality.core.contracts.quantity import format_duration
@@ -19,7 +19,7 @@ from finality.core.errors import Failed, UsageError
 from finality.features.alerts.listing import silence_row
 from finality.features.alerts.news import iso
 from finality.features.alerts.silences import Silence
-from finality.features.alerts.try_receivers import Tried, require_own_recipients
+from finality.features.alerts.try_receivers import Tried, require_testable
 from finality.features.series.destinations import is_destination
 from finality.features.series.profile import parse_labels
 from finality.settings import local_server_of
@@ -74,14 +74,27 @@ def show(target: Target, as_json: AsJson = False) -> None:
 
 def _alert_cells(alert: operations.ListedAlert) -> dict[str, object]:
     acknowledged = alert.get("acknowledged")
-    root = alert["root"] or {}
     return {
         **dict.fromkeys(_COLUMNS, ""),
         **alert,
         "notified": ", ".join(alert["told"]),
         "acknowledged by": ": ".join(filter(None, (acknowledged.owner, acknowledged.comment))) if acknowledged else "",
-        "latest error": alert["error"] or root.get("miss") or root.get("what", ""),
+        "series": alert.get("series") or _affected_series(alert),
+        "latest error": _latest_error(alert),
     }
+
+
+def _affected_series(alert: operations.ListedAlert) -> str:
+    if not alert["affected"]:
+        return str((alert["root"] or {}).get("series", ""))
+    others = alert["affected_count"] - 1
+    return f"{alert['affected'][0]} and {others:,} more" if others else alert["affected"][0]
+
+
+def _latest_error(alert: operations.ListedAlert) -> str:
+    root = alert["root"] or {}
+    what = root.get("what", "")
+    return alert["error"] or root.get("miss") or ("no error message" if what == "failed" else what)
 
 
 @app.command()
@@ -172,7 +185,11 @@ def try_out(
         show_table(("receiver", "message", "result", "response"), rows)
     missed = sorted({row.receiver for row in tried if not row.is_taken})
     if missed:
-        raise Failed(f"{', '.join(missed)} did not accept the test alert; check url and key in the configuration")
+        is_busy = all(row.is_taken or row.answer.startswith("429") for row in tried)
+        advice = (
+            "its rate limit is reached, so try again later" if is_busy else "check url and key in the configuration"
+        )
+        raise Failed(f"{', '.join(missed)} did not accept the test alert; {advice}")
 
 
 @app.command()
@@ -302,8 +319,8 @@ def _use_running_server(target: Target, receiver: str) -> None:
                 "no receiver for job alerts is configured; create finality.toml in this folder, and add a table "
                 "[alerts.receivers.NAME]"
             )
-        else:  # The API does not list a receiver that has only destinations.
-            require_own_recipients(target.backend.settings.alerts, receiver)
+        elif not receiver and target.backend.settings.alerts.receivers:
+            require_testable(target.backend.settings.alerts)  # The API omits receivers that have only destinations.
 
 
 @routed("alerts:send_test_alerts")
@@ -311,14 +328,7 @@ def _send_test_alerts(client: Finality, receiver: str) -> list[Tried]:
     names = [receiver] if receiver else [row.name for row in client.receivers().receivers]
     if not names:
         raise UsageError(f"the site has no receiver with recipients of its own; {_NO_RECIPIENTS_ADVICE}")
-    try:
-        return [Tried(*msgspec.structs.astuple(row)) for name in names for row in client.test_receiver(name).answers]
-    except Refused as error:
-        if error.status != 404 or client.receivers().receivers:
-            raise
-        raise UsageError(
-            f"the site has no receiver {receiver[:80]!r} with recipients of its own; {_NO_RECIPIENTS_ADVICE}"
-        ) from error
+    return [Tried(*msgspec.structs.astuple(row)) for name in names for row in client.test_receiver(name).answers]
 
 
 def _when(row: Silence) -> str:

@@ -8,8 +8,15 @@ from finality.features.series.documents import SeriesSettings
 
 
 def test_the_alert_of_a_missed_run_says_what_happened():
-    alert = {"told": [], "error": "", "root": {"what": "missed its 02:00 UTC slot"}}
+    alert = {"told": [], "error": "", "affected": [], "root": {"what": "missed its 02:00 UTC slot"}}
     assert _alert_cells(alert)["latest error"] == "missed its 02:00 UTC slot"
+
+
+def test_the_alert_of_a_contract_names_its_series_and_invents_no_error():
+    alert = {"told": [], "error": "", "affected": ["load"], "affected_count": 1, "root": {"what": "failed"}}
+    assert _alert_cells(alert)["series"] == "load"
+    assert _alert_cells(alert)["latest error"] == "no error message"
+    assert _alert_cells(alert | {"affected_count": 3})["series"] == "load and 2 more"
 
 
 def test_an_action_without_a_response_has_no_trailing_separator(capsys):

@@ -28,7 +28,7 @@ from finality.api.http.visitors import acting_for, doorkeeper, must_be, visitor_
 from finality.api.visitor import Visitor
 from finality.core.errors import UsageError
 from finality.features.alerts.tenant_receivers import RECEIVER_TESTS, ReceiverTest, deliveries_of, routable
-from finality.features.alerts.try_receivers import try_receivers
+from finality.features.alerts.try_receivers import require_testable, try_receivers
 from finality.options import AlertOptions
 
 __all__ = ["receiver_routes"]
@@ -55,9 +55,13 @@ def receiver_routes(gate: Gate, options: Callable[[], AlertOptions]) -> Router:
         visitor = visitor_of(request)
         current = options()
         must_be(visitor, "admin")
-        if data.receiver not in (known := routable(current, visitor.tenants)):
-            advice = f"use one of {', '.join(known)}" if known else "ask the site's administrator to add it"
-            raise NotFoundException(f"receiver {data.receiver!r} is not configured; {advice}")
+        try:
+            require_testable(current, data.receiver, visitor.tenants)
+        except UsageError as error:
+            raise NotFoundException(str(error)) from None
+        known = routable(current, visitor.tenants)
+        if not data.receiver:
+            raise NotFoundException(f"no receiver is named; use one of {', '.join(known)}")
         own = visitor.tenants
         tenant = "" if own is None else min(own.intersection(known[data.receiver].tenants or own))
         if not free.acquire(visitor.tenants):

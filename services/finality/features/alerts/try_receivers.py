@@ -15,9 +15,10 @@ from finality.features.alerts.receivers.alertmanager import Alertmanager
 from finality.features.alerts.receivers.chosen import kind_of
 from finality.features.alerts.receivers.kind import Verdict
 from finality.features.alerts.standing import BrokenJob
+from finality.features.alerts.tenant_receivers import routable
 from finality.settings import AlertOptions
 
-__all__ = ["Tried", "require_own_recipients", "sample_news", "try_receivers"]
+__all__ = ["Tried", "require_testable", "sample_news", "try_receivers"]
 
 _TIMEOUT_S = 20.0
 _LASTS_MS = 120_000
@@ -39,11 +40,8 @@ def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
         raise UsageError(
             "no receiver for job alerts is configured; add a table [alerts.receivers.NAME] to finality.toml"
         )
-    if name and name not in options.receivers:
-        raise UsageError(f"receiver {name!r} is not configured; use one of {', '.join(options.receivers)}")
-    selected = {known: row for known, row in options.receivers.items() if name in ("", known)}
-    kinds = {known: kind_of(known, row) for known, row in selected.items() if not row.has_only_destinations}
-    require_own_recipients(options, name)
+    require_testable(options, name)
+    kinds = {known: kind_of(known, row) for known, row in routable(options, None).items() if name in ("", known)}
     route = receiver_route(options)
     for known, kind in kinds.items():
         opened = time.time_ns() // 10**6
@@ -64,19 +62,37 @@ def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
             yield Tried(known, message, kind.verdict(answer) is Verdict.TAKEN, _shown(answer))
 
 
-def require_own_recipients(options: AlertOptions, name: str = "") -> None:
-    """Raise `UsageError`, with a command to use instead, if that receiver or all of them have only destinations."""
-    selected = {known: row for known, row in options.receivers.items() if name in ("", known)}
-    if not selected or not all(row.has_only_destinations for row in selected.values()):
+def require_testable(options: AlertOptions, name: str = "", tenants: frozenset[str] | None = None) -> None:
+    """Raise `UsageError` unless these tenants can test that receiver, or any receiver if `name` is empty."""
+    known = routable(options, tenants)
+    if name in known or (known and not name):
         return
-    known, row = next(iter(selected.items()))
-    text = f"receiver {known} has no recipients of its own; test one of its destinations"
-    for tenant, entries in row.allow.items():
-        for entry in entries:
-            destination = f"NAME@{entry}" if row.kind == "email" else entry
-            words = [destination] if tenant == "default" else [destination, "--tenant", tenant]
-            raise UsageError(f"{text}, for example with finality alerts test {shlex.join(words)}")
-    raise UsageError(text)
+    commands = _destination_tests(options, tenants)
+    if name in commands or (commands and not name):
+        name = name or next(iter(commands))
+        raise UsageError(
+            f"receiver {name} has no recipients of its own; test one of its destinations, for example with "
+            f"{commands[name]}"
+        )
+    advice = "ask the site's administrator to add it"
+    if known:
+        advice = f"use one of {', '.join(known)}"
+    elif commands:
+        advice = f"test a destination, for example with {next(iter(commands.values()))}"
+    problem = f"receiver {name[:80]!r} is not configured" if name else "no receiver has recipients"
+    raise UsageError(f"{problem}; {advice}")
+
+
+def _destination_tests(options: AlertOptions, tenants: frozenset[str] | None) -> dict[str, str]:
+    """For each receiver that has only destinations, a command that tests one which these tenants may use."""
+    commands: dict[str, str] = {}
+    for name, row in options.receivers.items():
+        for tenant, entries in row.allow.items():
+            if row.has_only_destinations and entries and (tenants is None or tenant in tenants):
+                destination = f"NAME@{entries[0]}" if row.kind == "email" else entries[0]
+                words = [destination] if tenant == "default" else [destination, "--tenant", tenant]
+                commands.setdefault(name, f"finality alerts test {shlex.join(words)}")
+    return commands
 
 
 def sample_news(link: str, now: int, tenant: str = "test") -> News:

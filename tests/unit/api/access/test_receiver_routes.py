@@ -11,7 +11,9 @@ from msgspec.structs import replace
 
 from finality.api.http.problems import HANDLERS
 from finality.api.routes.receivers import receiver_routes
-from finality.options import AlertOptions
+from finality.core.errors import UsageError
+from finality.features.alerts.try_receivers import try_receivers
+from finality.options import AlertOptions, ReceiverOptions
 from finality.site.audit.notes import noted_changes
 from support.api.alert_case import AlertCase, problem
 from support.api.gate_case import GateCase
@@ -110,3 +112,14 @@ def test_a_failed_test_shows_neither_the_response_nor_a_file_name(site, tmp_path
     site.receivers["joint"] = replace(site.receivers["joint"], key_file=str(tmp_path / "hook"))
     assert "cannot use the receiver's key" in site.ask("joint").text
     assert [site.rows()[name]["last_test"]["accepted"] for name in ("own", "joint")] == [False, False]
+
+
+@pytest.mark.parametrize("name", ["absent", "bot"])
+def test_the_route_and_the_command_refuse_a_test_in_the_same_words(site, name):
+    site.receivers["bot"] = ReceiverOptions("slack", site.server.url, "xoxb-1", allow={"acme": ("#data",)})
+    with pytest.raises(UsageError) as direct:
+        list(try_receivers(AlertOptions(receivers=site.receivers), name))
+    answer = site.ask(name, tenants=None)
+    assert (answer.status_code, answer.json()["detail"]) == (404, str(direct.value))
+    assert ("finality alerts test '#data' --tenant acme" in answer.json()["detail"]) == (name == "bot")
+    assert "#data" not in site.ask(name, tenants=["umbra"]).text

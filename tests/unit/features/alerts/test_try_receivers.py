@@ -57,6 +57,13 @@ def test_one_that_refuses_is_named(servers: dict[str, Receiver], tmp_path: Path)
     assert all(server.requests == 0 for kind, server in servers.items() if kind != "pagerduty")
 
 
+def test_a_rate_limit_is_not_blamed_on_the_configuration(servers: dict[str, Receiver], tmp_path: Path) -> None:
+    servers["pagerduty"].faults.append(Fault(429))
+    done = tried(tmp_path, servers, "my-pagerduty")
+    assert done.code == 1
+    assert done.err.endswith("its rate limit is reached, so try again later\n")
+
+
 def test_an_unknown_one_and_none_at_all_are_wrong_usage(servers: dict[str, Receiver], tmp_path: Path) -> None:
     done = tried(tmp_path, servers, "oncall")
     assert (done.code, "use one of my-pagerduty, my-alertmanager" in done.err) == (2, True), done
