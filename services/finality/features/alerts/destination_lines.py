@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from finality.features.alerts.line import Line, ReceiverHealth
 from finality.features.alerts.outbox.machine import Outbox
 from finality.features.alerts.receivers.kind import Verdict
-from finality.features.alerts.standing import Standing
+from finality.features.alerts.standing import Standing, Told
 from finality.features.series.destinations import is_destination, receiver_for
 from finality.options import ReceiverOptions
 
@@ -86,5 +86,13 @@ class DestinationLines:
                 has_recovered = line is not None and line.health.last_success and not line.health.fault
                 is_affected = fault and alert.is_open and not has_recovered and tenant not in found
                 if is_affected and name in outbox.destinations_of(ident):
-                    found[tenant] = ReceiverHealth(f"{name} of tenant {tenant}", 0, alert.opened, fault, tenant=tenant)
+                    since = _failing_since(line, alert.told.get(name))
+                    found[tenant] = ReceiverHealth(f"{name} of tenant {tenant}", 0, since, fault, tenant=tenant)
         return list(found.values())
+
+
+def _failing_since(line: Line | None, told: Told | None) -> int:
+    """The time of the first failed request, or 0 if it is unknown. The alert may be far older than its destination."""
+    if line is None:
+        return 0
+    return line.health.failing_since or (told.at if told is not None and told.how == "refused" else 0)

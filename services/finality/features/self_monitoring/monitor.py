@@ -156,7 +156,8 @@ class Monitor:
                 text = f"the receiver {row.name} answered 410 Gone and is disabled; correct its settings"
                 yield Finding("RECEIVER_DISABLED", row.name, text)
             elif row.fault:
-                text = f"the receiver {row.name} has been failing since {moment(row.failing_since)}: {row.fault}"
+                state = f"has been failing since {moment(row.failing_since)}" if row.failing_since else "is failing"
+                text = f"the receiver {row.name} {state}: {row.fault}"
                 yield Finding("RECEIVER_FAILING", row.name, text)
         if self._probe.is_lost:
             text = "the heartbeat's probe was not processed within a minute; check ingest, the voters and the validator"

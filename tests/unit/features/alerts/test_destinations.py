@@ -195,3 +195,17 @@ def test_a_configuration_without_receivers_makes_no_claim_about_the_site(case):
         require_allowed({}, "acme", ["#data"])
     problems = destination_problems({}, "acme", ["#data"], case.kept.notes, case.wall_ns())
     assert problems["#data"].endswith("cannot be checked.")
+
+
+def test_a_new_destination_fails_since_its_first_message_and_not_since_the_alert_opened(case):
+    case.fail("load")
+    case.run(30 * MINUTE)
+    added = case.now
+    case.notify("load", "#gone")
+    case.fail("load")
+    case.run(10 * MINUTE)
+    for _ in range(2):
+        (failing,) = [row for row in case.alerting.receivers() if row.fault]
+        assert added <= failing.failing_since <= case.now
+        case.restart()
+        case.run(1_000)
