@@ -19,6 +19,8 @@ _PATIENCE_S = 240
 
 def play(site):
     """It takes about six minutes, because updates, reminders and slots have to become due."""
+    for receiver in ("slack", "mail"):
+        site.command("alerts", "test", receiver)
     minute = int(time.time()) // 60 + 1
     _apply_contracts(site, minute)
     _fail(site)
@@ -27,7 +29,9 @@ def play(site):
     _fail_and_close(site)
     _await(site, "Update", "Reminder", "Missed", "At risk", "Error budget", "Overdue", "Aged out", "System alert")
     _recover(site)
+    site.command("series", "set", "stock-sync", "--owner", "warehouse", "--reason", "the warehouse team runs it now")
     _await(site, "Recovery", "Recovery of an incident", "Recovery of a summary", "End of a warning")
+    _await(site, "Failed, while a retry could still succeed", "Liveness probe", "Change from the audit trail")
     _miss_slot_during_outage(site)
     _await(site, *KINDS)
 
@@ -35,6 +39,7 @@ def play(site):
 def _apply_contracts(site, minute):
     by_series = {"groupBy": "series"}
     rerun = {"on": "VIOLATED", "action": "rerun", "expires": "1h"}
+    probe = {"httpGet": {"url": f"{site.service_url}/healthz"}}
     contracts = [
         ("data", "orders-import", {"targetState": _ROWS}),
         ("data", "sales-report", {**_AFTER_IMPORT, "owner": "analytics"}),
@@ -42,6 +47,8 @@ def _apply_contracts(site, minute):
         ("data", "stock-sync", {"targetState": _ROWS}),
         ("data", "search-index", {"deadline": "30m"}),
         ("data", "train-ranker", {"deadline": "1h", "alerts": by_series | {"atRisk": True}}),
+        ("data", "price-feed", {"settle": "1h"}),
+        ("data", "model-server", {"livenessProbe": probe}),
         ("finance", "ledger-close", {"severity": "critical", "description": "Closes the books for the day"}),
         ("finance", "invoices", _AFTER_LEDGER),
         ("finance", "payouts", _AFTER_LEDGER),
@@ -76,6 +83,8 @@ def _fail(site):
     _run(site, "data", "stock-sync")
     _run(site, "data", "search-index", took_s=34 * 60 + 12)
     _run(site, "data", "train-ranker", took_s=50 * 60, is_open=True, ident="night")
+    _run(site, "data", "price-feed", error="go-log")
+    _run(site, "data", "model-server", is_open=True, host="gpu-4")
     _run(site, "finance", "ledger-close", error="psql-transaction", host="db-1", ago_s=5)
     _run(site, "finance", "invoices", took_s=1)
     _run(site, "finance", "payouts", took_s=1)

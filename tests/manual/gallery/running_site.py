@@ -9,6 +9,7 @@ from contextlib import ExitStack, closing, contextmanager
 
 from aiosmtpd.controller import Controller
 
+from finality.features.alerts.problem import CAUSES, NOTICES
 from finality.lab.stack.tcp_ports import choose_ports
 from serve.served import OPTIONS, Served, request
 from support.cases.running import Running
@@ -20,8 +21,9 @@ from support.waiting import until
 from support.web.alert_receivers import SECRET, Fault, WebhookServer
 from support.web.inbox import Inbox
 from support.web.slack_api import TOKEN, Message, SlackApiServer
+from support.web.unhealthy_service import unhealthy_service
 
-_CAUSES = ["VIOLATED", "EXPIRED", "UNPROVEN", "AT_RISK", "BUDGET", "NOT_JUDGED", "SYSTEM", "APPROVAL"]
+_CAUSES = [*CAUSES, *NOTICES, "CHANGE"]
 _SETTINGS = """
 [actions]
 commands = ["./rerun.sh"]
@@ -29,6 +31,7 @@ commands = ["./rerun.sh"]
 [alerts]
 link = "https://finality.example.com"
 quiet = "1m"
+probes = ["{service}"]
 
 [alerts.receivers.slack]
 kind = "slack"
@@ -78,7 +81,8 @@ class RecordingSlack(SlackApiServer):
 
 
 class Site:
-    def __init__(self, folder, slack, inbox):
+    def __init__(self, folder, slack, inbox, service_url):
+        self.service_url = service_url
         self.folder = folder
         self.slack = slack
         self.inbox = inbox
@@ -99,7 +103,7 @@ class Site:
             self._served.process.ends(0)
 
     def command(self, *words):
-        done = finality(*words, folder=self.folder, FINALITY_URL=self._served.url)
+        done = finality(*words, folder=self.folder, FINALITY_URL=self._served.url, FINALITY_ACTOR="operator")
         assert done.code == 0, done.err
         return done.out
 
@@ -121,14 +125,15 @@ def running_site(folder):
         mail = Controller(Inbox(), hostname="127.0.0.1", port=choose_ports(1)[0], ready_timeout=60)
         mail.start()
         stack.callback(mail.stop)
-        addresses = {"slack": slack.url, "mail": mail.port, "tickets": tickets.url}
+        service_url = stack.enter_context(unhealthy_service())
+        addresses = {"slack": slack.url, "mail": mail.port, "tickets": tickets.url, "service": service_url}
         settings = _SETTINGS.format(**addresses, token=TOKEN, secret=SECRET, causes=json.dumps(_CAUSES))
         (folder / "finality.toml").write_text(settings)
         (folder / "actions").mkdir()
         (folder / "actions" / "rerun.yaml").write_text(_ACTION)
         (folder / "rerun.sh").write_text("#!/bin/sh\n")
         (folder / "rerun.sh").chmod(0o700)
-        site = Site(folder, slack, mail.handler)
+        site = Site(folder, slack, mail.handler, service_url)
         stack.callback(site.stop)
         site.start()
         yield site

@@ -86,7 +86,7 @@ def errors_are_right(case):
             texts = [(job["job"], job.get("message", "")) for job in message.jobs]
             is_count = message.data["count"] > 1 and not all(job.get("series") for job in message.jobs)
             if (message.type != "resolved" or message.jobs) and not alert.is_summary and not is_count:
-                texts += [(job["job"], message.data["summary"]) for job in _described(message)[:1]]
+                texts += [(job["job"], message.data["summary"]) for job in _quoted(message)[:1]]
             runs = [(case.run_of(key, message.time_of(key)), key, text) for key, text in texts if key]
             faults = [(run, _error_fault(run, key, text, message.at)) for run, key, text in runs if run is not None]
             for run, symptom in dict.fromkeys(fault for fault in faults if fault[1]):
@@ -155,6 +155,14 @@ def subject_of(case, message):
 def _described(message):
     root = message.data.get("root")
     return [root, *message.jobs] if root else list(message.jobs)
+
+
+def _quoted(message):
+    """The title quotes the error of the first of these. Once the root has recovered, it turns to another series."""
+    jobs = _described(message)
+    if " is OK again, but " in message.data["summary"]:
+        return [job for job in jobs if job.get("series") != jobs[0].get("series")]
+    return jobs
 
 
 def _error_fault(run, key, text, at):

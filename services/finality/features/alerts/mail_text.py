@@ -16,7 +16,7 @@ def mail_text(news: News) -> str:
     """The body of the email."""
     facts = news.change.lines if news.change else _lines([row for row in brief_of(news) if row[0] != "Also"])
     links = _lines([("Runbook", news.runbook), ("Open in Finality", news.link)])
-    runs = () if news.cause in NOTICES else news.jobs
+    runs = () if news.cause in NOTICES or news.mark else news.jobs
     paragraphs = [news.title, "\n".join([*facts, *links]), *(_run(news, job) for job in runs)]
     return "\n\n".join(filter(None, paragraphs))
 

@@ -153,6 +153,11 @@ class News(NamedTuple):
         return "".join(self.title_parts)
 
     @property
+    def current_title(self) -> str:
+        """The title for a receiver whose other fields keep the root. It says so if the root has recovered."""
+        return self.for_people().title
+
+    @property
     def title_parts(self) -> list[str]:
         """The title. The parts at odd positions are users' text, which must not be read as markup."""
         first, *rest = title_of(self)
@@ -161,6 +166,8 @@ class News(NamedTuple):
     @property
     def link(self) -> str:
         """The dashboard's page for it, or "" if no address is configured."""
+        if self.mark:
+            return self.base
         if not self.base or self.cause == "SYSTEM":
             return self.base and f"{self.base}/sites"
         if self.cause == "APPROVAL" and self.root is not None:
@@ -220,6 +227,8 @@ def _listed(names: Sequence[str], count: int) -> str:
 def brief_of(news: News) -> list[tuple[str, str]]:
     """The lines below a title on a phone. Each is a label and users' text."""
     subject = news.subject
+    if news.mark:
+        return [("Note", "Someone has checked that alerts arrive here. You do not need to do anything.")]
     if subject is not None and news.cause == "NOT_JUDGED" and news.is_open:
         return [*news.facts, ("Next step", subject.error)]
     if subject is not None and news.cause == "APPROVAL" and news.is_open:
@@ -236,6 +245,8 @@ def brief_of(news: News) -> list[tuple[str, str]]:
         return [("Latest miss", _sentence(subject)), *news.facts]
     title = news.title
     rows = [("Run", "" if subject.title in title else subject.title)]
+    if news.cause == "PROBE":  # The job is still open, so its requirements are not the problem.
+        return [row for row in (*rows, *news.facts) if row[1]]
     rows += [("Error", subject.error)] if subject.error not in title else []
     rows += [("Unmet", clause) for clause in subject.unmet if clause not in title]
     note, _, downstream = subject.text.partition("affects downstream: ")

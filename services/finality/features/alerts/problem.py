@@ -7,11 +7,12 @@ from typing import NamedTuple
 
 from finality.features.series.profile import NO_PROFILE, Profile
 
-__all__ = ["CAUSES", "ENDINGS", "NOTICES", "Problem"]
+__all__ = ["CAUSES", "ENDINGS", "NOTICES", "PROBE_SAYS", "Problem"]
 
 ENDINGS = ("VIOLATED", "EXPIRED", "UNPROVEN")  # outcomes: over when later jobs of the contract end well
 CAUSES = (*ENDINGS, "DRIFT", "PROBE", "AT_RISK", "BUDGET")  # the others are over when they are mended
 NOTICES = ("SYSTEM", "APPROVAL", "NOT_JUDGED")  # The text of such a problem is its title.
+PROBE_SAYS = "its probe says: "  # The text of a PROBE problem starts with this.
 
 
 class Problem(NamedTuple):

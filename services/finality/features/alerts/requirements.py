@@ -10,10 +10,11 @@ from collections.abc import Mapping
 from contextlib import suppress
 from urllib.parse import unquote
 
+from finality.core.contracts.duration_words import exact_duration, rounded_duration
 from finality.core.contracts.quantity import parse_duration
 from finality.core.event import ENDED
 from finality.core.plurals import counted
-from finality.features.alerts.times import clock_time, exact_duration, rounded_duration
+from finality.features.alerts.times import clock_time
 
 __all__ = ["NO_ENDING", "unmet_in_words"]
 

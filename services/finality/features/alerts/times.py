@@ -1,20 +1,14 @@
-"""Writes times and durations as messages show them."""
+"""Writes times as messages show them."""
 
 from __future__ import annotations
 
 import re
 from datetime import UTC, datetime
 
-from finality.core.contracts.quantity import format_duration
-
-__all__ = ["clock_time", "exact_duration", "moment", "readable_times", "rounded_duration"]
+__all__ = ["clock_time", "moment", "readable_times"]
 
 _SECOND = 10**9
-_MINUTE = 60 * _SECOND
-_HOUR = 60 * _MINUTE
-_STEPS = ((_SECOND, _SECOND // 10), (3 * _MINUTE, _SECOND), (6 * _HOUR, _MINUTE))  # below each length, its precision
 _ISO_MINUTE = re.compile(r"(\d{4}-\d\d-\d\d)T(\d\d:\d\d)Z")
-_PART = re.compile(r"(\d+)([a-z]+)")
 
 
 def moment(at: int) -> str:
@@ -32,18 +26,3 @@ def clock_time(at_ns: int, with_seconds: bool = False) -> str:
     seconds = at_ns // _SECOND % 86_400
     text = f"{seconds // 3600:02}:{seconds // 60 % 60:02}"
     return f"{text}:{seconds % 60:02} UTC" if with_seconds and seconds % 60 else f"{text} UTC"
-
-
-def exact_duration(nanoseconds: int) -> str:
-    """A limit from a contract, such as `1 h 30 min`."""
-    parts = _PART.findall(format_duration(nanoseconds))
-    return " ".join(f"{number} {'min' if unit == 'm' else unit}" for number, unit in parts)
-
-
-def rounded_duration(nanoseconds: int) -> str:
-    """A measured duration, with no more precision than a person needs."""
-    step = next((step for below, step in _STEPS if nanoseconds < below), _HOUR)
-    rounded = (nanoseconds + step // 2) // step * step
-    if rounded < _SECOND:
-        return f"{rounded / _SECOND:g} s" if rounded else "less than 0.1 s"
-    return exact_duration(rounded)

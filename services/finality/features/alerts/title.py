@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from finality.core.contracts.duration_words import rounded_duration
 from finality.core.plurals import counted
-from finality.features.alerts.problem import ENDINGS, NOTICES
+from finality.features.alerts.problem import ENDINGS, NOTICES, PROBE_SAYS
 from finality.features.alerts.standing import KNOWN, BrokenJob
-from finality.features.alerts.times import moment, rounded_duration
+from finality.features.alerts.times import moment
 
 if TYPE_CHECKING:
     from finality.features.alerts.news import News
@@ -58,7 +59,11 @@ def _problem(news: News) -> list[str]:
     if news.cause == "BUDGET":
         figures = root.text if root and news.is_open else ""
         return _joined(["", _contract(news), " is using its error budget too fast"], _after(": ", figures))
-    if root is not None and news.former_root:
+    if news.cause == "PROBE" and root is not None:
+        return _joined(_count(news), _after(": ", root.text.removeprefix(PROBE_SAYS)))
+    if root is not None and news.cause == "DRIFT" and news.number == 1 and root.state == "failed":
+        parts = ["", _name(news, root), " failed, and no further attempt has succeeded"]
+    elif root is not None and news.former_root:
         parts = ["", f"{news.former_root} ({news.tenant})", " is OK again, but ", root.series or root.title]
         parts += [f" is still failing{_extent(news, root)}"]
     elif root is not None and _is_about_one_job(news, root):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 
+from finality.core.contracts.duration_words import exact_duration
 from finality.core.contracts.finish_time import finish_time
 from finality.core.contracts.quantity import parse_duration
 from finality.core.contracts.schedule_fields import FINISH_METRIC
@@ -12,10 +13,10 @@ from finality.core.error_excerpt import end_with_error
 from finality.core.error_line import in_original_order, without_colours
 from finality.core.event import MAX_MESSAGE
 from finality.features.alerts.requirements import NO_ENDING, unmet_in_words
-from finality.features.alerts.times import clock_time, exact_duration
+from finality.features.alerts.times import clock_time
 from finality.index.runs import Run
 
-__all__ = ["excerpt", "host_of", "instance_of", "one_line", "state_of", "what_happened", "what_missed"]
+__all__ = ["excerpt", "host_of", "instance_of", "one_line", "state_of", "unmet_of", "what_happened", "what_missed"]
 
 _MISSED = re.compile(r"no run (\w+) by \d{4}-\d\d-\d\d.(\d\d:\d\d)")
 _INTERVAL = re.compile(r"although one is expected at least every (\w+)\.")
@@ -54,6 +55,15 @@ def what_missed(run: Run) -> str:
     if clause == NO_ENDING and deadline_ns and run.outcome == "EXPIRED":  # `finishBy` has no value before the end.
         return f"had not ended by its {clock_time(deadline_ns, with_seconds=True)} deadline"
     return clause
+
+
+def unmet_of(run: Run) -> list[str]:
+    """Each value that missed, in words. A run that never started has none, and neither has one without its entry."""
+    if not (run.delta and run.due and run.expected) or run.reason == "NEVER_BEGAN":
+        return []
+    expected = {item: run.expected.get(item, "") for item in run.delta}
+    others = unmet_in_words(expected, run.actual)[1:]
+    return [clause for clause in (what_missed(run), *others) if clause]
 
 
 def host_of(run: Run) -> str:

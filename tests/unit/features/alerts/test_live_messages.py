@@ -1,5 +1,6 @@
 """The Slack bot keeps one message for each incident. The Web API is the stand-in in `support/web/slack_api.py`."""
 
+import json
 import time
 from contextlib import closing
 
@@ -10,7 +11,12 @@ from finality.features.alerts.changes import news_of_change
 from finality.features.alerts.http_post import http_post
 from finality.features.alerts.listing import Listed, alert_row
 from finality.features.alerts.live_messages import MESSAGES
+from finality.features.alerts.news import News
+from finality.features.alerts.receivers.alertmanager import Alertmanager
 from finality.features.alerts.receivers.chosen import kind_of
+from finality.features.alerts.receivers.pagerduty import PagerDuty
+from finality.features.alerts.receivers.standard_webhook import webhook_body
+from finality.features.alerts.standing import BrokenJob
 from finality.features.alerts.try_receivers import try_receivers
 from finality.features.redaction.records import REDACTIONS, Redaction
 from finality.features.series.profile import Profile
@@ -298,3 +304,15 @@ def test_the_message_says_how_late_an_overdue_run_has_ended(watched):
     site.end(started)
     pass_minutes(site, 1)
     assert " after its 00:02" in message.text
+
+
+def test_programs_keep_a_recovered_root_but_their_title_names_what_still_fails():
+    root = BrokenJob("acme/a/b/c/1", {}, {}, 0, 1, series="src", message="OSError: disk full", what="failed")
+    dependant = BrokenJob("acme/a/b/c/2", {}, {}, 0, 1, series="dep", message="KeyError: day", what="failed")
+    news = News("id", 1, True, "acme", "src", "VIOLATED", 1, (root, dependant), 0, 0, "")
+    news = news._replace(root=root, is_incident=True, is_root_ok=True, affected=("dep",), affected_count=1)
+    title = "src (acme) is OK again, but dep is still failing: KeyError: day"
+    data = json.loads(webhook_body(news))["data"]
+    assert (data["summary"], data["root"]["series"]) == (title, "src")
+    assert json.loads(PagerDuty("", "key").post(news, 0).body)["payload"]["summary"] == title
+    assert json.loads(Alertmanager("http://127.0.0.1:9").post(news, 0).body)[0]["annotations"]["summary"] == title

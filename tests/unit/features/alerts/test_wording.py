@@ -4,10 +4,11 @@ import re
 
 import pytest
 
+from finality.core.contracts.duration_words import rounded_duration
 from finality.core.error_line import error_line
+from finality.features.alerts.news import News, brief_of
 from finality.features.alerts.requirements import unmet_in_words
-from finality.features.alerts.standing import described
-from finality.features.alerts.times import rounded_duration
+from finality.features.alerts.standing import BrokenJob, described
 from finality.settings import ReceiverOptions
 from support.across_runs.dependent_runs import MINUTE, SECOND, run
 from support.across_runs.watched_site import HOUR, MIDNIGHT
@@ -131,7 +132,9 @@ def test_an_error_budget_in_an_incident_has_its_figures(watched):
     site.run("load", "FAILED")
     sent(site)
     sent(site, 2 * MINUTE)
-    assert re.search(r"Error budget: load: 1 of 1 missed in \w+; 0% of the budget left", "\n".join(texts))
+    assert re.search(
+        r"Error budget: load: 1 of 1 run missed in the last \w+; 0% of the budget is left", "\n".join(texts)
+    )
 
 
 def test_a_summary_gives_an_example_of_the_error(watched):
@@ -187,3 +190,21 @@ def test_each_requirement_has_words(item, expected, actual, words):
 )
 def test_a_duration_is_rounded(seconds, words):
     assert rounded_duration(int(seconds * 1e9)) == words
+
+
+@pytest.mark.parametrize(
+    ("cause", "fields", "title"),
+    [
+        ("PROBE", {"text": "its probe says: HTTP 503"}, "1 job of load (acme) fails its liveness probe: HTTP 503"),
+        (
+            "DRIFT",
+            {"state": "failed", "message": "OSError: disk full"},
+            "load (acme) failed, and no further attempt has succeeded: OSError: disk full",
+        ),
+    ],
+)
+def test_the_message_about_an_open_job_says_what_is_wrong_once(cause, fields, title):
+    phase = "FAILED" if cause == "DRIFT" else "RUNNING"
+    job = BrokenJob("acme/a/b/c/1", {"phase": "SUCCEEDED"}, {"phase": phase}, 0, 1, series="load", **fields)
+    news = News("id", 1, True, "acme", "load", cause, 1, (job,), 0, 0, "")
+    assert (news.title, brief_of(news)) == (title, [])

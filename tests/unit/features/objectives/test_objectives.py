@@ -120,9 +120,9 @@ def test_the_alert_opens_once_and_resolves_when_runs_recover(index):
 
     budgets = Budgets(jobs, case.alerting, case, problem_of, lambda: now[0])
     (opened,) = look()
-    figures = "3 of 13 missed in 1h; 96% of the budget left"
+    figures = "3 of 13 runs missed in the last 1h; 96% of the budget is left"
     assert opened["data"]["summary"] == f"nightly (acme) is using its error budget too fast: {figures}"
-    assert "3 of 13 missed in 1h; 96% of the budget left" in json.dumps(opened)
+    assert "3 of 13 runs missed in the last 1h; 96% of the budget is left" in json.dumps(opened)
     assert {row.name: row.value for row in budgets.figures()}["finality_error_budget_remaining_ratio"] == 0.9583
     budgets = Budgets(jobs, case.alerting, case, problem_of, lambda: now[0])  # after a restart
     assert look() == []

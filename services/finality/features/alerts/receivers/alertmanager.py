@@ -55,7 +55,7 @@ class Alertmanager:
         about = {name: text for name, text in about.items() if text}
         alert: dict[str, object] = {
             "labels": labels,
-            "annotations": {"summary": news.title, "description": "\n".join(lines), **about},
+            "annotations": {"summary": news.current_title, "description": "\n".join(lines), **about},
             "startsAt": iso(news.opened),
             "endsAt": iso(now + lasts if news.is_open else news.ended),
         }

@@ -43,7 +43,7 @@ class PagerDuty:
     def _payload(self, news: News) -> dict[str, object]:
         details = {job.job: text_of(job) for job in news.jobs}
         payload = {
-            "summary": news.title[:_SUMMARY],
+            "summary": news.current_title[:_SUMMARY],
             "source": f"{news.tenant}/{news.contract}",
             "severity": news.severity(_SEVERITY.get(news.cause, "warning")),
             "timestamp": iso(news.opened),

@@ -96,7 +96,7 @@ def _page(news: News) -> tuple[str, str]:
     if news.change or not news.base:
         return "", ""
     if news.mark or news.cause in ("SYSTEM", "APPROVAL"):
-        return "Open in Finality", news.base if news.mark else news.link
+        return "Open in Finality", news.link
     return "Open the incident", f"{news.base}/alerts?{urlencode({'id': news.id})}"
 
 

@@ -91,7 +91,7 @@ def _body(news: News) -> bytes:
         "contract": news.contract,
         "cause": news.cause,
         "name": news.name,
-        "summary": news.title,
+        "summary": news.current_title,
         "count": news.number,
         "opened": iso(news.opened),
         "link": news.link,

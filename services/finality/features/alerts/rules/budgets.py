@@ -11,6 +11,7 @@ from finality.core.contracts.quantity import parse_duration
 from finality.core.errors import Retry
 from finality.core.figures import Figure
 from finality.core.interfaces import Clock
+from finality.core.plurals import counted
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.service import Alerting
 from finality.features.objectives.budget import status_of
@@ -141,7 +142,8 @@ class Budgets:
         if burn is None:
             return
         left = max(0.0, status.remaining or 0.0)
-        text = f"{burn.missed:,} of {burn.met + burn.missed:,} missed in {burn.window}; {left:.0%} of the budget left"
+        runs = counted(burn.met + burn.missed, "run", grouped=True)
+        text = f"{burn.missed:,} of {runs} missed in the last {burn.window}; {left:.0%} of the budget is left"
         self._alerting.broken(self._problem("BUDGET", latest, text))
         self._burning[status.tenant, status.contract] = latest.run.job
 

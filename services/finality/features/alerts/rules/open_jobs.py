@@ -9,7 +9,7 @@ from finality.core.contracts.contract import Contract
 from finality.core.figures import Figure
 from finality.core.interfaces import Clock
 from finality.core.jobs.marks import HISTORY
-from finality.features.alerts.problem import Problem
+from finality.features.alerts.problem import PROBE_SAYS, Problem
 from finality.features.alerts.rules.drift import Drift
 from finality.features.alerts.rules.probes import Probes
 from finality.features.alerts.rules.risk_alerts import warn_of_risks
@@ -107,7 +107,7 @@ class OpenJobAlerts:
         for (tenant, contract), error in self._failing_probes.items():
             for row in self._open_jobs(tenant, contract, _SHOWN):
                 affected.add(row.run.job)
-                self._raise("PROBE", row, f"its probe says: {error}")
+                self._raise("PROBE", row, PROBE_SAYS + error)
         self._alerting.only("PROBE", affected)
 
     def _is_watched(self, run: Run) -> bool:
