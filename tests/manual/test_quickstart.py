@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shlex
 import time
 from contextlib import closing
 
@@ -30,7 +31,7 @@ def test_the_quickstart_prints_what_the_page_shows(tmp_path):
 
 
 def test_the_steps_of_the_readme_monitor_a_cron_job_and_its_failure_reaches_slack(tmp_path):
-    """Only the port, the folder and Slack's address and token differ from the page."""
+    """Only the port, the folder and Slack's address and token differ from the page. The job has cron's shell."""
     address = f"127.0.0.1:{choose_ports(1)[0]}"
     job = cron_command(checkout(tmp_path), f"http://{address}")
     slack = SlackApiServer(lambda: time.time_ns() // 10**6, "#data-oncall")
@@ -47,12 +48,15 @@ def test_the_steps_of_the_readme_monitor_a_cron_job_and_its_failure_reaches_slac
         for line in block_with("series monitor").lines:
             assert shell.tell(line) == 0, shell.said()
         assert "using the settings in finality.toml" in shell.said()
+        listing = f"finality series list --api http://{address} | grep 'backup .* no run yet'"
+        until(lambda: shell.tell(listing) == 0, shell.said)
         assert shell.tell("finality contracts show backup --json > applied.json") == 0, shell.said()
         applied = json.loads((tmp_path / "applied.json").read_text())
         assert applied["version"] == load_contract(CONTRACT, "README.md")[0].version
 
-        assert shell.tell(f"({job})") == 0, shell.said()
-        assert shell.tell(f"({job}-missing)") != 0
+        cron = f"env -i HOME={tmp_path} PATH=/usr/bin:/bin /bin/sh -c"
+        assert shell.tell(f"{cron} {shlex.quote(job)}") == 0, shell.said()
+        assert shell.tell(f"{cron} {shlex.quote(f'{job}-missing')}") != 0
         until(lambda: any("docs-missing" in message.text for message in channel), shell.said)
         assert [(alert["contract"], alert["cause"]) for alert in get("job-alerts")] == [("backup", "VIOLATED")]
         until(lambda: sorted(row["outcome"] for row in get("jobs")["jobs"]) == ["SATISFIED", "VIOLATED"], "outcomes")

@@ -63,6 +63,7 @@ def recovery(browser: Browser, base: str) -> list[str]:
     user.follow("backup", "#alerts")
     expect(page.locator(".result .error")).to_have_text(ERROR)
     assert page.locator(".result pre").inner_text() == TRACEBACK
+    assert page.locator(".result pre").evaluate("box => box.scrollHeight <= box.clientHeight")
     expect(page.get_by_text("Scheduling drift is unknown")).to_be_hidden()
     _look(user, "run")
     return user.wrong
@@ -103,7 +104,8 @@ def missed_values(browser: Browser, base: str) -> list[str]:
     end = user.wait(0)["now"]
     user.report("export", "slow", "SUCCEEDED", start=end - 3_600_324_510_426, end=end, metrics={"rows": "1"})
     user.open("/jobs/beta/script/default/run/export@slow")
-    user.sees(".result", "runTime is 1 h (325 ms over), expected <= 1 h")
+    user.sees(".result", "ran 0.3 s longer than the 1 h that the contract allows")
+    user.sees("#contract", "1 h (325 ms over)")
 
     user.apply("sync", "  expect: {cron: '*/10 * * * *', grace: 2m}\n")
     for name in ("sync", "sync-v2"):

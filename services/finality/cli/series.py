@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import islice
+from itertools import chain, islice
 from typing import Annotated, Any, get_args
 
 import msgspec
@@ -10,7 +10,7 @@ import typer
 
 from finality.api.declarations import series as operations
 from finality.api.documents import Series, SeriesPage
-from finality.api.documents.series import SeriesStatus
+from finality.api.documents.series import AwaitedSeries, SeriesStatus
 from finality.cli.destinations import Notify, show_destinations
 from finality.cli.output import note, plain, show_json, show_table
 from finality.cli.series_monitor import monitor
@@ -63,16 +63,17 @@ def list_series(
         raise UsageError(f"--status {status!r} is not a valid status; use one of {', '.join(_STATUSES)}")
     most = limit or _MOST
     labels = parse_labels(label or ())
-    found = target.run(
+    page = target.run(
         _list_series, most + 1, tenant=tenant, status=status, text=text, owner=owner, labels=labels, retired=retired
-    ).series
+    )
+    found = page.series
     if as_json:
-        show_json({"series": msgspec.to_builtins(found[:most]), "more": len(found) > most})
+        show_json(msgspec.to_builtins({"series": found[:most], "more": len(found) > most, "awaited": page.awaited}))
         return
-    show_table(_COLUMNS, [_row(series) for series in found[:most]])
+    show_table(_COLUMNS, [*map(_row, found[:most]), *map(_awaited_row, page.awaited)])
     if len(found) > most:
         note(f"showing the first {most}; --limit 0 shows all")
-    if not found:
+    if not found and not page.awaited:
         note("no series matches; 'finality jobs list' also shows jobs that have no name or series")
 
 
@@ -204,7 +205,10 @@ def shared(target: Target, as_json: _Json = False) -> None:
 
 @routed("series:list_series")
 def _list_series(client: Finality, /, limit: int, **filters: Any) -> SeriesPage:
-    return SeriesPage(series=list(islice(client.series(**filters), limit)), next=None, counts={}, unproven=0)
+    pages = client.series_pages(**filters)
+    first = next(pages)
+    rows = chain(first.series, chain.from_iterable(page.series for page in pages))
+    return msgspec.structs.replace(first, series=list(islice(rows, limit)))
 
 
 @routed("series:list_shared_series")
@@ -252,6 +256,10 @@ def _row(series: Series) -> tuple[str, ...]:
         ("~" if series.next_basis == "estimate" else "") + _minute(series.next_expected),
         "" if run.state == "succeeded" else error_line(run.message),
     )
+
+
+def _awaited_row(series: AwaitedSeries) -> tuple[str, ...]:
+    return (series.name, series.tenant, "no run yet", "-", "-", "-", _minute(series.next_expected), "")
 
 
 def _minute(moment: str) -> str:

@@ -120,11 +120,26 @@ class Finality(Operations):
         retired: bool = False,
     ) -> Iterator[Series]:
         """Recurring jobs, most urgent first. status: failing, late, running or ok. text: any part of the name."""
+        pages = self.series_pages(tenant=tenant, status=status, text=text, owner=owner, labels=labels, retired=retired)
+        for page in pages:
+            yield from page.series
+
+    def series_pages(
+        self,
+        *,
+        tenant: str = "",
+        status: str = "",
+        text: str = "",
+        owner: str = "",
+        labels: Mapping[str, str] | None = None,
+        retired: bool = False,
+    ) -> Iterator[SeriesPage]:
+        """The pages of `series`. The first also has the series that have a schedule but no run yet."""
         question: dict[str, object] = {"limit": _PAGE, "tenant": tenant, "status": status, "text": text, "owner": owner}
         question |= {"label": list(map("=".join, (labels or {}).items())), "retired": str(retired).lower()}
         while True:
             page = self._ask(f"/series?{urlencode(question, doseq=True)}", SeriesPage)
-            yield from page.series
+            yield page
             if page.next is None:
                 return
             question["cursor"] = page.next

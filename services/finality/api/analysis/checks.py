@@ -12,6 +12,7 @@ from finality.core.contracts.contract import Contract, Fault
 from finality.core.contracts.read_yaml import load_contracts
 from finality.core.contracts.resource_form import TenantOf
 from finality.features.contracts.admission import faults_alone, faults_beside
+from finality.features.contracts.noticed import time_limit_warnings
 
 __all__ = ["check_contracts", "fault_row"]
 
@@ -48,5 +49,5 @@ def _beside(
     """With what is wrong with a contract of a sound shape; None for one that would be refused."""
     if contract is None:
         return None, faults
-    faults = [*faults, *faults_alone(contract), *faults_beside(contract, ruling)]
+    faults = [*faults, *faults_alone(contract), *faults_beside(contract, ruling), *time_limit_warnings(contract)]
     return (contract if all(fault.warning for fault in faults) else None), faults

@@ -37,7 +37,8 @@ class Job(msgspec.Struct, kw_only=True):
     its source's error text and link; treat both as untrusted. time: the event time that orders runs, normally its
     start. Jobs from before fold version 3 have no series, labels, message, url, metrics or parent.
     advice: what to send so that an UNPROVEN run can be judged. excuse: set if somebody has excused the run,
-    except in streams and exports. error: the line of `message` that says what went wrong.
+    except in streams and exports. error: the line of `message` that says what went wrong. unmet: the values that
+    missed, in the words of the notifications.
     """
 
     key: str
@@ -61,7 +62,6 @@ class Job(msgspec.Struct, kw_only=True):
     series: str = ""
     labels: dict[str, str] = {}
     message: str = ""
-    error: str = ""
     url: str = ""
     group: str = ""
     state: RunState = ""
@@ -72,6 +72,9 @@ class Job(msgspec.Struct, kw_only=True):
     parent: str = ""
     advice: str = ""
     excuse: Excused | None = None
+    # These fields are also the columns of the CSV export, so new ones go last.
+    error: str = ""
+    unmet: list[str] = []
 
 
 class JobPage(msgspec.Struct, kw_only=True):
@@ -132,6 +135,7 @@ class ContractState(msgspec.Struct, kw_only=True):
     labels: dict[str, str] = {}
     message: str = ""
     error: str = ""
+    unmet: list[str] = []
     url: str = ""
     group: str = ""
     state: RunState = ""

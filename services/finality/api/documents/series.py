@@ -10,6 +10,7 @@ from finality.api.documents.jobs import Job, OrderRow, RunState
 from finality.features.series.documents import SeriesBreak
 
 __all__ = [
+    "AwaitedSeries",
     "Limit",
     "Series",
     "SeriesAction",
@@ -80,12 +81,22 @@ class SeriesMember(msgspec.Struct, kw_only=True):
     run: Job
 
 
+class AwaitedSeries(msgspec.Struct, kw_only=True):
+    """A series that has a schedule, but no run yet. next_expected: "" if it is paused or its next run is unknown."""
+
+    tenant: str
+    name: str
+    contract: str
+    next_expected: str
+
+
 class SeriesPage(msgspec.Struct, kw_only=True):
     """Some series, most urgent first. next: the cursor of the next page, or null on the last one.
 
     counts: the number of series with each status, ignoring the status filter. unproven: how many are failing only
     because a run is unproven. catching_up: why the list may be incomplete, or "". owners: those that the list can be
-    filtered by. retired: how many retired series match the filters.
+    filtered by. retired: how many retired series match the filters. awaited: up to 100 matching series that have a
+    schedule but no run yet. Only the first page has them, and `counts` does not include them.
     """
 
     series: list[Series]
@@ -95,6 +106,7 @@ class SeriesPage(msgspec.Struct, kw_only=True):
     catching_up: str = ""
     owners: list[str] = []
     retired: int = 0
+    awaited: list[AwaitedSeries] = []
 
 
 class SeriesDay(msgspec.Struct, kw_only=True):

@@ -13,6 +13,7 @@ from finality.core.error_line import error_line, in_original_order
 from finality.core.job_key import parse_job_key
 from finality.core.log.read_entries import CertifiedEntry
 from finality.features.actions.orders import Approval, Done
+from finality.features.alerts.wording import unmet_of
 from finality.features.series.documents import excuse_document
 from finality.features.series.registry import Registry
 from finality.index.read_index import Row
@@ -99,7 +100,7 @@ def _described(run: Run) -> dict[str, Any]:
     names = ("display_name", "series", "labels", "url", "group", "state", "metrics", "parent")
     advice = advice_on(run)
     texts = {"message": in_original_order(run.message), "error": error_line(run.message), "advice": advice}
-    return {name: getattr(run, name) for name in names} | texts
+    return {name: getattr(run, name) for name in names} | texts | {"unmet": unmet_of(run)}
 
 
 def _of(items: Mapping[str, str], delta: Mapping[str, str]) -> dict[str, str]:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
-from itertools import pairwise
+from itertools import islice, pairwise
 from statistics import median
 from typing import Literal
 
 from finality.api.documents import Limit, Series, SeriesPage, SeriesRun
-from finality.api.documents.series import SeriesMember
+from finality.api.documents.series import AwaitedSeries, SeriesMember
 from finality.api.http.moments import time_of
 from finality.api.http.show_jobs import job_with_excuse, seconds_of
 from finality.core.contracts.contract import Contract
@@ -28,6 +28,7 @@ __all__ = ["limits_of", "member_of_row", "series_of", "series_page"]
 
 _MINUTE = 60 * 10**9
 _INTERVALS = (3, 7)  # the fewest and most for an estimate; seven always include the weekend gap of a weekday job
+_MAX_AWAITED = 100
 _JITTER = 0.1  # of the usual interval
 _NOTES = {
     "unproven": "the latest run is UNPROVEN: its evidence is missing or contradictory",
@@ -46,6 +47,7 @@ def series_page(
     for state, count in states.items():
         counts[STATUS_OF[state]] += count
     total = counts[query.status] if query.status else states.total()
+    awaited = islice(overview.awaited(query, selection), 0 if offset else _MAX_AWAITED)
     return SeriesPage(
         series=[series_of(row, overview) for row in rows],
         next=str(offset + limit) if offset + limit < total else None,
@@ -54,7 +56,15 @@ def series_page(
         catching_up=catching_up,
         owners=overview.owners(query),
         retired=retired,
+        awaited=[_awaited_series(name, contract, overview) for name, contract in awaited],
     )
+
+
+def _awaited_series(name: str, contract: Contract, overview: Overview) -> AwaitedSeries:
+    registry = overview.registry
+    is_paused = registry.current_break(contract.tenant, name, overview.jobs) is not None
+    expected = None if is_paused else _next_run(contract, (), registry.now())[0]
+    return AwaitedSeries(tenant=contract.tenant, name=name, contract=contract.name, next_expected=time_of(expected))
 
 
 def series_of(row: SeriesRuns, overview: Overview) -> Series:

@@ -29,6 +29,7 @@ class _Spec(msgspec.Struct, frozen=True):
     selector: _Selector = _Selector()
     owner: str | None = None
     predicates: tuple[msgspec.Raw, ...] = ()
+    expect: msgspec.Raw = msgspec.Raw()
 
 
 class _Document(msgspec.Struct):
@@ -49,6 +50,7 @@ class Outline(NamedTuple):
     named: str = ""
     owner: str = ""
     has_predicates: bool = False
+    has_schedule: bool = False
 
 
 def outline_of(document: bytes) -> Outline:
@@ -60,7 +62,9 @@ def outline_of(document: bytes) -> Outline:
     selector = spec.selector
     job = selector.job if selector.job and is_exact(selector.job) else ""
     series = selector.series if selector.series and is_exact(selector.series) else ""
-    return Outline(job, series, job if selector.series is None else series, spec.owner or "", bool(spec.predicates))
+    named = job if selector.series is None else series
+    has_schedule = bytes(spec.expect) not in (b"", b"null")
+    return Outline(job, series, named, spec.owner or "", bool(spec.predicates), has_schedule)
 
 
 class ContractSet(Mapping[Place, Contract]):
@@ -93,6 +97,11 @@ class ContractSet(Mapping[Place, Contract]):
     def named(self) -> dict[tuple[str, str], Place]:
         """The contract that selects exactly one series, by tenant and series. Of several, it is the last."""
         return {(place[0], row.named): place for place, row in self._outlines.items() if row.named}
+
+    @cached_property
+    def scheduled(self) -> dict[tuple[str, str], Place]:
+        """Those of `named` that have a schedule."""
+        return {series: place for series, place in self.named.items() if self._outlines[place].has_schedule}
 
     @cached_property
     def owners(self) -> frozenset[tuple[str, str]]:

@@ -12,10 +12,11 @@ from statistics import median
 
 import msgspec
 
+from finality.core.contracts.duration_words import rounded_duration
 from finality.features.causes.documents import Explanation, GraphNode, Stretch, iso_time
 from finality.features.causes.life import Moment, life_of, moves_of, stretch_name
 from finality.features.causes.scheduling import gaps_of
-from finality.features.causes.timing import MOVED, THRESHOLD, ns_of, span_text, times_of
+from finality.features.causes.timing import MOVED, THRESHOLD, ns_of, times_of
 from finality.index.advice import what_to_send
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader, Row
@@ -201,12 +202,12 @@ def _summary(graph: _Graph) -> str:
     if not path:
         return "The records have too few times to show where the time went."
     total, longest = sum(edge.seconds for edge in path), max(path, key=lambda edge: edge.seconds)
-    text = f'The critical path took {span_text(total)}, of which {span_text(longest.seconds)} went to "{longest.text}".'
+    text = f'The critical path took {_rounded(total)}, of which {_rounded(longest.seconds)} went to "{longest.text}".'
     excess, place = max(
         (edge.seconds - edge.usual_s if edge.usual_s is not None else 0, n) for n, edge in enumerate(path)
     )
     if excess > max(total / 10, 0.001):
-        text += f' The stretch "{path[place].text}" took {span_text(excess)} longer than usual.'
+        text += f' The stretch "{path[place].text}" took {_rounded(excess)} longer than usual.'
     return text
 
 
@@ -221,3 +222,7 @@ def _unknown(run: Run, life: list[Moment], usual_runs: int) -> Iterator[str]:
         yield f"The graph shows the start of {kinds.count('started')} of {run.attempts} attempts."
     if usual_runs < _LEAST_USUAL:
         yield f"Usual times are unknown: fewer than {_LEAST_USUAL} other runs of its series met their contract."
+
+
+def _rounded(seconds: float) -> str:
+    return rounded_duration(round(seconds * 1e9))

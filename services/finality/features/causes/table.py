@@ -27,6 +27,7 @@ _MOST_BYTES = 256 * 2**20  # of labels
 _AT_ONCE = 256
 _PATTERN = 120  # characters
 _VARIABLE = re.compile(r"(?i)\b(?:0x)?(?=[a-f-]*\d)[0-9a-f][0-9a-f-]{6,}\b|\d+(?:[.:-]\d+)*")
+_TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?(?:Z|[+-]\d\d:?\d\d)?")
 _EXIT_CODE = re.compile(r"(?i)(?:exit ?(?:code|status)|exited with|status|http|signal|errno)[ :=]*\Z")
 _encoder = msgspec.json.Encoder()
 _decoder = msgspec.json.Decoder(dict[str, str])
@@ -52,8 +53,8 @@ class Observation(msgspec.Struct, gc=False):
 
 @lru_cache(4_096)
 def message_pattern(message: str) -> str:
-    """The error in a message, with `#` for each number and ID. Exit and status codes stay."""
-    line = error_line(message)
+    """The error in a message, with `[time]` for times and `#` for numbers and IDs. Exit and status codes stay."""
+    line = _TIMESTAMP.sub("[time]", error_line(message))
 
     def masked(found: re.Match[str]) -> str:
         is_code = len(found[0]) <= 5 and _EXIT_CODE.search(line, max(0, found.start() - 16), found.start())

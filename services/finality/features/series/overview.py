@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -19,7 +19,7 @@ from finality.index.member_table import MOST_MEMBERS
 from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader, Row, SeriesRuns
 from finality.index.runs import LATEST, Run, RunState
-from finality.index.search_text import tag_of
+from finality.index.search_text import searchable, tag_of
 from finality.index.series_facts import SeriesHead, first_runs_after, latest_real_runs, series_heads
 from finality.index.series_table import STATUS_OF, rank_of_state
 
@@ -64,6 +64,21 @@ class Overview:
         if rows and rows[0].members > 1 and self.dismissal(rows[0].worst.run):
             return rows[0]._replace(worst=self._worst(tenant, name) or rows[0].worst)
         return rows[0] if rows else None
+
+    def awaited(self, query: SeriesQuery, selection: Selection) -> Iterator[tuple[str, Contract]]:
+        """The name and the contract of each matching series that has a schedule, but neither a run nor a miss."""
+        if query.status or selection.retired or self.jobs.catching_up or not self.contracts.scheduled:
+            return
+        heads = self.jobs.ask(series_heads, SeriesQuery(query.tenants, query.tenant))
+        known = {head[:2] for head in heads} | self._retired
+        used = {(head.tenant, head.contract) for head in heads}
+        for (tenant, name), place in sorted(self.contracts.scheduled.items()):
+            is_visible = query.tenant in ("", tenant) and (query.tenants is None or tenant in query.tenants)
+            is_new = (tenant, name) not in known and place not in used
+            if is_visible and is_new and searchable(query.text) in searchable(name):
+                profile, labels = self.registry.describe(tenant, name, self.contracts[place], {})
+                if selection.owner in ("", profile.owner) and selection.labels.items() <= labels.items():
+                    yield name, self.contracts[place]
 
     def dismissal(self, run: Run) -> str:
         """Why a run does not make its series failing or late although it otherwise would, or ""."""

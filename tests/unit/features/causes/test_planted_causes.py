@@ -167,6 +167,8 @@ def test_a_label_is_not_confused_with_text_that_looks_like_it():
         ("timeout after 30.5s on 10.0.0.7:5432\nTraceback", "timeout after #s on #"),
         ("run 0b9f3c1e-77aa-4c1d-9d58-3f1e2a6b7c8d failed", "run # failed"),
         ("container app exited with 137", "container app exited with 137"),
+        ("The run scheduled for 2026-12-30T04:26Z had not started", "The run scheduled for [time] had not started"),
+        ("no lock since 2026-12-30 04:26:01.250+01:00", "no lock since [time]"),
         ("FAILED, ExitCode 1:0", "FAILED, ExitCode 1:0"),
     ],
 )

@@ -48,8 +48,8 @@ def test_the_critical_path_leads_through_the_children_that_held_the_run_up():
         ("finishing after the last child", 5, None),
     ]
     assert "child audit" in [one.text for one in found.stretches if not one.critical]
-    assert found.summary.startswith("The critical path took 14m50s, of which 9m")
-    assert '"waiting to start" took 9m longer than usual' in found.summary
+    assert found.summary.startswith("The critical path took 15 min, of which 9 min")
+    assert '"waiting to start" took 9 min longer than usual' in found.summary
     assert gaps_of(found) == [("waiting to start", "drift", "queue blocking")]
 
 

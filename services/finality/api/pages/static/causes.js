@@ -36,7 +36,7 @@ const jobsPath = (labels, filters) => `/jobs${query({ unmet: true, ...scope, lab
 /** The job list has no filter for a reason, so such a cause has only its examples. */
 function pathOfCause({ when }, since) {
   const labels = Object.entries(when).filter(([name]) => name.startsWith('labels.')).map(([name, value]) => [name.slice('labels.'.length), value])
-  const text = when.message?.split('#').toSorted((one, other) => other.length - one.length)[0].trim()
+  const text = when.message?.split(/#|\[time\]/).toSorted((one, other) => other.length - one.length)[0].trim()
   return when.reason ? null : jobsPath(labels, { since: when.since ?? since, until: when.until, text })
 }
 

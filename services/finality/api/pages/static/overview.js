@@ -1,7 +1,7 @@
 // The first page: the open incidents, and one row for each series, with the most urgent first.
 
 import { alertActions, alertList, byImpact, isAbout, isIncident, receiverNotice } from './shared/alerts.js'
-import { ask, askAll, pathOf, query, Refused, seriesPath } from './shared/api.js'
+import { ask, askAll, contractPath, pathOf, query, Refused, seriesPath } from './shared/api.js'
 import { strip, trend } from './shared/charts.js'
 import { element, notice, section, table, users } from './shared/elements.js'
 import { filterForm, selectFilter, textFilter } from './shared/filters.js'
@@ -49,7 +49,7 @@ function headline(data) {
   const words = problems.map(([series, word], at) => `${count(series)}${at ? '' : ' series'} ${are(series)} ${word}`).join(', ')
   if (filters.retired) return ['cancelled', `${count(total(list))} series ${are(total(list))} retired`]
   if (words) return [failing ? 'failed' : late ? 'missed' : 'unproven', words]
-  if (isNarrowed) return ['cancelled', total(list) ? 'No matching series is failing' : 'No series matches']
+  if (isNarrowed) return ['cancelled', total(list) || list.awaited.length ? 'No matching series is failing' : 'No series matches']
   if (others.some((job) => isProblem(job.state) && !job.excuse && isRecent(job))) return ['failed', 'Recent jobs need attention']
   if (alerts.length) return ['overdue', `${plural(alerts.length, 'job alert')} ${are(alerts.length)} open`]
   if (list.catching_up || data.trouble || health(data)[0] !== 'succeeded') return ['unproven', 'No known failures, but results may be delayed']
@@ -104,6 +104,7 @@ function seriesRow(series, alerts, showsTenant) {
 function seriesPart({ list, alerts, session }) {
   const showsTenant = new Set(list.series.map((series) => series.tenant)).size > 1
   const everywhere = filters.text ? element('a', { href: `/jobs${query({ text: filters.text })}` }, 'Search all jobs and error messages for “', users(filters.text), '”') : null
+  if (!list.series.length && list.awaited.length) return null
   if (!list.series.length) return element('div', { class: 'empty card' }, element('p', {}, element('strong', {}, 'No series matches this filter.')), element('p', {}, everywhere ?? element('a', { href: '/' }, 'Show all series')))
   return [
     table('Series, with the most urgent first', ['Series', 'Status', 'Last 30 runs', '#Success', '#Duration', '#Last run', '#Next run'],
@@ -114,6 +115,14 @@ function seriesPart({ list, alerts, session }) {
     cursor || list.next || everywhere ? element('nav', { class: 'turn', 'aria-label': 'More series' }, cursor ? element('a', { href: here() }, 'First page') : null,
       list.next ? element('a', { href: here({ cursor: list.next }), rel: 'next' }, 'Next page') : null, everywhere) : null,
   ]
+}
+
+function awaitedPart({ list: { awaited } }) {
+  if (!awaited.length) return null
+  const row = ({ tenant, name, contract, next_expected: next }) => [JSON.stringify(['awaited', tenant, name]), [
+    [users(name), tenant === 'default' ? null : [' ', element('span', { class: 'tag' }, users(tenant))]],
+    element('a', { href: contractPath(tenant, contract) }, users(contract)), next ? [minute(next), ', ', relative(next)] : none()]]
+  return section('awaited', 'Waiting for a first run', table('These series are monitored, and have not run yet.', ['Series', 'Contract', 'Next run'], awaited.map(row)))
 }
 
 /** An incident also concerns a team if it affects one of the team's series but began in another. */
@@ -177,9 +186,9 @@ function draw(data) {
     list.catching_up ? notice('This list may be incomplete', list.catching_up) : null, trouble ? notice('Job alerts are unavailable', trouble.detail) : null]
   if (!hasSeries && !others.length && !list.catching_up && !trouble) {
     const [system, words] = health(data)
-    return [system === 'failed' ? notice(words, element('a', { href: '/sites' }, 'see the sites')) : null, welcome(data), sharedPart(data)]
+    return [system === 'failed' ? notice(words, element('a', { href: '/sites' }, 'see the sites')) : null, awaitedPart(data), welcome(data), sharedPart(data)]
   }
-  return [head(data), notices, receiverNotice(data.summary), incidentPart(data), approvalPart(data), riskPart(data.risks), hasSeries ? [toolbar(data), seriesPart(data)] : null, alertPart(data), sharedPart(data), otherPart(data)]
+  return [head(data), notices, receiverNotice(data.summary), incidentPart(data), approvalPart(data), riskPart(data.risks), hasSeries ? [toolbar(data), seriesPart(data)] : null, awaitedPart(data), alertPart(data), sharedPart(data), otherPart(data)]
 }
 
 async function load() {

@@ -89,9 +89,9 @@ function draw(data) {
   return [
     element('div', {}, stateNotice(detail.series) ?? successorNotice(tenant, detail.successor)),
     figures(detail),
+    isProblem(last.state) ? section('latest', detail.series.status_run ? 'Run that needs attention' : 'Latest run', result(last, data.children, element('a', { class: 'button', href: pathOf(last.key) }, 'View this run'), excuseButton(last, data.session))) : null,
     element('div', {}, monitorOffer(detail.series, data.session)),
     settingsCard(detail.series, data.session),
-    isProblem(last.state) ? section('latest', detail.series.status_run ? 'Run that needs attention' : 'Latest run', result(last, data.children, element('a', { class: 'button', href: pathOf(last.key) }, 'View this run'), excuseButton(last, data.session))) : null,
     memberPart(detail),
     riskPart(data.risks),
     alertPart(data),

@@ -43,7 +43,10 @@ function graph({ key, nodes, stretches, usual_runs: usualRuns }) {
 }
 
 const gap = (one) => [`${one.text}${one.seconds === null ? '' : ` took ${took(one.seconds)}`}; `, users(one.evidence), '.']
-const drift = (one) => element('li', {}, element('strong', { class: 'missed' }, `Scheduling drift, ${one.kind}`), ': ', gap(one))
+/** Most jobs start a moment after their slot, so a wait without a known cause is only a note. */
+const drift = (one) => (one.kind === 'unclassified'
+  ? element('li', { class: 'note', title: one.evidence }, `${capital(one.text)} took ${took(one.seconds)}. The reports do not show why.`)
+  : element('li', {}, element('strong', { class: 'missed' }, `Scheduling drift, ${one.kind}`), ': ', gap(one)))
 
 /** The section of the run page. */
 export function explanation(found) {

@@ -19,6 +19,7 @@ export function cause(job) {
   if (job.error) return users(job.error)
   if (job.state === 'cancelled') return null
   if (job.phase === 'FAILED' && job.state === 'failed') return 'Reported a failure, without an error message.'
+  if (job.unmet?.length) return [users(job.unmet[0]), job.unmet.length > 1 ? `, and ${job.unmet.length - 1} more` : '']
   const items = Object.keys(job.delta)
   const item = items.find((name) => name === 'deadline') ?? items.find((name) => name === 'phase') ?? items[0]
   return item === undefined ? null : [unmet(job, item), items.length > 1 ? `, and ${items.length - 1} more` : '']

@@ -5,7 +5,7 @@ import { element, safeUrl, users } from './elements.js'
 import { cause } from './job_rows.js'
 import { excuseNote } from './series_controls.js'
 import { isProblem, runBadge, STATES } from './states.js'
-import { count, time, unmet } from './words.js'
+import { count, time } from './words.js'
 
 const CHILDREN = 3 // failed ones that a result names
 const ACTION_STATES = {
@@ -52,14 +52,14 @@ function failedChildren(children) {
 
 /** How a run ended and why. job: a job or its contract state. children: its child jobs. more: further buttons. */
 export function result(job, children, ...more) {
-  const items = job.due && !['missed', 'cancelled'].includes(job.state) ? Object.keys(job.delta).filter((item) => item !== 'phase' || job.phase !== 'FAILED') : []
+  const items = job.state === 'cancelled' ? [] : job.unmet
   const buttons = [...more, sourceLink(job.url)].filter(Boolean)
   return element('div', { class: `result card ${job.state}`, 'data-key': 'result', 'data-state': job.state },
     element('p', {}, runBadge(job), ' ', explanation(job)),
     excuseNote(job),
     failedChildren(children),
     job.state === 'missed' ? null : errorText(isProblem(job.state) ? job : { message: job.message }),
-    items.length ? element('ul', { class: 'lacks' }, items.map((item) => element('li', {}, unmet(job, item)))) : null,
+    items.length ? element('ul', { class: 'lacks' }, items.map((item) => element('li', {}, users(item)))) : null,
     job.advice ? element('p', { class: 'note' }, 'Evidence is missing: ', users(job.advice), '.') : null,
     buttons.length ? element('div', { class: 'buttons' }, buttons) : null)
 }

@@ -69,7 +69,10 @@ export function timeline(state, history, interventions = []) {
       steps.push({ state: 'running', title: state.attempts > 1 && entry.attempts ? `Attempt ${entry.attempts} started` : 'Started', at: iso(start) })
     }
     const step = stepOf(row, phase, state.attempts > 1, entry.reruns?.length > reruns)
-    if (step) steps.push({ ...step, more: [step.more, sentBy(entry)], recorded: row.time })
+    const confirmsFailure = row.kind === 'outcome' && step.state === 'failed' && steps.at(-1)?.title === step.title
+    const replaced = confirmsFailure ? steps.pop() : null
+    const sender = sentBy(entry) ?? replaced?.sender
+    if (step) steps.push({ ...step, sender, more: [step.more, sender], recorded: row.time })
     phase = entry.phase ?? phase
     reruns = entry.reruns?.length ?? reruns
   }

@@ -89,6 +89,7 @@ const MISSING = { MISSING: 'not reported', CONFLICT: 'contradictory' }
 
 const UNIT_MS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1, us: 1e-3, ns: 1e-6 }
 const DURATION = /^(?:\d+(?:[mun]s|[dhms]))+$/
+const MEASURED = /^(?:\d+(?:[mun]s|[dhms]))+(?= late$|, |$)/ // the duration in values such as "5s316ms late"
 
 /** A duration as contracts write it, such as 1m30s324ms, in milliseconds. */
 const millisecondsOf = (text) => [...text.matchAll(/(\d+)([mun]s|[dhms])/g)].reduce((sum, [, number, unit]) => sum + number * UNIT_MS[unit], 0)
@@ -97,7 +98,7 @@ const millisecondsOf = (text) => [...text.matchAll(/(\d+)([mun]s|[dhms])/g)].red
 export function found(actual, expected = '') {
   if (Object.hasOwn(MISSING, actual)) return MISSING[actual]
   const limit = expected.replace(/^<= ?/, '')
-  if (!DURATION.test(actual) || !DURATION.test(limit)) return actual
+  if (!DURATION.test(actual) || !DURATION.test(limit)) return actual.replace(MEASURED, (text) => duration(millisecondsOf(text)))
   const [took, allowed] = [millisecondsOf(actual), millisecondsOf(limit)]
   return took > allowed && duration(took) === duration(allowed) ? `${duration(took)} (${duration(Math.max(took - allowed, 1), 1)} over)` : duration(took)
 }

@@ -1,0 +1,66 @@
+"""A series that has a schedule is listed before its first run, and its contract is checked for a time limit."""
+
+import json
+from contextlib import closing
+
+import pytest
+
+from finality.api.visitor import Visitor
+from finality.core.contracts.read_yaml import load_contract
+from finality.features.contracts.apply import Applied
+from support.api.api_case import ApiCase
+from support.api.recurring_jobs import current_fold
+from support.histories.borg_history import Written
+
+DAILY = {"cron": "0 3 * * *"}
+
+
+def document(name, tenant="acme", **spec):
+    head = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob", "metadata": {"name": name, "tenant": tenant}}
+    return json.dumps(head | {"spec": {"selector": {"series": name}, **spec}})
+
+
+@pytest.fixture
+def client(tmp_path):
+    texts = [
+        document("backup", expect=DAILY, owner="ops"),
+        document("load", expect=DAILY),
+        document("unscheduled"),
+        document("export", "umbra", expect=DAILY),
+    ]
+    contracts = [Applied(load_contract(text, "contract")[0], 1) for text in texts]
+    key = "acme/canonical/prod/run/1"
+    event = {"at": "1772000000000000000", "job": key, "phase": "SUCCEEDED", "series": "load"}
+    with current_fold():
+        case = ApiCase(tmp_path, [Written(key.encode(), json.dumps(event).encode())], 1, contracts=lambda: contracts)
+    case.visitors["umbra"] = Visitor("u", "reader", frozenset({"umbra"}))
+    with closing(case), case.client() as client:
+        case.read()
+        yield client
+
+
+@pytest.mark.parametrize(
+    ("query", "who", "names"),
+    [
+        ("", "", ["backup", "export"]),
+        ("", "umbra", ["export"]),
+        ("tenant=acme", "umbra", []),
+        ("text=BACK", "", ["backup"]),
+        ("owner=ops", "", ["backup"]),
+        ("label=team=data", "", []),
+        ("status=failing", "", []),
+        ("cursor=1", "", []),
+    ],
+)
+def test_the_list_has_the_matching_series_without_a_run(client, query, who, names):
+    awaited = client.get(f"/api/v1/series?{query}", headers={"x-who": who}).json()["awaited"]
+    assert [row["name"] for row in awaited] == names
+    assert all("T03:00:00" in row["next_expected"] for row in awaited)
+
+
+def test_the_check_of_the_api_warns_about_a_schedule_without_a_time_limit(client):
+    for terms, warns in (({}, True), ({"deadline": "1h"}, False)):
+        text = document("backup", expect=DAILY, **terms)
+        (checked,) = client.post("/api/v1/contracts/check", json={"text": text}).json()
+        assert checked["ok"]
+        assert any("has no time limit" in fault["reason"] for fault in checked["faults"]) == warns
