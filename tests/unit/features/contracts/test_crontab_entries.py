@@ -37,7 +37,7 @@ def suggested(tmp_path, *lines):
         ("restic --password s3cret backup", "restic-backup"),
         ("curl -fsS https://me:s3cret@example.com/s3cret?s3cret", "example-com"),
         ('echo "$(/opt/report.sh)" | mail -s report ops', "report"),
-        ("cd /tmp && rm -f old.log", "rm"),
+        ("cd /var/log && rm -f old.log", "rm"),
         ("for x in a b; do /opt/rotate.sh $x; done", "rotate"),
     ],
 )
