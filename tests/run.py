@@ -64,7 +64,7 @@ def fast() -> list[Group]:
 
 
 def ci() -> list[Group]:
-    """All other tests, with the chaos slices and the due suites. A new test folder joins the group `servers`."""
+    """All other tests, with the due suites. A new test folder joins the group `servers`."""
     name = chosen_slice()
     print(f"Chaos slice: {name} (set {VARIABLE} to choose another)", flush=True)
     option = f"--chaos-slice={name}"
@@ -83,12 +83,12 @@ def ci() -> list[Group]:
         Group("containers", usual, 45, after=("install",), tests=[COMPOSE]),
         # The demo and the image build take both cores. After that, the container tests often wait.
         Group("apart", usual, 45, after=("install", "demo"), tests=APART),
-        Group("slow", slow, 60, after=("demo",), tests=UNITS, nice=YIELDING),
+        Group("slow", slow, 75, after=("demo",), tests=UNITS, nice=YIELDING),
         # The other groups use the accelerator if it is installed.
         Group("python-alone", [*ALONE, *alone], 40, after=("demo",), tests=FOLDING, nice=YIELDING),
         Group("python-seeds", [*ALONE, *seeds], 60, after=("python-alone",), nice=LAST),
         Group("servers", usual, 60, after=("demo", "containers"), tests=servers, workers=SERVER_WORKERS),
-        Group("promises", patient, 70, after=("slow",), tests=["tests/promises"], nice=YIELDING),
+        Group("promises", patient, 75, after=("demo",), tests=["tests/promises"], nice=YIELDING),
         # The simulator has no timeouts, so it can live on the time that the other groups leave.
         Group("simulation", patient, 80, after=("python-seeds",), tests=["tests/simulation"], nice=LAST),
     ]

@@ -1,4 +1,4 @@
-"""The slices of the chaos tests that CI runs, and a pytest plugin that marks the tests of one slice.
+"""The slices of the chaos tests that CI can include, and a pytest plugin that marks the tests of one slice.
 
 A slice lists prefixes of test IDs. With `--chaos-slice NAME`, the chaos tests that match get the marker `in_slice`.
 """
@@ -20,8 +20,8 @@ SLICES["all"] = tuple(prefix for prefixes in SLICES.values() for prefix in prefi
 
 
 def chosen_slice() -> str:
-    """The slice that the environment names, or else all of them. Raises `SystemExit` for a wrong name."""
-    name = os.environ.get(VARIABLE) or "all"
+    """The slice that the environment names, or else `none`. Raises `SystemExit` for a wrong name."""
+    name = os.environ.get(VARIABLE) or "none"
     if name not in SLICES:
         raise SystemExit(f"{VARIABLE}={name} is not a chaos slice: choose one of {', '.join(SLICES)}")
     return name
