@@ -25,6 +25,7 @@ STORIES = {
     "300006.6": "a success while an expired run waits for an action",
     "300007.13": "a key that is used again after its run had come late for a slot",
     "300015.15": "spools that deliver a dependant before its upstream run",
+    "500001.12": "a planned update whose miss is forgotten during a long stop",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -273,6 +273,7 @@ def call_everything_met(company, seen):
         (follow_openings_with(), 4, "reminder without a request"),
         (change_messages(affected=["another.series"]), 4, "wrong series"),
         (change_messages(summary="Something failed."), 4, "wrong series"),
+        (change_messages(summary="load is OK again, but report failed"), 4, "false recovery of a root"),
         (change_messages(owner="another team"), 4, "wrong owner"),
         (change_messages(runbook="https://wiki.example.com/another"), 4, "wrong runbook"),
         (change_endings(owner="another team"), 4, "wrong owner"),

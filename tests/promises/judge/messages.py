@@ -9,6 +9,7 @@ from promises.receivers import MISSES
 from promises.terms import seconds
 
 ERROR_ID = re.compile(r"\bE\d+\b")  # Each error of the company has one of these, and no two have the same.
+_ROOT_IS_OK = " is OK again, but "
 _EFFECT_S = 10  # A silence, an acknowledgement or a redaction takes effect within this time.
 
 
@@ -93,6 +94,18 @@ def errors_are_right(case):
                 yield Violation(4, symptom, run, message.at, message.data["summary"])
 
 
+def recovered_roots_are_true(case):
+    """A title says that the root is OK again only if a miss of its series has recovered."""
+    for alert in case.alerts.on_misses:
+        for message in alert.messages:
+            root = subject_of(case, message)
+            if root is None or _ROOT_IS_OK not in message.data["summary"]:
+                continue
+            misses = [miss for miss in case.misses_until(root, message.at) if miss.is_certain]
+            if misses and case.is_failing(misses[0], message.at) and not case.is_dismissed(misses[0], message.at):
+                yield Violation(4, "false recovery of a root", root, message.at, message.data["summary"])
+
+
 def updates_have_news(case):
     """A message between the opening and the ending has news, or is a reminder that a contract asked for."""
     for message in case.seen.notifications:
@@ -160,7 +173,7 @@ def _described(message):
 def _quoted(message):
     """The title quotes the error of the first of these. Once the root has recovered, it turns to another series."""
     jobs = _described(message)
-    if " is OK again, but " in message.data["summary"]:
+    if _ROOT_IS_OK in message.data["summary"]:
         return [job for job in jobs if job.get("series") != jobs[0].get("series")]
     return jobs
 
@@ -206,4 +219,12 @@ def _is_requested(case, alert, before, message):
     return not intervals or (not is_acknowledged and message.at - before.at >= min(intervals) - SKEW_S)
 
 
-CHECKS = (series_are_right, owners_are_right, errors_are_right, updates_have_news, silences_hold, filters_hold)
+CHECKS = (
+    series_are_right,
+    owners_are_right,
+    errors_are_right,
+    recovered_roots_are_true,
+    updates_have_news,
+    silences_hold,
+    filters_hold,
+)

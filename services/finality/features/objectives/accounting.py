@@ -136,7 +136,10 @@ class ContractRuns:
             if is_placeholder_key(late.run.job) or late.run.labels.get(TRIGGER) in UNSCHEDULED:
                 continue
             is_earlier_run = max(late.run.slot_ns, late.run.appeared) < earliest  # It only ended in this span.
-            if not is_earlier_run and job.id not in self.merged and _has_same_owner(missed, late.run):
+            has_other_cause = late.run.labels.get(TRIGGER, "scheduled") != "scheduled"
+            if is_earlier_run or (has_other_cause and int(late.run.stored or 0) <= closed):  # It did not fill the slot.
+                continue
+            if job.id not in self.merged and _has_same_owner(missed, late.run):
                 self.merged.add(job.id)
                 self._late[missed.job] = late
                 return

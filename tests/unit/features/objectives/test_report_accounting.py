@@ -165,13 +165,14 @@ def test_the_late_run_of_an_interval_counts_once_although_it_names_another_slot(
     assert categories(index.row((slot - HOUR, slot + HOUR // 2), [(slot, hourly)])) == {"missed": 1}
 
 
-def test_a_run_that_ends_when_the_next_is_due_does_not_repair_that_interval(index):
+@pytest.mark.parametrize(("hour", "more"), [(1, {"end": str(T0 + 2 * HOUR)}), (2, {"labels": {"trigger": "push"}})])
+def test_neither_the_run_before_nor_a_push_repairs_a_missed_interval(index, hour, more):
     hourly = contract("", expect={"every": "1h", "grace": "10m"}, selector={"series": "load"})
     slot = T0 + 2 * HOUR
     shared = {"series": "load", "contract": ["nightly", hourly.version]}
     missed = {"job": "acme/airflow/expected/run/nightly@02:00Z", "reason": "NEVER_BEGAN", "end": str(slot + HOUR // 6)}
     index.add(run_entry("", 2, "VIOLATED", slot=str(slot), **shared | missed))
-    index.add(run_entry("long", 1, end=str(slot), **shared))
+    index.add(run_entry("other", hour, **shared | more))
     assert categories(index.row((T0, slot + HOUR), [(T0, hourly)])) == {"met": 1, "missed": 1}
 
 

@@ -364,6 +364,7 @@ class Outbox:
         self._sweep_at = now + _SWEEP_MS
         for miss in [miss for miss in self.misses.all.values() if miss.why and now >= miss.kept_until]:
             self.misses.remove(miss)
+            self._wake(miss.carrier)  # After a long stop, an update about it may still be planned.
 
     def _refresh(self, ident: str, now: int) -> None:
         alert = self.alerts[ident]
