@@ -112,15 +112,15 @@ def updates_have_news(case):
         if message.type != "resolved" and not message.data["count"]:
             yield Violation(4, "message about no run", None, message.at, message.data["summary"])
     for alert in case.alerts.on_misses:
-        known = _facts(alert.opening)
+        known = _facts(case, alert.opening)
         for before, message in zip(alert.messages, alert.messages[1:], strict=False):
             run = subject_of(case, message)
-            if message.type == "reminder" and message.data.get("update") and _facts(message) <= known:
+            if message.type == "reminder" and message.data.get("update") and _facts(case, message) <= known:
                 yield Violation(4, "update without news", run, message.at, alert.receiver)
             is_reminder = message.type == "reminder" and not message.data.get("update")
             if is_reminder and not _is_requested(case, alert, before, message):
                 yield Violation(4, "reminder without a request", run, message.at, alert.receiver)
-            known |= _facts(message)
+            known |= _facts(case, message)
 
 
 def silences_hold(case):
@@ -200,10 +200,11 @@ def _is_make_up(run, attempt, key):
     return bool(own) and attempt.started_by == "action" and attempt.start < min(one.arrived for one in own[0].reports)
 
 
-def _facts(message):
+def _facts(case, message):
     data = message.data
     facts = {("run", job["job"], job.get("what"), job.get("attempts")) for job in message.jobs}
     facts |= {("run", job["job"], job.get("what"), "root") for job in _described(message)[:1] if "root" in data}
+    facts |= {("run", run) for run in case.named(message)}  # A key can be used again for a new run.
     facts |= {("series", name) for name in data.get("affected", ())}
     facts |= {("budget", name) for name in data.get("budgets", ())}
     return facts | {("count", data.get("affected_count", 0))}

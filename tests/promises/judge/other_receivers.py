@@ -74,7 +74,12 @@ def _mirrors(case):
 
 
 def _around(case, at, receiver):
-    return at - MINUTE, case.after(at, MINUTE, receiver=receiver.name)
+    """A minute before and after a time. Both minutes leave out the periods in which the site is down."""
+    since = at - MINUTE
+    for fault in sorted(case.company.faults, key=lambda fault: -fault.begin):
+        if fault.stops_site and fault.begin < at and since < fault.end:
+            since -= min(fault.end, at) - fault.begin
+    return since, case.after(at, MINUTE, receiver=receiver.name)
 
 
 def _is_disturbed(case, since, until):
