@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from math import inf
 
-from promises.judge.case import MINUTE, Violation
+from promises.judge.case import MINUTE, SKEW_S, Violation
 from promises.judge.messages import ERROR_ID, subject_of
 
 _PROGRAMS = ("pagerduty", "alertmanager")
@@ -19,6 +19,8 @@ def openings_are_mirrored(case):
             since, until = _around(case, opening.at, receiver)
             if run is None or alert.is_summary or until > case.seen.until or _is_disturbed(case, since, until):
                 continue
+            if any(since <= dismissal.at <= opening.at + SKEW_S for dismissal in run.dismissals):
+                continue  # An operator dismissed the miss while the openings were on their way.
             details = [opening.data.get(name, "") for name in ("owner", "runbook")]
             words = [
                 run.series.name if run.series.is_named else "",

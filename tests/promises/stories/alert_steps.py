@@ -91,6 +91,7 @@ def close_alert(player, contract, through="dashboard"):
     player.company.handlings.append(Handling(player.now, "close", alert["id"]))
     yield player.now + 10
     sent = [one for one in player.seen.notifications if one.data["alert"] == alert["id"]]
+    sent = [one for one in sent if one.type != "opened" or one.at <= player.now - 10]  # A later miss opens it again.
     named = {player.company.run_of(job["job"], job.get("series"), one.at) for one in sent for job in one.jobs}
     related = [one for one in player.contracts if one is contract or (one.role and contract.role)]
     for run in (run for one in related for job in one.jobs for run in job.runs):
