@@ -30,6 +30,7 @@ from finality.features.contracts.documents import Comparison, ObjectiveResult
 from finality.features.contracts.files import load_all
 from finality.features.contracts.preview import NONE, Preview, preview
 from finality.features.contracts.rehearsal import OPEN, Rehearsal
+from finality.features.contracts.spark_warning import spark_notes, spark_runs_in
 from finality.features.contracts.stored_runs import Effort, period_of
 from finality.index.advice import what_to_send
 from finality.index.members import is_placeholder_key
@@ -136,7 +137,8 @@ def _on_files(contracts: Sequence[Contract], records: FileRecords, limit: int, a
     counts = rehearsal.count(results)
     objectives = objectives_of(contracts, results)
     rejected = rehearsal.rejected + records.refused.total()
-    notes = [*rehearsal.schedules.notes, *left_out_of_files(contracts)]
+    doubts = spark_notes(contracts, spark_runs_in(rehearsal.said.values()))
+    notes = [*rehearsal.schedules.notes, *doubts, *left_out_of_files(contracts)]
     if as_json:
         numbers = {"by_outcome": counts, "jobs": len(rehearsal.said), "selected": len(results), "rejected": rejected}
         more = {"notes": notes, "warnings": warnings, "objectives": msgspec.to_builtins(objectives)}

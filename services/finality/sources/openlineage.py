@@ -18,6 +18,9 @@ and the attempt is 1. Some truths are in no run event, and the facets of Airflow
   too, for success is no last word; its FAIL counts when the DAG run ends, since the task may be cleared before.
 - *Dagster's assets.* All assets of a run send that run's ID. Each is a job with the id `run id/job name`, and the run
   is its parent. A materialization counts before a failure that the integration only presumes.
+- *Spark's applications.* Spark sends COMPLETE for an application however it ended. Under `finality exec`, the
+  application and its queries are children of that run, and the API adds the application's FAIL. Otherwise a query's
+  FAIL also makes its application INCONCLUSIVE, because no later event proves that the application survived.
 - *dbt's nodes.* dbt-ol sends ABORT for a node that dbt skipped, and OTHER for one that ended in a way that it does not
   know: INCONCLUSIVE. Only the command has the type JOB; tests of units, functions and more have none. An ABORT of the
   command is one. dbt-ol gives it a time without a zone, when the command was killed.
@@ -67,6 +70,7 @@ from finality.sources.reading.members import members
 from finality.sources.reading.other_forms import OtherForm
 from finality.sources.reading.payload import PartReader, clip, count_of, object_at, text_at
 from finality.sources.reading.rerun_marks import airflow_mark, marked
+from finality.sources.reading.spark_facets import launcher_of, puts_application_in_doubt, spark_error
 from finality.sources.reading.times import iso, zone_of
 
 __all__ = ["OpenLineage"]
@@ -157,6 +161,7 @@ class OpenLineage:
     def __init__(self, settings: SourceSettings) -> None:
         """Raises `UsageError` for an unknown zone."""
         self._keys = Keys(settings, self.name, ("run", "task"))
+        self._tenant = settings.tenant
         self._zone = zone_of(settings.zone)
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
@@ -210,6 +215,12 @@ class OpenLineage:
         events = [self._run(seen, event)]
         if is_version_3 and (placement := placement_of(facets, seen.job_facets)):
             events[0] = replace(events[0], labels=with_placement(events[0].labels, **placement))
+        if is_version_3 and "spark.exception" in facets and not events[0].message:
+            events[0] = replace(events[0], message=message_of(events[0].phase, spark_error(facets)))
+        if is_version_3 and seen.root_id and (launcher := launcher_of(parent, self._tenant)):
+            events[0] = replace(events[0], parent=launcher)  # The root stays, because it can decide the partition.
+        elif is_version_3 and kind == "FAIL" and parent_id and puts_application_in_doubt(events[0].labels, facets):
+            events.append(_doubt_about_application(events[0]))
         if not ("airflow" in facets or "airflowDagRun" in facets or "airflowState" in facets):
             return Mapped(tuple(events), tuple(unknown))
         if is_version_3 and "airflowDagRun" in facets and events[0].job == self._key("run", run_id):
@@ -257,7 +268,7 @@ class OpenLineage:
             phase = {"ABORT": "SKIPPED", "OTHER": "INCONCLUSIVE"}.get(seen.kind, phase)
         if phase in _LAST_WORDS and not _is_airflow(labels, seen.facets):
             rank = 0 if has_error and is_presumed_failure(seen.facets) else _LAST_WORDS[phase]
-            revision = str(max(rank * 10**17 + int(seen.at or 0) // 1000, 1))
+            revision = _revision(rank, seen.at)
         return Event(
             at=seen.at,
             attempt=attempt,
@@ -321,6 +332,27 @@ class OpenLineage:
                     slot=seen.slot,
                     word=word,
                 )
+
+
+def _revision(rank: int, at: str) -> str:
+    """The revision of an ending. rank: see `_LAST_WORDS`."""
+    return str(max(rank * 10**17 + int(at or 0) // 1000, 1))
+
+
+def _doubt_about_application(query: Event) -> Event:
+    """The ending of a Spark application whose query has failed. It wins over COMPLETE, but not over a reported FAIL."""
+    message = f"A query failed, and Spark does not say whether the application survived it.\n{query.message}"
+    return Event(
+        at=query.at,
+        attempt=1,
+        job=query.parent,
+        message=message.strip(),
+        phase="INCONCLUSIVE",
+        precision=query.precision,
+        reason="QUERY_FAILED",
+        revision=_revision(_LAST_WORDS["CANCELLED"], query.at),
+        root="" if query.root == query.parent else query.root,
+    )
 
 
 def _task_by_name(event: dict[str, Any], seen: _Seen) -> str:

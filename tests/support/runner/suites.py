@@ -83,6 +83,16 @@ SUITES = {
     "schedules": Suite(("tests/systems/schedules",), ("features/schedules/calendar",)),
     "settings": Suite(("tests/systems/settings",), ("components/reloading", "host", "plugins")),
     "slurm": Suite(("tests/systems/slurm",), ("features/collectors", "sources/slurm", "features/actions/targets")),
+    "spark": Suite(
+        ("tests/systems/spark",),
+        (
+            "features/scripts",
+            "api/intake/launched_applications.py",
+            "sources/openlineage.py",
+            "sources/reading/spark_facets.py",
+            "../../docs/sources/SPARK.md",
+        ),
+    ),
     "stack": Suite(_STACK, ("lab/stack", "lab/stack/install", "cli/stack.py")),
     "temporal": Suite(
         ("tests/systems/temporal",),

@@ -24,6 +24,7 @@ HOME = Path(sys.prefix) / "producers"
 LOCKS = ROOT / "deploy" / "locks"
 STRICT = ["--quiet", "--only-binary", ":all:"]
 LOCKED = [*STRICT, "--no-deps", "--require-hashes", "-r"]
+WITHOUT_WHEELS = {"spark": ["--no-binary", "pyspark"]}  # These are published only as source archives.
 SECONDS = 240  # for one installation on a busy machine
 
 
@@ -42,7 +43,7 @@ def programs_of(producer: str) -> Path:
         if not ready.exists() or ready.read_text() != wanted:
             shutil.rmtree(home, ignore_errors=True)
             venv.create(home, symlinks=True)
-            install(home / "bin" / "python", *LOCKED, str(lock))
+            install(home / "bin" / "python", *LOCKED, str(lock), *WITHOUT_WHEELS.get(producer, ()))
             ready.write_text(wanted)
     return home / "bin"
 

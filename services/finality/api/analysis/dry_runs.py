@@ -19,6 +19,7 @@ from finality.features.contracts.admission import faults_alone
 from finality.features.contracts.coverage import left_out_of_files, objectives_of
 from finality.features.contracts.preview import preview
 from finality.features.contracts.rehearsal import Rehearsal as Fold
+from finality.features.contracts.spark_warning import spark_notes, spark_runs_in
 from finality.features.contracts.stored_runs import Effort, period_of
 from finality.index.misses import miss_of_result
 from finality.index.read_index import IndexReader
@@ -93,13 +94,14 @@ def _rehearse(contracts: Sequence[Contract], asked: RehearsalAsked, rules: RuleS
             message = str(error).replace(shown_path(file), "events").replace(str(file), "events")
             raise UsageError(message) from None
     results = fold.results()
+    doubts = spark_notes(contracts, spark_runs_in(fold.said.values()))
     return Rehearsal(
         outcomes=fold.count(results),
         jobs=len(fold.said),
         selected=len(results),
         rejected=fold.rejected + records.refused.total(),
         results=_rows(results),
-        notes=[*fold.schedules.notes, *left_out_of_files(contracts)],
+        notes=[*fold.warnings(), *fold.schedules.notes, *doubts, *left_out_of_files(contracts)],
         objectives=objectives_of(contracts, results),
     )
 

@@ -27,6 +27,7 @@ from finality.api.http.problems import may_answer
 from finality.api.http.ways_in import SENDERS
 from finality.api.intake.admission import Admission, refusals
 from finality.api.intake.bodies import BODY
+from finality.api.intake.launched_applications import application_records, has_failed_application, query_ending
 from finality.api.intake.open_runs import OpenRuns, Started
 from finality.api.intake.routes import Accepted, body_of
 from finality.api.intake.script_runs import RUN_ID, ScriptReport, record_of
@@ -72,8 +73,11 @@ def script_routes(admission: Admission, runs: OpenRuns, rules: RuleSettings | No
         tenant = _tenant_of(sender, tenant)
         body = await request.body()
         with refusals():
-            records = [record_of(tenant, one) for one in await sync_to_thread(_reports_in, body, scrub)]
-        await admission.send("canonical", records, sender)
+            reports = await sync_to_thread(_reports_in, body, scrub)
+            records = [record_of(tenant, one) for one in reports]
+        failed = list(filter(has_failed_application, reports))
+        await admission.send("canonical", [*records, *(query_ending(tenant, one) for one in failed)], sender)
+        await admission.send("openlineage", [row for one in failed for row in application_records(tenant, one)], sender)
         return Accepted(len(records))
 
     successes = _ping_handlers(admission, runs, scrub, "/ping/{name:str}", "success", "Report that a run has succeeded")

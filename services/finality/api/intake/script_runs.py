@@ -13,7 +13,7 @@ from finality.core.event import DELAYED, ORDER_LABEL, UNREADABLE, Event, check_e
 from finality.core.job_key import job_key
 from finality.features.scripts.run import check_labels, check_name
 
-__all__ = ["RUN_ID", "ScriptReport", "record_of"]
+__all__ = ["RUN_ID", "ScriptReport", "record_of", "script_key"]
 
 RUN_ID = r"^[A-Za-z0-9_-]{1,64}$"
 _Time = Annotated[int, msgspec.Meta(ge=0)]
@@ -24,7 +24,8 @@ _PROMPT_NS = 60 * 10**9  # An older report has waited in a spool.
 class ScriptReport(msgspec.Struct):
     """The start or the end of one run. start, end: nanoseconds since the Unix epoch, or 0 if unknown. message: the end
     of the output. metrics: decimal numbers as text. unreadable: the metrics whose last value was no number.
-    order: the action request of which this run is the rerun. labels: the script's own."""
+    order: the action request of which this run is the rerun. labels: the script's own.
+    has_application: the run has launched a Spark application that is linked to it."""
 
     name: str
     id: Annotated[str, msgspec.Meta(pattern=RUN_ID)]
@@ -38,6 +39,12 @@ class ScriptReport(msgspec.Struct):
     unreadable: Annotated[tuple[_Name, ...], msgspec.Meta(max_length=100)] = ()
     order: Annotated[str, msgspec.Meta(max_length=255)] = ""
     labels: dict[str, str] = {}
+    has_application: bool = False
+
+
+def script_key(tenant: str, report: ScriptReport) -> str:
+    """The job key of a report's run. Raises `UsageError` for an invalid name, and `Rejected` for a long key."""
+    return job_key(tenant, "script", "default", "run", f"{check_name(report.name)}@{report.id}")
 
 
 def record_of(tenant: str, report: ScriptReport, is_ping: bool = False) -> Sent:
@@ -56,7 +63,7 @@ def record_of(tenant: str, report: ScriptReport, is_ping: bool = False) -> Sent:
             attempt=1,
             created=start,  # The end may arrive before the start.
             end=end,
-            job=job_key(tenant, "script", "default", "run", f"{check_name(report.name)}@{report.id}"),
+            job=script_key(tenant, report),
             labels={name: value for name, value in labels.items() if value},
             message="" if report.phase == "SUCCEEDED" else report.message,
             metrics=report.metrics | dict.fromkeys(report.unreadable, UNREADABLE),

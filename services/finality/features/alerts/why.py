@@ -16,6 +16,7 @@ from finality.features.alerts.progress import MARKS
 from finality.features.alerts.silences import SILENCES
 from finality.features.alerts.standing import ALERTS
 from finality.features.series.registry import Registry
+from finality.index.launched import is_left_to_launcher
 from finality.index.runs import Run
 
 __all__ = ["MISSES_OF_JOB", "JobNotifications", "Notification", "notifications_of"]
@@ -61,6 +62,9 @@ def notifications_of(run: Run, partition: int, position: int, notes: Notes, max_
     if not run.miss:
         state = "did not miss its contract" if run.outcome else "has no outcome yet"
         return JobNotifications(run.job, "", f"No notification is due, because this run {state}.", [])
+    if is_left_to_launcher(run):
+        text = f"This run is a part of {run.parent}, which alerts in its place if spark-submit fails."
+        return JobNotifications(run.job, run.miss, text, [])
     cursor = MARKS.get(notes, str(partition), now)
     row = _unrecorded(run, cursor is not None and position <= cursor.number, max_age)
     if row.state == "unknown" and (dismissal := Registry(notes, lambda: now).dismissal(run)):

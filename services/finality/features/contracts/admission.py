@@ -25,6 +25,7 @@ from finality.features.across_runs.admission import term_faults_alone
 from finality.features.actions.known_actions import KnownActions, action_faults, actions_at, actions_in
 from finality.features.contracts.known_names import name_warnings
 from finality.features.contracts.neighbours import Neighbours
+from finality.features.contracts.spark_warning import spark_warnings
 from finality.features.schedules.example_job import example_job, example_series
 from finality.features.schedules.schedule import SHORT_SETTLE, fault_of, schedule_warnings
 
@@ -64,6 +65,7 @@ def faults_alone(contract: Contract) -> list[Fault]:
             )
             found.append(Fault((_SPEC, "expect", "grace"), reason, "make the deadline longer than the grace"))
     found += term_faults_alone(contract)
+    found += spark_warnings(contract)
     if contract.deadline is not None:
         for field, limit in (("latency", contract.latency), ("runTime", contract.run_time)):
             if limit is not None and limit > contract.deadline:

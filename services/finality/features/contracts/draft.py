@@ -13,6 +13,7 @@ from finality.core.contracts.document import API_VERSION, BUILT_IN, KIND
 from finality.core.contracts.read_yaml import load_contract
 from finality.features.contracts.admission import faults_alone
 from finality.features.contracts.noticed import Noticed, noticed_by
+from finality.features.contracts.spark_warning import hidden_spark_failure
 
 __all__ = ["Draft", "free_name"]
 
@@ -22,7 +23,7 @@ class Draft:
     """remarks: sentences for the reader. starts: for each scheduled run, when it was due and began, in seconds.
 
     given: the fields of `spec` that the user chose. has_starts: the job reports its starts. hidden_failure: a sentence
-    if the job may report a failure as a success.
+    if the job may report a failure as a success. rests_on_spark: its successes are only Spark's `COMPLETE`.
     """
 
     tenant: str
@@ -34,6 +35,7 @@ class Draft:
     given: set[str] = field(default_factory=set)
     has_starts: bool = True
     hidden_failure: str = ""
+    rests_on_spark: bool = False
 
     def remark(self, sentence: str) -> None:
         """Add a sentence once. Unprintable characters are replaced, so that it stays within its comment."""
@@ -46,7 +48,8 @@ class Draft:
         contract = self.load()
         if isinstance(contract, str):
             return Noticed([], [])
-        return noticed_by(contract, self.has_starts, self.hidden_failure)
+        hidden_failure = hidden_spark_failure(contract) if self.rests_on_spark else self.hidden_failure
+        return noticed_by(contract, self.has_starts, hidden_failure)
 
     def text(self, *first: str) -> str:
         """The document, below comments with the given sentences, the remarks and what it notices."""

@@ -13,6 +13,7 @@ from finality.features.contracts.coverage import left_out_of_history, objectives
 from finality.features.contracts.documents import ChangedRun, Comparison, ObjectiveResult
 from finality.features.contracts.rehearsal import OPEN, Rehearsal
 from finality.features.contracts.replay import is_misdated, replay
+from finality.features.contracts.spark_warning import spark_notes
 from finality.features.contracts.stored_runs import Effort, Period, StoredRuns, is_placeholder, tenant_of
 from finality.features.objectives.compliance import iso
 from finality.features.schedules.recorded_schedules import MOST_MISSED
@@ -94,6 +95,7 @@ def preview(
             f"no name or series is stored for {counted(stored.unnamed, 'job')}, as for all jobs from before fold "
             "version 3; selectors on names, series and labels cannot match such jobs, and their metrics may be missing"
         )
+    notes += spark_notes(given, ((one.result["contract"], one.stored) for one in pairs if one.result and one.stored))
     return Preview(
         sorted(results, key=lambda row: row["job"]),
         stored.seen + sum(one.stored is None for one in pairs),

@@ -14,6 +14,7 @@ from finality.features.contracts.limits import duration_limit, duration_text, me
 from finality.features.contracts.replay import Applied, own_slot
 from finality.features.contracts.run_starts import is_ending, scheduled_starts
 from finality.features.contracts.schedule_terms import deadline_for, scheduled_expect
+from finality.features.contracts.spark_warning import reports_only_complete
 from finality.index.runs import Run
 
 __all__ = ["LEAST_RUNS", "Given", "draft_series", "successful"]
@@ -73,6 +74,7 @@ def draft_series(
         "phase": ["SUCCEEDED", "SKIPPED"] if any(run.phase == "SKIPPED" for run in runs) else [],
         "metrics": metric_bounds(good) if len(good) >= LEAST_RUNS else {},
     }
+    draft.rests_on_spark = bool(runs) and reports_only_complete(max(runs, key=lambda run: run.began))
     draft.spec["alerts"] = {"groupBy": "series"}
     latest = max(runs, key=lambda run: run.began).contract[0] if runs else ""
     if (tenant, latest) in applied:

@@ -17,6 +17,7 @@ from finality.features.scripts.arguments import Arguments, seconds
 from finality.features.scripts.child import ENDING, Child, Exit
 from finality.features.scripts.error_tail import ErrorTail
 from finality.features.scripts.run import Run
+from finality.features.scripts.spark_link import link_spark
 from finality.features.scripts.systemd_unit import timed_out_unit
 
 __all__ = ["execute", "flush"]
@@ -34,21 +35,29 @@ def execute(arguments: Arguments) -> int:
         raise UsageError("the command is empty; put it after --, as in 'finality exec --name backup -- ./backup.sh'")
     run = Run(arguments.name, _warn, arguments.tenant)
     run.label(dict(label.partition("=")[::2] for label in arguments.labels))
+    variables = _variables()
+    spark = link_spark(arguments.command, variables, run.name, run.id)
+    if spark.warning:
+        _warn(spark.warning)
+    if spark.variables and run.is_reported:
+        variables |= spark.variables
+        run.has_application = True
     child, tail, metrics = Child(), None, os.devnull
     with suppress(OSError):  # The command runs even without these two.
         os.fstat(2)
-        tail = None if arguments.no_tail else ErrorTail()
+        tail = None if arguments.no_tail else ErrorTail(spark.has_errors_in_output)
     with suppress(OSError):
         descriptor, metrics = tempfile.mkstemp(prefix="finality-metrics-")
         os.close(descriptor)
     agent = AgentLink(f"{run.name}@{run.id}", _warn)
     start = partial(child.start_after, agent.join) if agent.is_present else child.start
     try:
-        start(arguments.command, _variables() | {"FINALITY_METRICS": metrics}, tail.redirections if tail else {})
+        start(arguments.command, variables | {"FINALITY_METRICS": metrics}, tail.redirections if tail else {})
     except OSError as error:
         code = 127 if isinstance(error, FileNotFoundError) else 126
         message = f"cannot run {arguments.command[0]}: {error.strerror}"
         _warn(message)
+        run.has_application = False
         _take_metrics(run, metrics)
         run.begin()
         run.end("FAILED", "NOT_STARTED", message, {"exit_code": code, **agent.end()[0]})

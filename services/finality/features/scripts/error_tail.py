@@ -3,7 +3,8 @@
 If our error output is a terminal, the command gets a pseudo-terminal, so that it keeps its colours and progress bars.
 
 Standard output can be data, so it is copied only if it has the same destination as the error output. It is never copied
-on a terminal, because programs such as pagers and editors set the terminal's modes through it.
+on a terminal, because programs such as pagers and editors set the terminal's modes through it. The exception is
+a command that is known to write its errors there.
 """
 
 from __future__ import annotations
@@ -29,9 +30,43 @@ _LAST_READS = 256  # enough to empty any pipe, even if a background process keep
 class ErrorTail:
     """`redirections` maps each of the command's descriptors that is copied to its replacement. Raises `OSError`."""
 
-    def __init__(self) -> None:
-        self._has_standard_output = _shares_destination()
-        self._outlet, self._inlet = os.openpty() if os.isatty(2) else os.pipe()
+    def __init__(self, has_errors_in_output: bool = False) -> None:
+        if _shares_destination():
+            self._streams = [_Stream(2, (1, 2))]
+        elif has_errors_in_output:
+            os.fstat(1)
+            self._streams = [_Stream(2, (2,)), _Stream(1, (1,))]
+        else:
+            self._streams = [_Stream(2, (2,))]
+        self.redirections = {number: inlet for one in self._streams for number, inlet in one.redirections.items()}
+
+    def resize(self) -> None:
+        """Give each pseudo-terminal the size of the real one."""
+        for stream in self._streams:
+            stream.resize()
+
+    def start(self) -> None:
+        """Start copying, once the command has its descriptors."""
+        for stream in self._streams:
+            stream.start()
+
+    def finish(self, seconds: float) -> bool:
+        """Copy what the ended command has left, and tell whether that is done. It can be called again."""
+        results = [stream.finish(seconds) for stream in self._streams]
+        return all(results)
+
+    def text(self) -> str:
+        """The end of the output, without colours and without the lines that a progress bar has overwritten."""
+        return "\n".join(stream.text() for stream in self._streams).strip()
+
+
+class _Stream:
+    """Copies some of the command's descriptors to one of ours, the destination."""
+
+    def __init__(self, destination: int, descriptors: tuple[int, ...]) -> None:
+        self._destination = destination
+        self._has_standard_output = 1 in descriptors
+        self._outlet, self._inlet = os.openpty() if os.isatty(destination) else os.pipe()
         if os.isatty(self._inlet):
             modes = termios.tcgetattr(self._inlet)
             modes[1] &= ~termios.OPOST  # The real terminal translates line ends.
@@ -39,26 +74,22 @@ class ErrorTail:
             self.resize()
         self._stopped, self._stop = os.pipe()
         self._kept = bytearray()
-        self.redirections = dict.fromkeys((1, 2) if self._has_standard_output else (2,), self._inlet)
+        self.redirections = dict.fromkeys(descriptors, self._inlet)
 
     def resize(self) -> None:
-        """Give the pseudo-terminal the size of the real one."""
         with suppress(OSError):  # termios has functions for this only since Python 3.11.
-            size = fcntl.ioctl(2, termios.TIOCGWINSZ, bytes(8))
+            size = fcntl.ioctl(self._destination, termios.TIOCGWINSZ, bytes(8))
             fcntl.ioctl(self._outlet, termios.TIOCSWINSZ, size)
 
     def start(self) -> None:
-        """Start copying, once the command has its descriptor."""
         os.close(self._inlet)
         self._copying = Background(self._copy)
 
     def finish(self, seconds: float) -> bool:
-        """Copy what the ended command has left, and tell whether that is done. It can be called again."""
         os.write(self._stop, b".")
         return self._copying.wait(seconds)
 
     def text(self) -> str:
-        """The end of the output, without colours and without the lines that a progress bar has overwritten."""
         kept = self._kept[-_KEPT:]
         text = kept.decode(errors="replace")
         text = tail_of(text, len(text) - 1) if len(kept) == _KEPT else text
@@ -76,7 +107,11 @@ class ErrorTail:
             if not self._copy_chunk():
                 return
         with suppress(OSError):  # A background process still has the pipe, and would die of SIGPIPE without a reader.
-            actions = [(os.POSIX_SPAWN_DUP2, self._outlet, 0), (os.POSIX_SPAWN_DUP2, 2, 1), (os.POSIX_SPAWN_CLOSE, 2)]
+            actions = [
+                (os.POSIX_SPAWN_DUP2, self._outlet, 0),
+                (os.POSIX_SPAWN_DUP2, self._destination, 1),
+                (os.POSIX_SPAWN_CLOSE, 2),
+            ]
             os.posix_spawnp("cat", ["cat"], os.environ, file_actions=actions, setsigmask=())
 
     def _copy_chunk(self) -> bool:
@@ -87,7 +122,7 @@ class ErrorTail:
         self._kept += chunk
         del self._kept[:-_KEPT]
         try:
-            _write(chunk)
+            _write(self._destination, chunk)
         except OSError:  # The report still needs the error output if nobody else reads it.
             if self._has_standard_output:  # The command must learn that its output is lost, as in `yes 2>&1 | head`.
                 os.close(self._outlet)
@@ -103,8 +138,8 @@ def _shares_destination() -> bool:
         return False
 
 
-def _write(chunk: bytes) -> None:
+def _write(destination: int, chunk: bytes) -> None:
     while chunk:
-        select.select([], [2], [])
+        select.select([], [destination], [])
         with suppress(BlockingIOError):
-            chunk = chunk[os.write(2, chunk) :]
+            chunk = chunk[os.write(destination, chunk) :]

@@ -55,11 +55,13 @@ class Run:
     """A run that Finality is told about. Empty arguments default to FINALITY_URL, FINALITY_TOKEN and FINALITY_TENANT.
 
     warn: receives one line for each problem. Only an invalid name or label raises an exception, `UsageError`.
+    has_application: set it if the run launches a Spark application that is linked to it.
     """
 
     def __init__(self, name: str, warn: Callable[[str], None], tenant: str = "", url: str = "", token: str = ""):
         self.name = check_name(name)
         self.id = os.urandom(8).hex()
+        self.has_application = False
         self._warn = warn
         self._url = (url or os.environ.get("FINALITY_URL", "")).strip()
         self._token = (token or os.environ.get("FINALITY_TOKEN", "")).strip()
@@ -73,6 +75,11 @@ class Run:
         self._starting: Background | None = None
         self._ended = threading.Event()
         self._deliveries: list[Delivery] = []
+
+    @property
+    def is_reported(self) -> bool:
+        """Whether Finality's URL is known."""
+        return bool(self._url)
 
     def label(self, labels: Mapping[str, str]) -> None:
         """Set the labels of both reports. Call it before `begin`. Raises `UsageError` for an invalid label."""
@@ -109,6 +116,8 @@ class Run:
         # An older API would reject the whole report for a NaN, but it ignores a field that it does not know.
         ending["metrics"] = {name: value for name, value in metrics.items() if value}
         ending["unreadable"] = [name for name, value in metrics.items() if not value]
+        if self.has_application:
+            ending["has_application"] = True
         self._starting.wait(WAIT_S / 6)  # Usually the start is then not sent twice.
         delivery, results = self._stored(ending), []
         Background(lambda: results.append(delivery.flush())).wait(max(deadline - time.monotonic(), WAIT_S / 2))

@@ -15,6 +15,7 @@ _CORE = (
     "core/error_excerpt.py",
     "core/error_line.py",
     "core/errors.py",
+    "core/launched_runs.py",
     "core/contracts/duration_spellings.py",
     "core/contracts/quantity.py",
 )

@@ -27,7 +27,7 @@ def _only(*names: str, **inner: dict[str, Any]) -> dict[str, Any]:
 
 
 _RUN, _TAGS = _only("runId"), _only(tags=_only("key", "value"))
-_PARENT = _only(run=_RUN, job=_only("name"), root=_only(run=_RUN))
+_PARENT = _only(run=_RUN, job=_only("name"), root=_only(run=_RUN, job=_only("namespace", "name")))
 _DAG_RUN = _only("run_type", "run_after", "data_interval_end", "start_date", "run_id")
 _RUN_FACETS = _only(
     "*",
@@ -45,7 +45,7 @@ _RUN_FACETS = _only(
     nominalTime=_only("nominalStartTime", "nominalEndTime"),
     spark_applicationDetails=_only("driverHost", "userName", "historyUrl", "proxyUrl", "uiWebUrl"),
     tags=_TAGS,
-)
+) | {"spark.exception": _only("message")}
 _JOB_FACETS = _only(jobType=_only("integration", "jobType"), sourceCodeLocation=_only("version"), tags=_TAGS)
 # Every member of a run event that the source reads. See `PartReader`: any other one may be missing.
 WANTED = _only(

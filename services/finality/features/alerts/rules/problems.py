@@ -34,6 +34,7 @@ from finality.features.series.slot_ids import contract_of_slot
 from finality.index.advice import what_to_send
 from finality.index.attempt_timers import overdue_attempts
 from finality.index.job_query import JobQuery
+from finality.index.launched import is_left_to_launcher
 from finality.index.members import is_placeholder_key
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import Run
@@ -178,6 +179,8 @@ class Problems:
             return
         if run.miss and self._registry.dismissal(run):
             self._managed.review_soon()
+        elif run.miss and is_left_to_launcher(run) and self._jobs.job(run.parent) is not None:
+            return  # The application may catch the error. If it does not, its launcher fails.
         elif run.miss and not self.is_history(run):
             _drop_miss_of_earlier_run(run, outbox)
             chain = upstream_of(run, self._jobs, self._contract)

@@ -1,0 +1,68 @@
+"""Says when a contract would rest on Spark's `COMPLETE` alone, which Spark also sends after many failures."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+import msgspec
+
+from finality.core.contracts.contract import Contract, Fault
+from finality.features.contracts.stored_runs import tenant_of
+from finality.index.launched import is_launched
+from finality.index.runs import Run
+
+__all__ = ["hidden_spark_failure", "reports_only_complete", "spark_notes", "spark_runs_in", "spark_warnings"]
+
+_REASON = "rests on Spark's COMPLETE alone, which Spark also sends after many failures"
+_ADVICE = "run Spark as 'finality exec --name NAME -- spark-submit …', and select that name"
+_TYPES = ("APPLICATION", "SQL_JOB", "RDD_JOB")
+# A namespace with the word spark, or a plan node after which the listener names its queries.
+_NAME = re.compile(r"[^.]*(?<![a-z])(?:py)?spark(?![a-z])[^.]*\.|.*\.(?:adaptive_spark_plan|execute_\w+_command)", re.I)
+
+
+def spark_warnings(contract: Contract) -> list[Fault]:
+    """A warning if the selector shows that the contract is for Spark. Only a dry run can tell for other selectors."""
+    labels = dict(contract.labels)
+    patterns = [glob.pattern for glob in (contract.names, contract.series) if glob is not None]
+    if "integration" in labels:
+        is_for_spark = labels["integration"] == "SPARK"
+    else:
+        is_for_spark = labels.get("type") in _TYPES or any(map(_NAME.match, patterns))
+    if not is_for_spark or contract.source not in (None, "openlineage") or _needs_row_counts(contract):
+        return []
+    return [Fault(("spec", "selector"), _REASON, _ADVICE, warning=True)]
+
+
+def spark_runs_in(entries: Iterable[Mapping[str, Any]]) -> list[tuple[str, Run]]:
+    """Spark's runs among the entries of a dry run, for `spark_notes`."""
+    own = (entry for entry in entries if entry.get("labels", {}).get("integration") == "SPARK")
+    return [(entry["contract"][0], msgspec.convert(entry, Run)) for entry in own]
+
+
+def spark_notes(contracts: Sequence[Contract], runs: Iterable[tuple[str, Run]]) -> list[str]:
+    """The notes of a dry run. runs: each with the name of the contract that selects it."""
+    doubtful = {(tenant_of(run), name) for name, run in runs if reports_only_complete(run)}
+    found = [one for one in contracts if (one.tenant, one.name) in doubtful and not _needs_row_counts(one)]
+    return [f"{one.name}: the contract {_REASON}; {_ADVICE}" for one in found]
+
+
+def hidden_spark_failure(contract: Contract) -> str:
+    """The sentence for a suggested contract whose runs report only `COMPLETE`, or "" if it notices their failures."""
+    if _needs_row_counts(contract):
+        return ""
+    return f"It may not notice a run that fails, because it {_REASON}. Instead, {_ADVICE}."
+
+
+def reports_only_complete(run: Run) -> bool:
+    """Whether Spark may call a run complete that has failed. An application, unlike a query, follows its launcher."""
+    if run.labels.get("integration") != "SPARK" or run.origin[1] != "openlineage":
+        return False
+    return not (run.labels.get("type") == "APPLICATION" and is_launched(run))
+
+
+def _needs_row_counts(contract: Contract) -> bool:
+    """A write that has failed reports no output statistics, so it cannot meet such a contract."""
+    texts = (*contract.bounds, *(predicate.source for predicate in contract.predicates.values()))
+    return any("rows_out" in text or "bytes_out" in text for text in texts)

@@ -1,0 +1,51 @@
+"""Internal. What the events of Spark's OpenLineage listener say about errors, and about the run that launched Spark.
+
+Source: OpenLineage 1.53, `SparkSQLExecutionContext.java` and `SparkApplicationExecutionContext.java`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Any
+
+from finality.core.job_key import job_key
+from finality.core.launched_runs import LAUNCHER_NAMESPACE, application_uuid, launcher_id
+from finality.sources.reading.payload import object_at, text_at
+
+__all__ = ["launcher_of", "puts_application_in_doubt", "spark_error"]
+
+_SCRIPT_NAME = re.compile(r"[A-Za-z0-9_.-]{1,128}")
+_LOST_TASK = re.compile(r"Job aborted due to stage failure: [^\n]{0,200}?Lost task [^\n]{0,400}?\): ")
+
+
+def puts_application_in_doubt(labels: Mapping[str, str], facets: dict[str, Any]) -> bool:
+    """Whether a FAIL is that of a Spark query as the listener sends it: with its error, or with the root of its family.
+
+    Listeners that report no applications use other types, and their queries have another system's run as the parent.
+    """
+    is_query = labels.get("integration") == "SPARK" and labels.get("type") in ("SQL_JOB", "RDD_JOB")
+    return is_query and (
+        "spark.exception" in facets or "errorMessage" in facets or "root" in object_at(facets, "parent")
+    )
+
+
+def launcher_of(parent: dict[str, Any], tenant: str) -> str:
+    """The key of the run of `finality exec` whose application or query has this parent facet, or ""."""
+    root = object_at(parent, "root")
+    if text_at(root, "job", "namespace") != LAUNCHER_NAMESPACE:
+        return ""
+    name = text_at(root, "job", "name")
+    root_uuid = text_at(root, "run", "runId")
+    run_id = launcher_id(root_uuid)
+    is_below = text_at(parent, "run", "runId") in (root_uuid, application_uuid(run_id))
+    if not (run_id and is_below and _SCRIPT_NAME.fullmatch(name)):
+        return ""
+    return job_key(tenant, "script", "default", "run", f"{name}@{run_id}")
+
+
+def spark_error(facets: dict[str, Any]) -> str:
+    """The error of a failed query. It leaves out the numbers of stage and task, behind which an alert would end."""
+    message = text_at(facets, "spark.exception", "message")
+    lost_task = _LOST_TASK.match(message)
+    return message[lost_task.end() :] if lost_task else message

@@ -1,0 +1,21 @@
+"""Spark's runs get the right outcomes and alerts. Each story needs a process of its own."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from support.tree import ROOT
+
+
+@pytest.mark.parametrize("story", ["wrapped", "plain"])
+def test_recorded_runs_of_spark(story):
+    paths = os.pathsep.join(str(ROOT / name) for name in ("services", "tests"))
+    done = subprocess.run(
+        [sys.executable, "-m", "promises.spark_runs", story],
+        env=os.environ | {"PYTHONPATH": paths, "PYTHONHASHSEED": "0"},
+        capture_output=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stderr.decode()
