@@ -12,6 +12,11 @@ from promises.processes import play
 # The seeds from 770,000 have a rerun that fails late, a root that is cancelled in a gap, and a miss during a failover.
 DAYS = (*range(1, 6), 12, 53, 770_016, 770_018, 770_034, 100_000_040, 100_000_125, 100_000_176)
 STORIES = {
+    "500021.19": "a silent run that is closed after later successes",
+    "500032.5": "a dependant that gets its outcome after a restart, when its root has recovered",
+    "500037.5": "the budget of a dependant below its threshold",
+    "500041.9": "a budget whose overdue run ends after the alert",
+    "500046.1": "a series that gets an alert of its own after an edit of groupBy",
     "6.10": "a cancelled rerun",
     "6.15": "a failure threshold",
     "7.1": "a restart in a budget",

@@ -29,24 +29,27 @@ def duration_limits(run: Run, has_run_time: bool = True) -> list[int]:
 def missed_limit(run: Run) -> int:
     """The first limit that a run exceeded if it has an outcome but no ending, in ns, or else 0.
 
-    Its outcome is later than that if it had to wait for an action, or if it was overdue before it expired.
+    Its outcome is later than that if it had to wait for an action, or if it was overdue before it expired. A run
+    without limits that Finality has closed as silent counts from its start.
     """
     if not run.outcome or run.end or run.phase in ENDED:
         return 0
     times = [time for time in duration_limits(run, run.phase == "RUNNING") if time < run.time_ns]
     if run.outcome == "EXPIRED":
         times.append(_expiry(run) or run.time_ns)
-    return min(times, default=0)
+    return min(times, default=run.began if "STALE" in run.marks else 0)
 
 
 def _expiry(run: Run) -> int:
     if "deadline" not in run.delta:
         return finish_time(run.metrics.get(FINISH_METRIC)) or 0
     try:
-        late = parse_duration(run.actual["deadline"]) - _limit_of(run, "deadline")
+        limit = _limit_of(run, "deadline")
+        expired = run.time_ns - max(parse_duration(run.actual["deadline"]) - limit, 0)
     except (KeyError, ValueError):
         return 0
-    return run.time_ns - max(late, 0)
+    is_first_attempt = (run.attempts or 1) == 1 and not run.reruns
+    return min(expired, run.created_ns + limit) if run.created and is_first_attempt else expired  # for a late timer
 
 
 def _limit_of(run: Run, item: str) -> int:

@@ -68,6 +68,8 @@ class Alerts:
         """Whether the receiver's filters and the contract's routes certainly select the miss."""
         run = miss.run
         owners = run.series.owners_between(run.due - SKEW_S, self._case.due(miss, 2 * MINUTE))
+        if not run.terms.name and any(terms.owner in owners for _, terms, _ in self._case.company.changes):
+            owners = owners | {""}  # The owner may be that of a contract that does not select this run.
         is_filtered = (
             receiver.tenant not in ("", run.series.tenant)
             or not run.terms.name.startswith(receiver.team)

@@ -114,12 +114,14 @@ class Case:
         """A recovery is a successful rerun, or a good run of the same member of the series that started later."""
         if miss.repair is not None and miss.repair.end <= at:
             return False
-        missed = max(miss.at, miss.failed_again) if miss.known < at else miss.at
+        is_known = miss.known < at and not at - SKEW_S <= miss.failed_again <= at
+        missed = max(miss.at, miss.failed_again) if is_known else miss.at
         for other in self.runs_at[miss.run.place]:
             if other.shares_member(miss.run):
                 bad = [one.attempt for one in self.misses_of[other] if one.is_certain]
                 good = [one for one in other.attempts if one.ending in other.terms.good_endings and one not in bad]
-                if any(missed <= one.reports[0].at + _ROUNDING_S and one.end <= at for one in good):
+                starts = [max(one.start, one.reports[0].at) for one in good if one.end <= at]
+                if any(missed <= start + _ROUNDING_S for start in starts):
                     return False
         return True
 

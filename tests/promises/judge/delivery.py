@@ -55,8 +55,9 @@ def one_opening(case):
                 yield Violation(4, "notification repeated", next(iter(runs), None), one.at, one.id)
         elif one.data.get("why") == "closed":  # If only a dependant was dismissed, its root still needs an alert.
             closed = [cause for cause, first in opened.items() if first.data["alert"] == one.data["alert"]]
-            for cause in [cause for cause in closed if cause[0] == one.receiver and not cause[1].dismissals]:
-                del opened[cause]
+            for cause in [cause for cause in closed if cause[0] == one.receiver]:
+                if not any(dismissal.is_certain for dismissal in cause[1].dismissals):
+                    del opened[cause]
         elif one.type == "opened" and runs and one.data["cause"] not in ("AT_RISK", "APPROVAL", "DRIFT"):
             causes = [_cause_of(case, run, one) for run in runs]
             if all(cause in opened for cause in causes) and not _follows_warning(case, opened[causes[0]], one):

@@ -92,7 +92,10 @@ def _first_shown(case, miss):
     for history in case.histories(miss.run):
         for shown, following in zip_longest(history, history[1:]):
             is_shown_late = shown.state in ("overdue", "failed") and miss.reason.startswith("ended beyond")
-            if (shown.is_miss or is_shown_late) and (following is None or following.at > miss.at - SKEW_S):
+            is_shown_waiting = shown.state == "failed" and miss.run.terms.action == "ticket"  # for its outcome
+            if (shown.is_miss or is_shown_late or is_shown_waiting) and (
+                following is None or following.at > miss.at - SKEW_S
+            ):
                 times.append(shown.at)
     return min(times, default=inf)
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 
 from msgspec.structs import replace
 
+from finality.features.alerts.outbox.grouping import absent_link
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.outbox.records import Miss
 from finality.features.alerts.standing import Standing
@@ -41,7 +42,8 @@ def merge_budget(
         return None
     if any(one.cause == "BUDGET" and one.contract == cause.contract for one in mentioned):
         return None  # An alert mentions each budget once, whichever miss stands for it.
-    miss = replace(cause, cause="BUDGET", earlier_cause="", run=alert.worst[0], links=(cause.subject,), route=reached)
+    links = tuple(dict.fromkeys((cause.subject, anchor.subject)))
+    miss = replace(cause, cause="BUDGET", earlier_cause="", run=alert.worst[0], links=links, route=reached)
     # The record is over from the start, so that it does not hold the incident open.
     return replace(miss, key=alert.id, joined=0, replaced=0, below=0, why="repaired", has_dependants=False)
 
@@ -52,9 +54,10 @@ def stands_for_others(alert: Standing, alerts: Mapping[str, Standing]) -> bool:
 
 
 def _anchor(cause: Miss, alerts: Mapping[str, Standing], misses: MissTable) -> Miss:
-    """A miss below its threshold has no alert, but a miss that follows from it may have opened one."""
-    followers = misses.find("link", (cause.tenant, cause.subject)) if cause.below else ()
-    return next((one for one in followers if _is_in_open_alert(one, alerts)), cause)
+    """A miss below its threshold has no alert, but its root or a miss that follows from it may have opened one."""
+    links = [link for link in (cause.subject, *cause.links) if cause.below and not link.startswith(absent_link(""))]
+    related = (one for link in links for one in misses.find("link", (cause.tenant, link)))
+    return next((one for one in related if _is_in_open_alert(one, alerts)), cause)
 
 
 def _is_in_open_alert(miss: Miss, alerts: Mapping[str, Standing]) -> bool:

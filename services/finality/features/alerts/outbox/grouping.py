@@ -24,6 +24,7 @@ __all__ = [
 ]
 
 _DEPENDANTS_MS = 120_000  # The runs that depend on a miss can get their outcomes after it has recovered.
+_CATCH_UP_MS = 45_000
 _FORGOTTEN_MS = 30 * 86_400_000
 
 
@@ -102,19 +103,24 @@ def is_held(alert: Standing, own: Collection[Miss], misses: MissTable) -> bool:
     if not alert.series and misses.find("failing contract", (alert.tenant, alert.contract, alert.receivers)):
         return True
     named = {(miss.scope, miss.route, miss.member) for miss in own if miss.series}
+    contract = "" if alert.series else alert.contract  # After an edit of `groupBy`, a series has an alert of its own.
     return any(
-        other.is_recurring and other.route == route and overlaps(member, other.member)
+        other.is_recurring and other.route == route and (other.contract == contract or overlaps(member, other.member))
         for scope, route, member in named
         for other in misses.find("failing", scope)
     )
 
 
-def ends_at(alert: Standing, own: Collection[Miss], quiet: int) -> int:
-    """When an alert without failing runs ends. It waits if it flaps, or if only an unrelated run has succeeded."""
+def ends_at(alert: Standing, own: Collection[Miss], quiet: int, started: int = 0) -> int:
+    """When an alert without failing runs ends. It waits if it flaps, or if only an unrelated run has succeeded.
+
+    `started` is when the validator started. The dependants' outcomes may have been waiting for that.
+    """
     if own and max(own, key=lambda miss: miss.ended).dismissal:
         return 0
     is_unproven = any(not miss.series and miss.why == "recovered" for miss in own)
-    settled = max((miss.ended + _DEPENDANTS_MS for miss in own if miss.has_dependants), default=0)
+    waits = (max(miss.ended + _DEPENDANTS_MS, started + _CATCH_UP_MS) for miss in own if miss.has_dependants)
+    settled = max(waits, default=0)
     awaiting = (miss for miss in own if any(link.startswith(absent_link("")) for link in miss.links))
     settled = max([settled, *(miss.joined + _DEPENDANTS_MS for miss in awaiting)])  # Their root may still miss.
     return max(settled, alert.broke + quiet if is_unproven or (alert.returned and not alert.series) else 0)

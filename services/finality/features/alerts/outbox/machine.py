@@ -69,6 +69,7 @@ class Outbox:
         self._not_before: dict[str, int] = {}
         self._open = OpenAlerts(self.alerts)
         self._held: set[str] = set()
+        self._started = now
         self._sequence, self._sweep_at = 0, now + _SWEEP_MS
         for miss in sorted(misses, key=lambda miss: miss.sequence):
             self.misses.add(replace(miss, receipts=dict(miss.receipts)))
@@ -412,7 +413,7 @@ class Outbox:
             return min((at for at, _ in leaving if at > now), default=None)
         elif grouping.is_held(alert, own, self.misses):
             self._held.add(ident)
-        elif now < (at := grouping.ends_at(alert, own, self._quiet)):
+        elif now < (at := grouping.ends_at(alert, own, self._quiet, self._started)):
             return at
         else:
             alert.end(now, grouping.ending_of(own))

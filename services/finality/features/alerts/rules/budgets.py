@@ -53,6 +53,7 @@ class Budgets:
         self._statuses: dict[tuple[str, str], ObjectiveStatus] = {}
         self._burning: dict[tuple[str, str], str] = {}  # the missed run that stands for each contract in its alert
         self._counted: dict[tuple[str, str], list[int]] = {}  # the misses in each firing window at the last report
+        self._raised_for: dict[tuple[str, str], tuple[str, int]] = {}  # the job and start of the latest alert's run
         self._wanted: set[tuple[str, str]] = set()
         self._is_running, self._next_at = False, 0
 
@@ -66,6 +67,7 @@ class Budgets:
         self._is_running = True
         self._statuses = {place: row for place, row in self._statuses.items() if place in wanted}
         self._counted = {place: counts for place, counts in self._counted.items() if place in wanted}
+        self._raised_for = {place: run for place, run in self._raised_for.items() if place in wanted}
         self._burning = {place: job for place, job in self._alerting.conditions("BUDGET").items() if place in wanted}
 
     def step(self) -> None:
@@ -132,7 +134,8 @@ class Budgets:
                     series.add(run.group)
         if latest is None:
             return
-        if place not in self._burning:
+        is_known = self._raised_for.get(place) == (latest.run.job, latest.run.appeared)  # It has only ended since.
+        if place not in self._burning and not is_known:
             self._raise(status_of(self._jobs, contract, now, ignored) if ignored else self._statuses[place], latest)
         if place in self._burning:
             self._alerting.set_affected("BUDGET", self._burning[place], () if "" in series else series)
@@ -146,6 +149,7 @@ class Budgets:
         text = f"{burn.missed:,} of {runs} missed in the last {burn.window}; {left:.0%} of the budget is left"
         self._alerting.broken(self._problem("BUDGET", latest, text))
         self._burning[status.tenant, status.contract] = latest.run.job
+        self._raised_for[status.tenant, status.contract] = (latest.run.job, latest.run.appeared)
 
 
 def _was_counted_when_overdue(run: Run) -> bool:

@@ -11,6 +11,8 @@ from finality.core.records import COMMAND
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
 from finality.features.objectives.accounting import ContractRuns
 from finality.index.period_jobs import PeriodJobs
+from finality.index.runs import Run
+from finality.index.time_limits import missed_limit
 from finality.site.contract_changes import ContractHistory
 from support.across_runs.dependent_runs import MINUTE, SECOND
 from support.across_runs.watched_site import DAY, HOUR, MIDNIGHT
@@ -234,3 +236,9 @@ def test_a_run_that_ended_below_its_contract_is_not_shown_as_overdue_while_it_wa
     site = watched(db=RERUN | {"targetState": {"metrics": {"rows": "> 0"}}})
     run = site.run("db", metrics={"rows": "0"})
     assert (run.outcome, run.state) == ("", "failed")
+
+
+def test_a_run_whose_timer_fired_late_has_missed_at_its_deadline():
+    limits = {"expected": {"deadline": "<= 2m"}, "actual": {"deadline": "2m1s"}, "delta": {"deadline": "UNMET"}}
+    run = Run(outcome="EXPIRED", phase="RUNNING", created=str(MIDNIGHT), time=str(MIDNIGHT + HOUR), **limits)
+    assert missed_limit(run) == MIDNIGHT + 2 * MINUTE
