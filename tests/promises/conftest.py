@@ -23,6 +23,7 @@ STORIES = {
     "7.5": "a dependant that fails after a warning about a budget",
     "11.15": "a success during a further attempt that then becomes overdue",
     "13.16": "an overdue run that fails and waits for an action, and a further attempt that hangs at a quiet site",
+    "500063.9": "a key that is used again while the miss of its earlier run is still failing",
     "15.5": "a success between two failed reruns",
     "22.10": "an overdue run that ends after its alert, and gets an action",
     "300001.4": "a removed contract whose series fails again",

@@ -115,6 +115,7 @@ def updates_have_news(case):
         known = _facts(case, alert.opening)
         for before, message in zip(alert.messages, alert.messages[1:], strict=False):
             run = subject_of(case, message)
+            known -= _renewed_budgets(case, alert, message)
             if message.type == "reminder" and message.data.get("update") and _facts(case, message) <= known:
                 yield Violation(4, "update without news", run, message.at, alert.receiver)
             is_reminder = message.type == "reminder" and not message.data.get("update")
@@ -189,7 +190,8 @@ def _error_fault(run, key, text, at):
     started = [attempt for attempt in run.attempts if attempt.start <= at and not _is_make_up(run, attempt, key)]
     last = started[-1] if started else None
     is_known = last in ended and last.arrival("end") + run.terms.settle + _EFFECT_S < at
-    is_only_cause = last in ended and last.intent is not None and last.end < last.intent.limit and len(started) == 1
+    is_only_attempt = len(started) == 1 and last.key == key  # A missed slot is a miss before its rerun fails.
+    is_only_cause = last in ended and last.intent is not None and last.end < last.intent.limit and is_only_attempt
     has_error = any(attempt.error in text for attempt in ended)
     return "wrong error" if not has_error and (is_known or (is_only_cause and last.arrival("end") < at)) else ""
 
@@ -208,6 +210,17 @@ def _facts(case, message):
     facts |= {("series", name) for name in data.get("affected", ())}
     facts |= {("budget", name) for name in data.get("budgets", ())}
     return facts | {("count", data.get("affected_count", 0))}
+
+
+def _renewed_budgets(case, alert, message):
+    """A budget is news again a whole window after its last mention, because the misses that burned it have left."""
+    objectives = {
+        terms.name: terms.spec["objective"] for _, terms, _ in case.company.changes if "objective" in terms.spec
+    }
+    earlier = [one for one in alert.messages if one.at < message.at]
+    mentioned = {name: one.at for one in earlier for name in one.data.get("budgets", ()) if name in objectives}
+    windows = {name: seconds(objectives[name].get("over", "30d")) for name in mentioned}
+    return {("budget", name) for name, at in mentioned.items() if message.at - at > windows[name]}
 
 
 def _is_requested(case, alert, before, message):

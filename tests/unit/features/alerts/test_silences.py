@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
 
@@ -16,6 +17,7 @@ from finality.features.alerts.listing import Listing
 from finality.features.alerts.recurrence import every_of
 from finality.features.alerts.silences import SILENCE, Silence
 from support.api.alert_case import HOUR, KINDS, MINUTE, AlertCase, problem
+from support.web.alert_receivers import Fault
 
 ZURICH = ZoneInfo("Europe/Zurich")
 
@@ -158,3 +160,19 @@ def test_a_silence_that_makes_no_sense_is_refused(more: dict[str, object], says:
     check_silence(good, 15)
     with pytest.raises(UsageError, match=says):
         check_silence(msgspec.structs.replace(good, **more), 15)
+
+
+def test_an_update_that_a_silence_interrupted_is_sent_once_with_its_news() -> None:
+    with closing(AlertCase("webhook")) as case:
+        server = case.servers["webhook"]
+        case.alerting.broken(problem(1, case.now, series="import", what="failed"))
+        case.run(MINUTE)
+        server.faults.extend([Fault(503)] * 100)
+        case.alerting.broken(problem(2, case.now, series="export", what="failed"))
+        case.run(30_000)
+        hush(case, 2 * MINUTE)
+        case.run(MINUTE)
+        server.faults.clear()
+        case.run(5 * MINUTE)
+        sent = [(sorted(body["data"]["affected"]), body["data"].get("update")) for body in server.bodies]
+        assert sent == [(["import"], None), (["export", "import"], True)]

@@ -2,7 +2,7 @@
 
 Before a request leaves, the alert records it as `doubtful`. After a crash or a lost response, the same message is
 therefore sent again under the same ID. It keeps covering the same misses, because the receiver may drop the repeat.
-An ending is not repeated once its alert has returned.
+An ending is not repeated once its alert has returned, and an update whose misses have left it gives way to the next.
 
 A request without a response can arrive at any later time, for example from a validator that was paused. If that would
 open the alert again, the ending is repeated at doubling intervals.
@@ -38,6 +38,7 @@ class Backlog(NamedTuple):
     covers: int = 0
     is_silenced: bool = False
     labels: tuple[str, ...] = ()
+    first: int = 0  # The lowest sequence number that waits for an update.
 
 
 def update_at(told: Told, joined: int, is_dependant: bool) -> int:
@@ -77,6 +78,9 @@ def next_message(
             return None if alert.is_open else replace(_ending(alert, told, backlog, now), is_late=not told.reminders)
         if told.open and not alert.is_open and (backlog.is_silenced or rhythm.is_human):
             return replace(_ending(alert, told, backlog, now), is_late=not told.reminders)
+        if told.open and alert.is_open and told.updates[-1:] == (told.at,) and backlog.first > told.covers:
+            # A silence has taken the misses out of this update, so a repeat would have no news.
+            return _while_open(alert, told, backlog._replace(due=now), rhythm, now, is_acknowledged)
         is_late = told.is_late or (told.open and not alert.is_open and not told.reminders)
         covers = max(told.covers, backlog.covers) if rhythm.shows_repeats else told.covers
         repeat = replace(told, how="taken", at=now, is_late=is_late, covers=covers)

@@ -35,8 +35,8 @@ def describe_alert(alert: Standing, misses: Collection[Miss]) -> None:
     alert.root = digest.root
     alert.worst = digest.jobs
     alert.is_root_ok = digest.is_root_ok
-    alert.profile = combined([miss.profile for miss in counted], None if alert.is_summary else digest.lead)
-    is_own = alert.is_summary or with_texts_of(digest.lead, alert.profile) == alert.profile
+    alert.profile = combined([miss.profile for miss in counted], digest.lead if _has_lead(alert) else None)
+    is_own = not _has_lead(alert) or with_texts_of(digest.lead, alert.profile) == alert.profile
     alert.root_profile = None if is_own else replace(digest.lead, tags=())
     alert.affected, alert.affected_count = digest.series[:NAMED_SERIES], len(digest.series)
     if not alert.is_summary:
@@ -91,9 +91,14 @@ def _described(
         is_held=is_reminder and all(miss.series and miss.why in _RECOVERED for miss in runs),
         is_update=has_news and message.open and message.reminders > 0,
         is_incident=digest.is_incident,
-        profile=profile if alert.is_summary else with_texts_of(digest.lead, profile),
+        profile=with_texts_of(digest.lead, profile) if _has_lead(alert) else profile,
         dismissal="" if message.open else max(runs, key=lambda miss: miss.ended).dismissal,
     )
+
+
+def _has_lead(alert: Standing) -> bool:
+    """Whether its title is about one run. A summary or a notice has only an owner that all its runs share."""
+    return not alert.is_summary and alert.cause != "NOT_JUDGED"
 
 
 def _recovered_series(own: list[Miss], everything: Collection[Miss], root: BrokenJob) -> tuple[str, ...]:

@@ -116,7 +116,7 @@ def backlog_of(alert: Standing, misses: Sequence[Miss], name: str, silenced: Map
         roots = {_root(miss.upstream) for miss in heard if miss.upstream}
         roots |= {(miss.run.job, is_open) for miss in heard for is_open in (True, False)}
         times = (update_at(told, miss.joined, miss.incident in incidents and _follows(miss, roots)) for miss in waiting)
-        return Backlog(min(times), covers)
+        return Backlog(min(times), covers, first=min(miss.sequence for miss in waiting))
     first = min(
         waiting, key=lambda miss: (miss.cause == "BUDGET", miss.cause == "UNPROVEN", bool(miss.upstream), miss.sequence)
     )

@@ -345,7 +345,10 @@ def _repeats_result(run: Run, outbox: Outbox) -> bool:
 def _add_error(run: Run, outbox: Outbox) -> None:
     """An overdue run has failed. Its outcome may wait for an action, but messages show its error from now on."""
     miss = outbox.misses.latest("subject", run.job)
-    if miss is not None and miss.is_settling and run.message:
+    if miss is None or not miss.is_settling or not run.message:
+        return
+    is_key_reused = not miss.is_open and min(run.appeared, run.time_ns) // 10**6 > miss.joined
+    if not is_key_reused:
         with outbox.misses.editing(miss):
             miss.run = replace(miss.run, message=excerpt(run.message))
         outbox.delivered([ident for ident in (miss.alert, miss.carrier) if ident in outbox.alerts])

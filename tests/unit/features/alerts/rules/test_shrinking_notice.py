@@ -3,6 +3,7 @@
 from contextlib import closing
 
 import pytest
+from msgspec.structs import replace
 
 from finality.features.alerts.listing import Listing, alert_row
 from finality.features.alerts.rules.not_judged import notice_of, withdraw_settled
@@ -22,11 +23,12 @@ def case():
         yield made
 
 
-def leave_unjudged(case, name, series, suffix=""):
+def leave_unjudged(case, name, series, suffix="", owner=""):
     job = f"default/canonical/expected/run/{name}@15:06Z{suffix}"
     event = {"job": job, "name": series, "series": series, "labels": {}, "slot": str(SLOT * 10**6)}
     gap = (SLOT * 10**6, case.wall_ns())
-    case.alerting.broken(notice_of(NotJudged(CONTRACTS[name], event, gap), case.alerting.registry))
+    notice = notice_of(NotJudged(CONTRACTS[name], event, gap), case.alerting.registry)
+    case.alerting.broken(notice._replace(profile=replace(notice.profile, owner=owner)))
 
 
 def listed(case, **lacking):
@@ -62,3 +64,12 @@ def test_each_series_of_one_slot_leaves_by_itself(case):
     note = Decided("default", "a", SLOT, gap_slots=(GapSlot(SLOT, "us"),))
     TIMETABLES.put(case.kept.notes, timetable_id("default", "a"), note, case.wall_ns())
     assert listed(case, a=1) == [(["us"], "warning")]
+
+
+@pytest.mark.parametrize(("second", "shown"), [("data", "data"), ("ops", None)])
+def test_a_notice_has_an_owner_only_if_all_its_runs_have_that_one(case, second, shown):
+    for name, owner in (("a", "data"), ("b", second)):
+        leave_unjudged(case, name, name, owner=owner)
+    case.run(5_000)
+    (body,) = case.servers["webhook"].bodies
+    assert body["data"].get("owner") == shown
