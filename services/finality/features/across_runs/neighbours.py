@@ -65,7 +65,11 @@ def after_finding(
     if upstream is None:
         period = f"in the {term.within} before" if term.within else f"earlier in the same {term.period or 'day'}"
         return Finding(f"no run {period}", "", "UNMET")
-    return _of_upstream(upstream, run.began)
+    finding = _of_upstream(upstream, run.began)
+    is_unmet = isinstance(finding, Finding) and finding.verdict == "UNMET"
+    if is_unmet and known < LATEST and _may_have_successor(upstream, run, history, known):
+        return max(known, needed) + 1
+    return finding
 
 
 def follow_up_finding(
@@ -109,6 +113,24 @@ def _is_settling_undated(run: Run, series: str, history: History) -> bool:
     """A run whose ending arrived first shows its times only with its outcome, and may then be the upstream run."""
     recent = history.runs(run.tenant, series, (run.time_ns + _ARRIVAL_SPREAD, 0), _FEW)
     return any(map(_is_undated, recent))
+
+
+def _may_have_successor(upstream: Run, run: Run, history: History, known: int) -> bool:
+    """Whether a newer upstream run may be among the reports that arrive together after an outage.
+
+    Log time still stands at the outage's start then, so an undated run can seem to be older than the period.
+    """
+    if run.outcome:
+        return False
+    if known <= run.time_ns < run.began - _ARRIVAL_SPREAD:
+        return True
+    newer = history.runs(run.tenant, upstream.group, (run.began, min(upstream.began, run.began)), _FEW)
+    return any(map(_is_undated, newer))
+
+
+def _hides_end(run: Run) -> bool:
+    """A run that has succeeded may show its end only with its outcome, and that end can be in any later period."""
+    return run.phase in ENDED and not (run.outcome or run.end or run.due) and bool(run.start or run.created)
 
 
 def _is_undated(run: Run) -> bool:
@@ -170,7 +192,9 @@ def _same_period(run: Run, term: After, default_zone: str) -> Callable[[Run], bo
     zone, pattern, start = ZoneInfo(term.zone or default_zone), _PERIODS[term.period or "day"], run.began
 
     def is_in_period(other: Run) -> bool:
-        own, theirs = start, min(start, other.reported_end_ns if other.reported_end_ns is not None else other.began)
+        own = start
+        end = other.reported_end_ns if other.reported_end_ns is not None else other.began
+        theirs = start if _hides_end(other) else min(start, end)
         if term.within and own - theirs > parse_duration(term.within):
             return False
         if _is_backfill(other) and not other.slot and not _is_backfill(run):
