@@ -32,6 +32,7 @@ STORIES = {
     "300007.13": "a key that is used again after its run had come late for a slot",
     "300015.15": "spools that deliver a dependant before its upstream run",
     "500001.12": "a planned update whose miss is forgotten during a long stop",
+    "500064.13": "a make-up run that fails for a run whose success is reported late",
 }
 STORY_SEEDS = 5
 SAVED = Path(__file__).with_name("saved")

@@ -64,12 +64,21 @@ def is_punctual(run):
 
 def truth_of(run):
     """The result of a run after all of its attempts. Only a success undoes a failure."""
-    truth = _with_compensations(run, _own_result(run))
+    own = _own_result(run)
+    truth = _with_compensations(run, own)
+    if own.verdict == "met" and truth.verdict == "missed" and _is_reported_after_grace(run):
+        # The make-up run belongs to the job of the slot. Its failure does not undo the success of the run itself.
+        truth = Truth("met", tuple(replace(miss, is_certain=False) for miss in truth.misses))
     for attempt in run.started_by("operator", "person"):
         truth = _with_further_attempt(run, truth, attempt)
     if run.doubt:
         return Truth("undecided", tuple(replace(miss, is_certain=False) for miss in truth.misses) or _doubt(run).misses)
     return truth
+
+
+def _is_reported_after_grace(run):
+    first = run.started_by("scheduler")[0]
+    return run.has_slot and min(report.arrived for report in first.reports) > run.due + run.terms.grace
 
 
 def _doubt(run, verdict="undecided", repair=None):
