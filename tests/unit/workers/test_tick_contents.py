@@ -162,3 +162,15 @@ def test_a_new_leader_starts_the_wait_for_evidence_again(caught_up_s):
     assert site.part.last(key("report"))["marks"] == ["AWAITING_EVIDENCE"]
     site.run(17)
     assert site.part.last(key("report"))["outcome"] == "UNPROVEN"
+
+
+def test_a_run_waits_for_evidence_until_the_runs_that_a_stopped_leader_held_up_have_settled():
+    site = Site(contract={"settle": "none", "after": [{"series": "load"}], "evidenceWait": "1m"})
+    site.part.event("SUCCEEDED", key("report"), start=START, at=START)
+    site.run(10)
+    site.run(300, leader=False)
+    site.new_leader()
+    site.run(40)
+    assert site.part.last(key("report"))["marks"] == ["AWAITING_EVIDENCE"]
+    site.run(12)
+    assert site.part.last(key("report"))["outcome"] == "UNPROVEN"

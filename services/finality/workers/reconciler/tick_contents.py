@@ -18,6 +18,7 @@ _LOOK_BACK = 60 * _SECOND
 _BEATS_KEPT = 86_400 * _SECOND
 _CATCHING_UP = 30 * _SECOND  # A validator that is back gets this long to send its evidence.
 _SETTLING = 45 * _SECOND  # A run whose reports were delayed gets this long to settle and to become evidence.
+_LEAP = 20 * _SECOND  # After this long without a tick, a run can settle in the tick that ends its dependant's wait.
 _Beats = Callable[[int, int], IntakeGaps | None] | None
 
 
@@ -60,6 +61,8 @@ class TickContents:
             gaps = gaps or [state.gap] * bool(state.gap[1])  # The sender of evidence reads only the latest ticks.
         if state.log_time > self._last_tick_at:  # Another leader wrote the last tick, so its wait starts again.
             self._behind_at |= dict.fromkeys(self._tenants_of(state.behind), at)
+        if state.log_time and at - state.log_time > _LEAP:
+            self._behind_at = dict.fromkeys(self._behind_at, at)
         self._last_tick_at = max(self._last_tick_at, at)
         settling = self._settling(behind, at)
         if (self._behind_at or self._has_schedules) and self._awaits_validator(state, at):
