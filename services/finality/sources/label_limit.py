@@ -10,7 +10,7 @@ import re
 from collections.abc import Collection, Iterator
 
 from finality.core.contracts.contract import Contract
-from finality.core.event import TRIGGER
+from finality.core.event import ORDER_LABEL, TRIGGER
 from finality.core.jobs.describing.description import MAX_LABELS, is_plain_name
 
 __all__ = ["labels_named_by", "with_room_for"]
@@ -37,7 +37,7 @@ def labels_named_by(contract: Contract) -> Iterator[str]:
 def with_room_for(labels: dict[str, str], named: Collection[str]) -> dict[str, str]:
     """The same labels if the limit would drop no named one, or else as many of them as the limit allows."""
     in_order = sorted(filter(is_plain_name, labels), key=lambda name: (name != TRIGGER, name))
-    if not any(name in named for name in in_order[_ROOM:]):
+    if not any(name in named or name == ORDER_LABEL for name in in_order[_ROOM:]):  # It links a rerun to its request.
         return labels
     needed = [name for name in in_order if name in named or name == TRIGGER or name.startswith("finality.")]
     others = [name for name in in_order if name not in needed]
