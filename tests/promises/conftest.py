@@ -10,8 +10,10 @@ from promises.processes import play
 # In the last three, an upstream run hangs through an outage, a dependant's wait for evidence ends in an outage, and a
 # failover loses the job of a missed slot.
 # The seeds from 770,000 have a rerun that fails late, a root that is cancelled in a gap, and a miss during a failover.
-DAYS = (*range(1, 6), 12, 53, 770_016, 770_018, 770_034, 100_000_040, 100_000_125, 100_000_176)
+# In seed 500,043, the new site has not yet certified its first entry when its validator completes a failover.
+DAYS = (*range(1, 6), 12, 53, 770_016, 770_018, 770_034, 500_043, 100_000_040, 100_000_125, 100_000_176)
 STORIES = {
+    "500041.14": "a rerun with more labels than the limit allows",
     "500021.19": "a silent run that is closed after later successes",
     "500032.5": "a dependant that gets its outcome after a restart, when its root has recovered",
     "500037.5": "the budget of a dependant below its threshold",

@@ -8,7 +8,7 @@ from finality.kafka.send_command import copy_control, read_control
 from finality.site.audit.actor import acting_as
 from finality.site.open_site import OpenSite, open_site
 from finality.site.status import tips_of
-from finality.site.takeover.give_again import give_again_if_retained
+from finality.site.takeover.give_again import give_again_if_retained, is_opening_pending
 from finality.site.takeover.order import carry_over
 
 __all__ = ["COMPLETED", "complete_takeover", "replicate_commands"]
@@ -39,6 +39,8 @@ def complete_takeover(site: OpenSite, target: ActiveSite, previous: str) -> bool
     if control.last[0] < target.epoch:
         carry_over(open_site(site.context, previous), site, target)
     elif control.leads == target and control.is_forced:
+        if is_opening_pending(site, target.epoch):
+            return False
         with acting_as(f"site {site.name}"):
             give_again_if_retained(site, target.epoch)
     return True

@@ -30,7 +30,7 @@ from finality.site.fork.partition import KafkaPartition
 from finality.site.fork.report import takeover_of
 from finality.site.open_site import OpenSite
 
-__all__ = ["give_again", "give_again_if_retained"]
+__all__ = ["give_again", "give_again_if_retained", "is_opening_pending"]
 
 _BACK = 20_000  # input records of a partition: more than come between two flushes of the state, mostly
 
@@ -67,6 +67,19 @@ def give_again_if_retained(site: OpenSite, epoch: int) -> list[str]:
         if fault.name != "RETENTION_OVERTOOK":
             raise
         return []
+
+
+def is_opening_pending(site: OpenSite, epoch: int) -> bool:
+    """Whether a partition has yet to certify the first entry of an epoch. Until then, `give_again` sends nothing."""
+    for number in range(site.genesis.partitions):
+        with closing(KafkaPartition(site.kafka, site.names.topic("log"), number)) as log:
+            try:
+                if find_opening(log, stream_id(site.genesis_value, number), epoch) is None:
+                    return True
+            except IntegrityFault as fault:
+                if fault.name != "RETENTION_OVERTOOK":
+                    raise
+    return False
 
 
 def _replicated(site: OpenSite, epoch: int, since_ms: int) -> dict[tuple[int, int], bytes]:
