@@ -12,6 +12,7 @@ from finality.settings import load_context
 from finality.site.open_site import open_site
 from serve.served import request, write_config
 from support.command import finality
+from support.waiting import until
 
 HEAD = "apiVersion: finality.dev/v1alpha1\nkind: {}\nmetadata: {{name: {}, tenant: {}}}\n"
 
@@ -80,5 +81,5 @@ def test_a_folder_is_applied_whole_or_not_at_all_and_pruned_within_its_tenants(s
     assert "spec.deadline: (none) -> 1h" in site.run("diff", "-f", "git").out
     assert site.states("apply", "--prune") == wanted
     assert set(site.states("diff", "--prune").values()) == {"same"}
-    assert {row["name"] for row in site.get("contracts")} == {"load", "cluster", "theirs"}
+    until(lambda: {row["name"] for row in site.get("contracts")} == {"load", "cluster", "theirs"}, "the new list")
     assert [(job["contract"], job["outcome"]) for job in site.get("jobs")["jobs"]] == [("load", "SATISFIED")]
