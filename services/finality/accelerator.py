@@ -1,4 +1,4 @@
-"""Internal. Finds the optional accelerator, the package `finality-fast`. No result depends on whether it is there."""
+"""Finds the optional accelerator, the package `finality-fast`. No result depends on whether it is there."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Passes the changes of the job index on to the live streams of one server."""
+"""Passes the changes of the job index on to the live streams of one server."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. `finality agent`."""
+"""`finality agent`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. `finality sources apply`, `show` and `remove`: the Source documents that a site uses."""
+"""`finality sources apply`, `show` and `remove`: the Source documents that a site uses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Which archive a command works on."""
+"""Which archive a command works on."""
 
 from __future__ import annotations
 

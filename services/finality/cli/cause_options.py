@@ -1,4 +1,4 @@
-"""Internal. The options that `causes` and `jobs explain` share."""
+"""The options that `causes` and `jobs explain` share."""
 
 from __future__ import annotations
 

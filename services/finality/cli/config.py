@@ -1,4 +1,4 @@
-"""Internal. `finality config check`: validates a configuration file without connecting to anything."""
+"""`finality config check`: validates a configuration file without connecting to anything."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The end of the demo: a second installation on the demo's stack, with example jobs on its dashboard.
+"""The end of the demo: a second installation on the demo's stack, with example jobs on its dashboard.
 
 The Borg jobs need the clock of their own events, from 2011. A missed run needs today's clock, so it needs its own site.
 """

@@ -1,4 +1,4 @@
-"""Internal. `finality interfaces impact`, with files alone or against a site."""
+"""`finality interfaces impact`, with files alone or against a site."""
 
 from __future__ import annotations
 

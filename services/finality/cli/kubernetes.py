@@ -1,4 +1,4 @@
-"""Internal. `finality kubernetes`: commands for a watched cluster."""
+"""`finality kubernetes`: commands for a watched cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The tenant that a command gives to a document's `metadata.namespace`."""
+"""The tenant that a command gives to a document's `metadata.namespace`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. `finality jobs close` and `finality jobs limit`."""
+"""`finality jobs close` and `finality jobs limit`."""
 
 from __future__ import annotations
 

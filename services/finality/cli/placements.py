@@ -1,4 +1,4 @@
-"""Internal. Shows a placement decision as text, for `finality decisions show` and `finality jobs explain`."""
+"""Shows a placement decision as text, for `finality decisions show` and `finality jobs explain`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. What `sources check` and `contracts dry-run` share: the configured event rules, and job names."""
+"""What `sources check` and `contracts dry-run` share: the configured event rules, and job names."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The backtest that precedes a rollout: a dry run of both versions on the stored runs."""
+"""The backtest that precedes a rollout: a dry run of both versions on the stored runs."""
 
 from __future__ import annotations
 

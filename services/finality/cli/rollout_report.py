@@ -1,4 +1,4 @@
-"""Internal. Prints rollouts and the consumers of bundles for people."""
+"""Prints rollouts and the consumers of bundles for people."""
 
 from __future__ import annotations
 

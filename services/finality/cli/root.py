@@ -1,4 +1,4 @@
-"""Internal. The root of the command line with its global options. `main.py` loads it only when it needs Typer."""
+"""The root of the command line with its global options. `main.py` loads it only when it needs Typer."""
 
 from __future__ import annotations
 

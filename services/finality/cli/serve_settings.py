@@ -1,4 +1,4 @@
-"""Internal. Chooses the configuration file of `finality serve --local`, at the start and for each reload."""
+"""Chooses the configuration file of `finality serve --local`, at the start and for each reload."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. `finality site add`, `rebuild`, `remove` and `accept-loss`: changes to a running installation."""
+"""`finality site add`, `rebuild`, `remove` and `accept-loss`: changes to a running installation."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. `finality sources suggest` and `preset`, and the option `--mapping` of the offline commands."""
+"""`finality sources suggest` and `preset`, and the option `--mapping` of the offline commands."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Prints the results of `finality verify`, and says how much of each log was actually checked."""
+"""Prints the results of `finality verify`, and says how much of each log was actually checked."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. What all relays share: their options, and sending buffered events to Finality's HTTP intake."""
+"""What all relays share: their options, and sending buffered events to Finality's HTTP intake."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The factory for the archiver."""
+"""The factory for the archiver."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The factory for the component that runs all collectors."""
+"""The factory for the component that runs all collectors."""
 
 from __future__ import annotations
 

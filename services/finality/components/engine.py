@@ -1,4 +1,4 @@
-"""Internal. Factories for the components that read and write the logs."""
+"""Factories for the components that read and write the logs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The factory for the executor."""
+"""The factory for the executor."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The factory for the component that watches a Kubernetes cluster."""
+"""The factory for the component that watches a Kubernetes cluster."""
 
 from __future__ import annotations
 

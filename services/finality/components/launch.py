@@ -1,4 +1,4 @@
-"""Internal. What a factory receives to build its component."""
+"""What a factory receives to build its component."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The factory for the component that advises schedulers on where to run jobs."""
+"""The factory for the component that advises schedulers on where to run jobs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. One row for each component. To add a component, write its factory and add its row here."""
+"""One row for each component. To add a component, write its factory and add its row here."""
 
 from __future__ import annotations
 

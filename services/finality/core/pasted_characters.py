@@ -1,4 +1,4 @@
-"""Internal. Names the spaces that get into files by copy and paste, and that look like normal ones."""
+"""Names the spaces that get into files by copy and paste, and that look like normal ones."""
 
 from __future__ import annotations
 

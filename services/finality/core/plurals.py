@@ -1,4 +1,4 @@
-"""Internal. Puts a number and its noun together for messages, so that none of them reads "1 records"."""
+"""Puts a number and its noun together for messages, so that none of them reads "1 records"."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Internal. Writes HTML and CSV in which users' text stays text, and reads the files that a request carries."""
+"""Writes HTML and CSV in which users' text stays text, and reads the files that a request carries."""

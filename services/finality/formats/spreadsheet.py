@@ -1,4 +1,4 @@
-"""Internal. CSV whose cells no spreadsheet evaluates."""
+"""CSV whose cells no spreadsheet evaluates."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Runs any set of components in one process.
+"""Runs any set of components in one process.
 
 `host.py` owns the signals, the health endpoints and the exit code. `runner.py` gives each component its own thread,
 backoff, readiness and log label, and `watchdog.py` recovers one that is stuck.

@@ -1,4 +1,4 @@
-"""Internal. Which site is active, according to the control topics of all sites.
+"""Which site is active, according to the control topics of all sites.
 
 The highest epoch in any control topic wins. The topics are read once at the start and followed afterwards, so a query
 never waits and sees a failover within a second. A site that is unreachable adds nothing: the last answer stays.

@@ -1,4 +1,4 @@
-"""Internal. The health checks of a process, combined from those of its components."""
+"""The health checks of a process, combined from those of its components."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The process around the components: signals, health endpoints, draining and the exit code."""
+"""The process around the components: signals, health endpoints, draining and the exit code."""
 
 from __future__ import annotations
 

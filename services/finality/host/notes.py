@@ -1,4 +1,4 @@
-"""Internal. One consumer of the notes topics for all components of a process.
+"""One consumer of the notes topics for all components of a process.
 
 Each component gets a view with its own copy of the notes, because components read and change notes on their own
 threads without locking. A view exchanges changes with the shared consumer whenever its owner calls `follow` or

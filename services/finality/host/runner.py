@@ -1,4 +1,4 @@
-"""Internal. One component on a thread of its own: built with retries, stepped until it is stopped, then closed.
+"""One component on a thread of its own: built with retries, stepped until it is stopped, then closed.
 
 A reload, the watchdog or an error can make the same runner close its component and build it again.
 """

@@ -1,4 +1,4 @@
-"""Internal. A small child process that ends its parent when no Python code runs there any more.
+"""A small child process that ends its parent when no Python code runs there any more.
 
 C code that holds the interpreter lock also stops the watchdog's thread. The parent therefore writes its limit in
 seconds to this process twice a second, or 0 for none. After that much silence it gets SIGUSR1, which prints its stacks,

@@ -1,4 +1,4 @@
-"""Internal. The resources that the components of one process share. Each is created on first use."""
+"""The resources that the components of one process share. Each is created on first use."""
 
 from __future__ import annotations
 

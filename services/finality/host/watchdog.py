@@ -1,4 +1,4 @@
-"""Internal. Finds a step that does not return: it logs the stack, then interrupts the step, then ends the process.
+"""Finds a step that does not return: it logs the stack, then interrupts the step, then ends the process.
 
 The watchdog counts its own ticks instead of reading a clock, so a process that was stopped, suspended or starved of CPU
 is not mistaken for a stuck one. `sentinel.py` covers the case in which this thread cannot run either.

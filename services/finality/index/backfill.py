@@ -1,4 +1,4 @@
-"""Internal. Completes an index that had to start from the saved state, because the log's first records are gone.
+"""Completes an index that had to start from the saved state, because the log's first records are gone.
 
 The saved state knows only open and recently finished jobs, and has no proofs. The hash chain leads backwards from it to
 the oldest retained block. The first entry of a job on that way is its latest one. The position is saved with each

@@ -1,4 +1,4 @@
-"""Internal. The SQL that counts and lists a contract's outcomes by the time at which the runs ended.
+"""The SQL that counts and lists a contract's outcomes by the time at which the runs ended.
 
 An amendment replaces a job's row, so these counts follow corrections. The queries read only the contract's own jobs.
 An open run counts only if it is a miss, and then at the time at which it exceeded its limit.

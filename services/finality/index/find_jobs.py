@@ -1,4 +1,4 @@
-"""Internal. The SQL that finds a page of jobs.
+"""The SQL that finds a page of jobs.
 
 A page is merged from the newest jobs of each kind that matches. With a time, text or label filter, the newest jobs are
 scanned first, because a common match fills the page quickly. Only then are all older matches looked up and sorted. The

@@ -1,4 +1,4 @@
-"""Internal. The SQL that finds the runs of one series or one contract in a span of event time."""
+"""The SQL that finds the runs of one series or one contract in a span of event time."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The SQL that lists series and their runs. The cost of a page does not depend on the number of jobs."""
+"""The SQL that lists series and their runs. The cost of a page does not depend on the number of jobs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The job index as a history of runs, for the terms across runs."""
+"""The job index as a history of runs, for the terms across runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The job index of one process, shared by every component that needs it.
+"""The job index of one process, shared by every component that needs it.
 
 The index has no thread of its own. Each component calls `step` from its loop. One caller does the work, and callers
 that arrive meanwhile wait for that step and receive its result or its error. Every component therefore notices by its

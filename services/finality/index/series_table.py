@@ -1,4 +1,4 @@
-"""Internal. Keeps the table of series: one row for each, with the run that gives its worst member its status."""
+"""Keeps the table of series: one row for each, with the run that gives its worst member its status."""
 
 from __future__ import annotations
 

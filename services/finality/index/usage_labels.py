@@ -1,4 +1,4 @@
-"""Internal. Turns the node agent's metrics into labels, by which runs can be searched and causes can be found."""
+"""Turns the node agent's metrics into labels, by which runs can be searched and causes can be found."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Finds where acceptance can start in a certified log whose first records were deleted.
+"""Finds where acceptance can start in a certified log whose first records were deleted.
 
 The saved state names a certified block. The hash chain leads backwards from there to the oldest retained block, and
 what was passed on the way gives the acceptance state before that block. This reads the whole retained log once.

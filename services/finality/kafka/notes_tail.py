@@ -1,4 +1,4 @@
-"""Internal. Reads one kind of note, with the guarantee that everything written before the call is included."""
+"""Reads one kind of note, with the guarantee that everything written before the call is included."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Writes and reads the `snapshots` topic, which keeps older states than the compacted `state` topic does.
+"""Writes and reads the `snapshots` topic, which keeps older states than the compacted `state` topic does.
 
 A snapshot is split into records with the key `HASH NUMBER COUNT`, where HASH is the SHA-256 of the whole snapshot. The
 last part is written only after all others were acknowledged, so a writer that is killed leaves parts that never count.

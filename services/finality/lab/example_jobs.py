@@ -1,4 +1,4 @@
-"""Internal. Two weeks of invented recurring jobs, which the demo shows on its dashboard."""
+"""Two weeks of invented recurring jobs, which the demo shows on its dashboard."""
 
 from __future__ import annotations
 

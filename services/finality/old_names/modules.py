@@ -1,4 +1,4 @@
-"""Internal. Module paths of earlier releases, and the modules that replaced them."""
+"""Module paths of earlier releases, and the modules that replaced them."""
 
 __all__ = ["MODULES", "SPLIT_PACKAGES"]
 

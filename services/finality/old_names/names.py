@@ -1,4 +1,4 @@
-"""Internal. Names of earlier releases that were renamed or moved to another module."""
+"""Names of earlier releases that were renamed or moved to another module."""
 
 __all__ = ["NAMES", "PARAMETERS"]
 

@@ -1,4 +1,4 @@
-"""Internal. The HTTP client for every request that a service sends to another system.
+"""The HTTP client for every request that a service sends to another system.
 
 Alert receivers, action targets, liveness probes and the OpenID Connect issuer all go through `request.send`. It never
 follows a redirect, limits the size and duration of each response, and reports whether a failed request may have

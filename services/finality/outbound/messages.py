@@ -1,4 +1,4 @@
-"""Internal. An outbound request, its response, and the ways in which it can fail."""
+"""An outbound request, its response, and the ways in which it can fail."""
 
 from __future__ import annotations
 

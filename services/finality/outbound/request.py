@@ -1,4 +1,4 @@
-"""Internal. Validates one outbound request and sends it."""
+"""Validates one outbound request and sends it."""
 
 from __future__ import annotations
 

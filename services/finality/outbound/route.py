@@ -1,4 +1,4 @@
-"""Internal. How a request reaches its server: the proxy, the trusted CAs and the URLs that may be requested."""
+"""How a request reaches its server: the proxy, the trusted CAs and the URLs that may be requested."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. One HTTP exchange on httpx.
+"""One HTTP exchange on httpx.
 
 This uses httpx's transport and not its client. The client would log URLs, which can be secrets, and would add
 behaviour that is unwanted here: cookies, decompression and its own reading of the environment.

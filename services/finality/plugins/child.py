@@ -1,4 +1,4 @@
-"""Internal. The child process of one plugin. It answers one JSON request per line, and ends when its input ends."""
+"""The child process of one plugin. It answers one JSON request per line, and ends when its input ends."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. One configured plugin: its processes, its health, and the pause after repeated crashes."""
+"""One configured plugin: its processes, its health, and the pause after repeated crashes."""
 
 from __future__ import annotations
 

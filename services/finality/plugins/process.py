@@ -1,4 +1,4 @@
-"""Internal. The parent's side of one plugin process: a call with a time limit, and what happens when it is exceeded."""
+"""The parent's side of one plugin process: a call with a time limit, and what happens when it is exceeded."""
 
 from __future__ import annotations
 

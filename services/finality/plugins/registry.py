@@ -1,4 +1,4 @@
-"""Internal. The plugins of this process. Sources, actions and receivers look them up by name for each call."""
+"""The plugins of this process. Sources, actions and receivers look them up by name for each call."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. A source plugin as a `Source`. The job keys are built here, so a plugin cannot leave its tenant."""
+"""A source plugin as a `Source`. The job keys are built here, so a plugin cannot leave its tenant."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The clock of a site's Redis server, against which a single voter checks its own."""
+"""The clock of a site's Redis server, against which a single voter checks its own."""
 
 from __future__ import annotations
 

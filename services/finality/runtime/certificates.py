@@ -1,4 +1,4 @@
-"""Internal. Checks the TLS certificate of a server before the server starts."""
+"""Checks the TLS certificate of a server before the server starts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Tells a leader which collectors are behind, so that their jobs do not expire while an ending is unread."""
+"""Tells a leader which collectors are behind, so that their jobs do not expire while an ending is unread."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Where a learner starts when the input no longer reaches back to the genesis."""
+"""Where a learner starts when the input no longer reaches back to the genesis."""
 
 from __future__ import annotations
 

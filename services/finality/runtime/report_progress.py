@@ -1,4 +1,4 @@
-"""Internal. Records a projector's position in the progress topic, every few seconds and at shutdown."""
+"""Records a projector's position in the progress topic, every few seconds and at shutdown."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Copies a partition's checkpoint to the `snapshots` topic at a fixed interval, for `finality verify`.
+"""Copies a partition's checkpoint to the `snapshots` topic at a fixed interval, for `finality verify`.
 
 Only the process that has just saved a checkpoint does this, so a site writes each snapshot once however many voters it
 has. The copy runs on its own thread, and a failure never affects the reconciler.

@@ -1,4 +1,4 @@
-"""Internal. The documented names of settings whose Python fields have other, older names.
+"""The documented names of settings whose Python fields have other, older names.
 
 A configuration file may use either name. `resolve_aliases` renames the documented ones to the field names before the
 file is converted. It validates their values first, because a later error would show a key that is not in the file.

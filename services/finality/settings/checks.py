@@ -1,4 +1,4 @@
-"""Internal. Checks of a parsed configuration that its types cannot express."""
+"""Checks of a parsed configuration that its types cannot express."""
 
 from __future__ import annotations
 

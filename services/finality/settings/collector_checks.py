@@ -1,4 +1,4 @@
-"""Internal. Checks of the tables [collectors.NAME] that their types cannot express."""
+"""Checks of the tables [collectors.NAME] that their types cannot express."""
 
 from __future__ import annotations
 

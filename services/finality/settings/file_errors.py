@@ -1,4 +1,4 @@
-"""Internal. Explains why a configuration file is not valid TOML, or does not have the expected tables and types.
+"""Explains why a configuration file is not valid TOML, or does not have the expected tables and types.
 
 `tomllib` reports what it expected, and `msgspec` leaves the names of sites and fleets out of its paths. These functions
 name the cause, the setting and the line. They never quote a value, because it could be a secret.

@@ -1,4 +1,4 @@
-"""Internal. Fingerprints of the settings that must be equal in all processes of a site.
+"""Fingerprints of the settings that must be equal in all processes of a site.
 
 Secrets are left out, because a hash would allow guessing them offline. So are credentials, file names, proxies and
 logging, which may differ between machines. A process reports only the sections that its components use, so a service

@@ -1,4 +1,4 @@
-"""Internal. The settings as a flat table of paths and values: which are secret, which files they name, what changed."""
+"""The settings as a flat table of paths and values: which are secret, which files they name, what changed."""
 
 from __future__ import annotations
 

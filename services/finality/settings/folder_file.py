@@ -1,4 +1,4 @@
-"""Internal. The `finality.toml` that `finality serve --local` finds in its folder.
+"""The `finality.toml` that `finality serve --local` finds in its folder.
 
 No option has named this file, and it can name programs to run. It therefore counts only if the user alone can write it.
 """

@@ -1,4 +1,4 @@
-"""Internal. Checks the table `[kubernetes]`."""
+"""Checks the table `[kubernetes]`."""
 
 from __future__ import annotations
 

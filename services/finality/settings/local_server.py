@@ -1,4 +1,4 @@
-"""Internal. What a running `finality serve --local` records for the other commands in its folder.
+"""What a running `finality serve --local` records for the other commands in its folder.
 
 The server holds a lock while it runs, so the record of a server that was killed counts for nothing.
 """

@@ -1,4 +1,4 @@
-"""Internal. The table `[placement]` and its checks; docs/reference/CONFIGURATION.md describes the settings."""
+"""The table `[placement]` and its checks; docs/reference/CONFIGURATION.md describes the settings."""
 
 from __future__ import annotations
 

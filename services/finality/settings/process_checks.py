@@ -1,4 +1,4 @@
-"""Internal. Checks of the tables `reload`, `watchdog` and `plugins`."""
+"""Checks of the tables `reload`, `watchdog` and `plugins`."""
 
 from __future__ import annotations
 

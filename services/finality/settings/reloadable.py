@@ -1,4 +1,4 @@
-"""Internal. Which settings a running process can change, and which components must be rebuilt for that.
+"""Which settings a running process can change, and which components must be rebuilt for that.
 
 A setting that is not listed here needs a restart. That is also the default for the table of a new component.
 """

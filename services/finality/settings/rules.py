@@ -1,4 +1,4 @@
-"""Internal. The operator's own rules for the settings: CEL expressions in a TOML file. Rules never see a secret."""
+"""The operator's own rules for the settings: CEL expressions in a TOML file. Rules never see a secret."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The parsed configuration: sites, and the tables of `finality.options`."""
+"""The parsed configuration: sites, and the tables of `finality.options`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. How far each collector has read. It writes these notes, and the validator and voters read them."""
+"""How far each collector has read. It writes these notes, and the validator and voters read them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Reads a site's certified log: one `LogView` for each partition, and the position from which it continues.
+"""Reads a site's certified log: one `LogView` for each partition, and the position from which it continues.
 
 `LogReader` follows several partitions as they grow. `PartitionScan` reads one partition up to its current end. Workers
 and `verify/` have their own loops, because they do more than read accepted entries.

@@ -1,4 +1,4 @@
-"""Internal. What happens to every event after its source has mapped it: redaction, the URL template, and size limits.
+"""What happens to every event after its source has mapped it: redaction, the URL template, and size limits.
 
 Ingest, `finality sources check` and dry runs all map records through `with_rules`, so they see the same events.
 """

@@ -1,4 +1,4 @@
-"""Internal. How many cores and how much memory this process may use, also inside a container."""
+"""How many cores and how much memory this process may use, also inside a container."""
 
 from __future__ import annotations
 

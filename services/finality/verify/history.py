@@ -1,4 +1,4 @@
-"""Internal. Verifies one partition from whatever is still stored of it, in Kafka or in an archive.
+"""Verifies one partition from whatever is still stored of it, in Kafka or in an archive.
 
 Every stored block is checked by the acceptance rules: its hash chain, its quorum and its signatures. Every snapshot is
 compared with its digest entry. Entries are recomputed from the genesis if the input is complete, and otherwise from the

@@ -1,4 +1,4 @@
-"""Internal. Checks partitions on all usable cores.
+"""Checks partitions on all usable cores.
 
 The calling thread checks one partition after another. If that takes longer than starting a process would, worker
 processes join in. They are only a help: the caller checks whatever a worker did not finish, for whatever reason.

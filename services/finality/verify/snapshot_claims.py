@@ -1,4 +1,4 @@
-"""Internal. Compares snapshots with the certified log: each must have the digest of the entry at its position."""
+"""Compares snapshots with the certified log: each must have the digest of the entry at its position."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Turns the claims of an issuer's token into a name, a role and tenants."""
+"""Turns the claims of an issuer's token into a name, a role and tenants."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Remembers that an installation requires authentication, so that anonymous access never returns.
+"""Remembers that an installation requires authentication, so that anonymous access never returns.
 
 The marker is a note that never expires. It therefore survives compaction and restarts, and is replicated to every site.
 """

@@ -1,4 +1,4 @@
-"""Internal. Recognises a reverse proxy on this machine that adds no forwarding header.
+"""Recognises a reverse proxy on this machine that adds no forwarding header.
 
 A plain nginx `proxy_pass` replaces `Host` with the upstream's loopback address and adds nothing that names the client.
 Two things still reveal it. By default, most versions speak HTTP/1.0 to the upstream, which no current client does. And

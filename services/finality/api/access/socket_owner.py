@@ -1,4 +1,4 @@
-"""Internal. Asks Linux who owns one TCP socket. Reading the table of all sockets takes a hundred times as long.
+"""Asks Linux who owns one TCP socket. Reading the table of all sockets takes a hundred times as long.
 
 Source: sock_diag(7).
 """

@@ -1,4 +1,4 @@
-"""Internal. Serves the API below a path prefix, whether or not the proxy in front removes that prefix."""
+"""Serves the API below a path prefix, whether or not the proxy in front removes that prefix."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Turns the index's series into the API's documents. The command line uses this too."""
+"""Turns the index's series into the API's documents. The command line uses this too."""
 
 from __future__ import annotations
 

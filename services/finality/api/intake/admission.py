@@ -1,4 +1,4 @@
-"""Internal. What all intake endpoints share: authentication, rate limits, and the statuses of rejections."""
+"""What all intake endpoints share: authentication, rate limits, and the statuses of rejections."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Decompresses the body of a request and splits it into records, within fixed limits."""
+"""Decompresses the body of a request and splits it into records, within fixed limits."""
 
 from __future__ import annotations
 

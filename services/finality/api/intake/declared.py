@@ -1,4 +1,4 @@
-"""Internal. HTTP intake for applied Sources. The API maps each record once and forwards canonical events."""
+"""HTTP intake for applied Sources. The API maps each record once and forwards canonical events."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Passes the failure of a run of `finality exec` on to the Spark application that it has launched.
+"""Passes the failure of a run of `finality exec` on to the Spark application that it has launched.
 
 Spark's listener reports a crashed application as complete, and sends nothing for one that was killed. The application's
 ending goes to the topic of OpenLineage, so that it gets the same key and partition as the listener's events.

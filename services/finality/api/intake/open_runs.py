@@ -1,4 +1,4 @@
-"""Internal. Remembers the latest `/start` ping of each name in the notes topic, where every API process finds it.
+"""Remembers the latest `/start` ping of each name in the notes topic, where every API process finds it.
 
 A start is stored before it is answered, and a lookup reads the topic to its end. An ending therefore finds its start,
 however soon it follows and whichever process takes it. Start and end are separate notes, so no clocks are compared.

@@ -1,4 +1,4 @@
-"""Internal. Limits the rate of each tenant's events over HTTP, with one token bucket per tenant.
+"""Limits the rate of each tenant's events over HTTP, with one token bucket per tenant.
 
 A bucket holds ten seconds' worth of events. A request is admitted whole while the bucket is not empty and may overdraw
 it, so no request is too large to ever be admitted. Only the server's loop changes the buckets.

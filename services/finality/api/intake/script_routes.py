@@ -1,4 +1,4 @@
-"""Internal. The endpoints for scripts: the reports of `finality exec`, and ping URLs in the style of healthchecks.io.
+"""The endpoints for scripts: the reports of `finality exec`, and ping URLs in the style of healthchecks.io.
 
 A ping is the only GET that changes something. It therefore ignores cookies, and rejects every request that a web page
 made a browser send, because the browser may add a stored password or be a local, anonymous caller.

@@ -1,4 +1,4 @@
-"""Internal. Turns the reports of `finality exec`, and pings, into canonical events."""
+"""Turns the reports of `finality exec`, and pings, into canonical events."""
 
 from __future__ import annotations
 

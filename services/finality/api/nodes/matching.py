@@ -1,4 +1,4 @@
-"""Internal. Finds the job that an agent means in the job index. The API attaches nothing to a job that is not there."""
+"""Finds the job that an agent means in the job index. The API attaches nothing to a job that is not there."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Stores an agent's report: summaries become events of their jobs, and everything else becomes notes."""
+"""Stores an agent's report: summaries become events of their jobs, and everything else becomes notes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The endpoint for agents, and the lists of nodes and interventions."""
+"""The endpoint for agents, and the lists of nodes and interventions."""
 
 from __future__ import annotations
 

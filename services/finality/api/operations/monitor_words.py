@@ -1,4 +1,4 @@
-"""Internal. Describes a proposed contract in the words that both the dashboard and the command show."""
+"""Describes a proposed contract in the words that both the dashboard and the command show."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. How the API reaches the placer, and the record of its decisions."""
+"""How the API reaches the placer, and the record of its decisions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The routes for placement policies, below `/v1`."""
+"""The routes for placement policies, below `/v1`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The routes for claims, past placements and quotas."""
+"""The routes for claims, past placements and quotas."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Internal. The routes for contract rollouts, and for bundles in the protocols of Open Policy Agent."""
+"""The routes for contract rollouts, and for bundles in the protocols of Open Policy Agent."""

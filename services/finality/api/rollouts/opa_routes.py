@@ -1,4 +1,4 @@
-"""Internal. The bundle and status endpoints for Open Policy Agent (OPA).
+"""The bundle and status endpoints for Open Policy Agent (OPA).
 
 Source: OPA's documentation, "Bundles" (caching, HTTP long polling) and "Status" (the status service API).
 """

@@ -1,4 +1,4 @@
-"""Internal. Lists rollouts, and lets operators promote and abort them."""
+"""Lists rollouts, and lets operators promote and abort them."""
 
 from __future__ import annotations
 

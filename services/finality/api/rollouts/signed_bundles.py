@@ -1,4 +1,4 @@
-"""Internal. Signs each tenant's bundle, and keeps it until its contents or the key change."""
+"""Signs each tenant's bundle, and keeps it until its contents or the key change."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The routes for reruns and approvals. A caller sees and changes only those of its own tenants."""
+"""The routes for reruns and approvals. A caller sees and changes only those of its own tenants."""
 
 from __future__ import annotations
 

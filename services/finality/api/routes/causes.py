@@ -1,4 +1,4 @@
-"""Internal. The routes that explain misses: their common causes, and the graph of one run."""
+"""The routes that explain misses: their common causes, and the graph of one run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The routes for jobs at risk and for the dependencies of a series."""
+"""The routes for jobs at risk and for the dependencies of a series."""
 
 from __future__ import annotations
 

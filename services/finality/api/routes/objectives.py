@@ -1,4 +1,4 @@
-"""Internal. The routes for error budgets and compliance reports."""
+"""The routes for error budgets and compliance reports."""
 
 from __future__ import annotations
 

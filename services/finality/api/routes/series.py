@@ -1,4 +1,4 @@
-"""Internal. The routes for series: the list, and one series in detail."""
+"""The routes for series: the list, and one series in detail."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Job states as a gRPC stream, with a Bloom filter of the jobs that have an outcome.
+"""Job states as a gRPC stream, with a Bloom filter of the jobs that have an outcome.
 
 `finality run validator` serves it, and so does `finality serve --grpc-listen`. `service.py` connects it to the index.
 """

@@ -1,4 +1,4 @@
-"""Internal. Connects the gRPC server to the job index."""
+"""Connects the gRPC server to the job index."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Changes the settings of a running process.
+"""Changes the settings of a running process.
 
 `validate.py` checks settings offline and against the servers. `reloader.py` notices a change and decides what to do,
 and `swap.py` drains, rebuilds and probes the components. `reports.py` publishes the state of the process, `trail.py`

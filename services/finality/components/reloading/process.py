@@ -1,4 +1,4 @@
-"""Internal. A host with reloading, plugins and reports, as `finality run` and `finality serve` use it."""
+"""A host with reloading, plugins and reports, as `finality run` and `finality serve` use it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Reloads the settings on SIGHUP or when a file changes: validate, drain, rebuild, probe, or roll back."""
+"""Reloads the settings on SIGHUP or when a file changes: validate, drain, rebuild, probe, or roll back."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Publishes this process's settings and failures, for `finality site status` and as metrics."""
+"""Publishes this process's settings and failures, for `finality site status` and as metrics."""
 
 from __future__ import annotations
 

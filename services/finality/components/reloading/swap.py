@@ -1,4 +1,4 @@
-"""Internal. Drains components, builds them again with other settings, and probes their health."""
+"""Drains components, builds them again with other settings, and probes their health."""
 
 from __future__ import annotations
 

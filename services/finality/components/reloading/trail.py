@@ -1,4 +1,4 @@
-"""Internal. Records reloads, rollbacks and settings that differ from the previous start in the audit trail."""
+"""Records reloads, rollbacks and settings that differ from the previous start in the audit trail."""
 
 from __future__ import annotations
 

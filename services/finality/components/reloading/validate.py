@@ -1,4 +1,4 @@
-"""Internal. Checks of settings beyond those of the loader: offline, and against the servers whose login changed."""
+"""Checks of settings beyond those of the loader: offline, and against the servers whose login changed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Creates missing topics when `finality serve` starts, and checks its Kafka permissions.
+"""Creates missing topics when `finality serve` starts, and checks its Kafka permissions.
 
 A new installation, or one whose setup was interrupted, gets all its topics. Once any site has certified an entry, only
 source topics and optional topics are created: any other missing topic means lost data, and an empty

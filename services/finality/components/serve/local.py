@@ -1,4 +1,4 @@
-"""Internal. The local Kafka and Redis of `finality serve --local`: one site, with its data kept across restarts."""
+"""The local Kafka and Redis of `finality serve --local`: one site, with its data kept across restarts."""
 
 from __future__ import annotations
 

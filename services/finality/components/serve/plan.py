@@ -1,4 +1,4 @@
-"""Internal. Which components a site runs in each role. This module connects to nothing."""
+"""Which components a site runs in each role. This module connects to nothing."""
 
 from __future__ import annotations
 

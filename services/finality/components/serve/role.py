@@ -1,4 +1,4 @@
-"""Internal. The role of a site, derived from the control topics and the certified logs. Nothing about it is stored."""
+"""The role of a site, derived from the control topics and the certified logs. Nothing about it is stored."""
 
 from __future__ import annotations
 

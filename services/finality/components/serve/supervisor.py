@@ -1,4 +1,4 @@
-"""Internal. Keeps the running components in line with the role of the site. It is a component itself."""
+"""Keeps the running components in line with the role of the site. It is a component itself."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The terms of a contract that depend on other runs: `relative`, `after` and `followedBy`.
+"""The terms of a contract that depend on other runs: `relative`, `after` and `followedBy`.
 
 The fold knows only their item names and how long a job waits for evidence. `features/across_runs/` evaluates them.
 """

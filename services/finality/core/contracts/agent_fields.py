@@ -1,4 +1,4 @@
-"""Internal. The types of the fields under `agent`. The fold checks their shape, and only the node agent uses them."""
+"""The types of the fields under `agent`. The fold checks their shape, and only the node agent uses them."""
 
 from __future__ import annotations
 

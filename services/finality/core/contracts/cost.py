@@ -1,4 +1,4 @@
-"""Internal. Limits on what the patterns of a contract may cost. All tenants of a partition share one loop.
+"""Limits on what the patterns of a contract may cost. All tenants of a partition share one loop.
 
 These limits apply when a contract is checked or applied, and never in the fold: a contract that a site has already
 accepted must keep producing the same entries.

@@ -1,4 +1,4 @@
-"""Internal. Evaluates `expect.finishBy` against the time that the validator reported for a run."""
+"""Evaluates `expect.finishBy` against the time that the validator reported for a run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Turns what Kubernetes users write, and what `kubectl get` prints, into Finality's own documents.
+"""Turns what Kubernetes users write, and what `kubectl get` prints, into Finality's own documents.
 
 This happens before a document is stored, so the fold never sees these spellings and they never change a version.
 """

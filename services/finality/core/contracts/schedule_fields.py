@@ -1,4 +1,4 @@
-"""Internal. The types of the fields of `expect` that fold versions 3 and 4 added.
+"""The types of the fields of `expect` that fold versions 3 and 4 added.
 
 The fold checks only their shape. `features/schedules/calendar/` interprets them, because that needs time zones and
 holidays.

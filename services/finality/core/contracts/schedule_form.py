@@ -1,4 +1,4 @@
-"""Internal. Rewrites the spellings of a schedule before the contract is stored, and checks its fields together.
+"""Rewrites the spellings of a schedule before the contract is stored, and checks its fields together.
 
 A line such as `CRON_TZ=Europe/Rome @daily` becomes five fields and a zone, so it also works on fold version 2.
 """

@@ -1,4 +1,4 @@
-"""Internal. An index of a tenant's selectors, so that a new job is compared with a few contracts instead of all.
+"""An index of a tenant's selectors, so that a new job is compared with a few contracts instead of all.
 
 Each contract is filed under one condition that every job it selects must meet: its whole name, a prefix, a suffix or a
 short part of the name, its whole series, a label, its kind or its source. The index uses the condition that the fewest

@@ -1,4 +1,4 @@
-"""Internal. Writes a document as YAML that `read_yaml.py` reads back unchanged."""
+"""Writes a document as YAML that `read_yaml.py` reads back unchanged."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Finds the invisible character behind a YAML error: a tab, or a space that is not a normal space.
+"""Finds the invisible character behind a YAML error: a tab, or a space that is not a normal space.
 
 The parsers report these as unexpected tokens, often on a later line, and the C parser and the pure one word it
 differently. This module looks at the text instead.

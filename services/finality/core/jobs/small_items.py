@@ -1,4 +1,4 @@
-"""Internal. Converts the state items other than the jobs to their stored rows, and back."""
+"""Converts the state items other than the jobs to their stored rows, and back."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Checks the order of a block's entries, and computes their chain values."""
+"""Checks the order of a block's entries, and computes their chain values."""
 
 from __future__ import annotations
 

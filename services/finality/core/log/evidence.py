@@ -1,4 +1,4 @@
-"""Internal. The input record in which the validator reports what other runs mean for a job's terms.
+"""The input record in which the validator reports what other runs mean for a job's terms.
 
 Only Finality's own components write to the input log, and ingest never writes this kind, so producers cannot forge it.
 """

@@ -1,4 +1,4 @@
-"""Internal. The command with which an operator accepts that retention deleted input records that are still needed.
+"""The command with which an operator accepts that retention deleted input records that are still needed.
 
 It is a `gap` command, so every fold version records it in the certified log. Its topic is `input:SITE:GENERATION`,
 which no Kafka topic id can be. Its `name` fixes how far the certified log and the input reached, so that replicas that

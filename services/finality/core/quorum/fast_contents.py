@@ -1,4 +1,4 @@
-"""Internal. Collects a saved state in the accelerator, which makes a start several times faster."""
+"""Collects a saved state in the accelerator, which makes a start several times faster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Continues the fold after retention has deleted input records that no saved state covers.
+"""Continues the fold after retention has deleted input records that no saved state covers.
 
 The certified log still says what those records led to. So the state at its last entry is rebuilt from the saved state
 and the entries since, and the fold continues from there with the input that is left. Every replica does this from the

@@ -1,4 +1,4 @@
-"""Internal. A snapshot: the whole state of a partition at one digest entry, as one gzip file.
+"""A snapshot: the whole state of a partition at one digest entry, as one gzip file.
 
 The first line is the commit record of the checkpoint that it was taken from (`state_topic.py`), which includes the
 header item. Every further line is one state item. The `snapshots` topic and the archive store the same bytes.

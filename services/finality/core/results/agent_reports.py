@@ -1,4 +1,4 @@
-"""Internal. What the node agent and the API exchange, and the record of what the guard and the watchdog did."""
+"""What the node agent and the API exchange, and the record of what the guard and the watchdog did."""
 
 from __future__ import annotations
 

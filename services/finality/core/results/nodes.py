@@ -1,4 +1,4 @@
-"""Internal. What the node agent reports about its machine, and how components read those reports.
+"""What the node agent reports about its machine, and how components read those reports.
 
 The API stores the latest report of each node as a note, so reports never enter the input log. A report contains its
 own history. A value that the agent could not measure is None, never zero.

@@ -1,4 +1,4 @@
-"""Internal. Selects open jobs from a fold's state for `finality jobs close`, and batches them into commands."""
+"""Selects open jobs from a fold's state for `finality jobs close`, and batches them into commands."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Mistakes about other runs that the fold accepts, and that `contracts check` and `apply` report."""
+"""Mistakes about other runs that the fold accepts, and that `contracts check` and `apply` report."""
 
 from __future__ import annotations
 

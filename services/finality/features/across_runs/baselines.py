@@ -1,4 +1,4 @@
-"""Internal. Compares a run's duration or metric with the earlier runs of its member of the series."""
+"""Compares a run's duration or metric with the earlier runs of its member of the series."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Finds the runs whose evidence another run can change."""
+"""Finds the runs whose evidence another run can change."""
 
 from __future__ import annotations
 

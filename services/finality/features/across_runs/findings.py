@@ -1,4 +1,4 @@
-"""Internal. Decides which evidence a run should have, and whether that differs from the evidence that it has."""
+"""Decides which evidence a run should have, and whether that differs from the evidence that it has."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. What the evidence sender needs from Kafka: the contract versions, log time, and the input topic."""
+"""What the evidence sender needs from Kafka: the contract versions, log time, and the input topic."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Finds the upstream run that a run depends on, and the run that must follow it.
+"""Finds the upstream run that a run depends on, and the run that must follow it.
 
 The absence of a run proves nothing until all events up to that time have arrived. The functions then return the time
 to wait for instead of a finding, or 0 if only a change of the other run can decide.

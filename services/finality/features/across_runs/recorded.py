@@ -1,4 +1,4 @@
-"""Internal. Evaluates the terms across runs on a recording, as the validator does on the job index."""
+"""Evaluates the terms across runs on a recording, as the validator does on the job index."""
 
 from __future__ import annotations
 

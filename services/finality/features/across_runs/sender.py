@@ -1,4 +1,4 @@
-"""Internal. Keeps the evidence of all jobs with terms across runs up to date.
+"""Keeps the evidence of all jobs with terms across runs up to date.
 
 The sender stores nothing. It compares the evidence that a job should have with the evidence in its latest entry, and
 after a start or a failover it compares all recent jobs again. Sending a record twice has no effect.

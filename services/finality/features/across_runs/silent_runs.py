@@ -1,4 +1,4 @@
-"""Internal. Looks for later reports of upstream runs that have been silent since a gap.
+"""Looks for later reports of upstream runs that have been silent since a gap.
 
 A report that a run is still open proves that its ending was not lost. Such a report usually changes nothing in the
 run's state and gets no certified entry, so it has to be found in the input log.

@@ -1,4 +1,4 @@
-"""Internal. Shares the answers of a history among the runs of one step."""
+"""Shares the answers of a history among the runs of one step."""
 
 from __future__ import annotations
 

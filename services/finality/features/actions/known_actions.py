@@ -1,4 +1,4 @@
-"""Internal. The actions that the executor has loaded, which it publishes in the notes.
+"""The actions that the executor has loaded, which it publishes in the notes.
 
 The API and the command line can then check the name of an action without access to the action files.
 """

@@ -1,4 +1,4 @@
-"""Internal. Requests a rerun of a finished job for an operator, through the administrative command `rerun`."""
+"""Requests a rerun of a finished job for an operator, through the administrative command `rerun`."""
 
 from __future__ import annotations
 

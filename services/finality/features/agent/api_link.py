@@ -1,4 +1,4 @@
-"""Internal. Sends one report at a time to the HTTP API, on a thread, so that a slow API never delays the guard."""
+"""Sends one report at a time to the HTTP API, on a thread, so that a slow API never delays the guard."""
 
 from __future__ import annotations
 

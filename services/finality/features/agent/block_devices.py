@@ -1,4 +1,4 @@
-"""Internal. Adds up the traffic of block devices. A cgroup lists it once for each layer, such as LVM and its disk."""
+"""Adds up the traffic of block devices. A cgroup lists it once for each layer, such as LVM and its disk."""
 
 from __future__ import annotations
 

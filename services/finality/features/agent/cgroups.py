@@ -1,4 +1,4 @@
-"""Internal. Reads and writes the files of cgroups, on cgroup v1, v2, or a mixture of both."""
+"""Reads and writes the files of cgroups, on cgroup v1, v2, or a mixture of both."""
 
 from __future__ import annotations
 

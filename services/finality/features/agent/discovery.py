@@ -1,4 +1,4 @@
-"""Internal. Finds the cgroups of Pods and Slurm jobs. The agent only reads them."""
+"""Finds the cgroups of Pods and Slurm jobs. The agent only reads them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The Unix socket at which `finality exec` asks to be watched, and later for its job's summary.
+"""The Unix socket at which `finality exec` asks to be watched, and later for its job's summary.
 
 A request is one packet, `join NAME@ID` or `end NAME@ID`, and the reply is one JSON object. The kernel tells the agent
 who is calling, so a process can put only itself into a cgroup, and can end only the jobs of its own user.

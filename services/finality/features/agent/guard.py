@@ -1,4 +1,4 @@
-"""Internal. The interference guard: CPU limits by contract, and a breaker that freezes jobs while memory is short."""
+"""The interference guard: CPU limits by contract, and a breaker that freezes jobs while memory is short."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. One job that the agent watches, and its summary."""
+"""One job that the agent watches, and its summary."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Combines a counter that each cgroup keeps only for itself, including the cgroups that have been removed."""
+"""Combines a counter that each cgroup keeps only for itself, including the cgroups that have been removed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Samples the load and the pressure of the whole node, and decides whether its memory is short."""
+"""Samples the load and the pressure of the whole node, and decides whether its memory is short."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. How much of a job's memory is on the NUMA nodes on which the job runs."""
+"""How much of a job's memory is on the NUMA nodes on which the job runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. What the agent has to tell or ask the API about each job. Its size is limited while the API is away."""
+"""What the agent has to tell or ask the API about each job. Its size is limited while the API is away."""
 
 from __future__ import annotations
 

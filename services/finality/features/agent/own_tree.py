@@ -1,4 +1,4 @@
-"""Internal. The cgroups that the agent owns: one for each job of `finality exec`, below one cgroup of its own.
+"""The cgroups that the agent owns: one for each job of `finality exec`, below one cgroup of its own.
 
 This is the only module that changes a cgroup. Every method takes the name of a job's cgroup, and never
 a path or a process ID of another origin, so it cannot reach anything outside the tree.

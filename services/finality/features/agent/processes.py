@@ -1,4 +1,4 @@
-"""Internal. Identifies processes, and signals them without hitting a later process that has the same ID."""
+"""Identifies processes, and signals them without hitting a later process that has the same ID."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The agent's loop. One thread samples, guards and serves `finality exec`; only HTTP runs beside it."""
+"""The agent's loop. One thread samples, guards and serves `finality exec`; only HTTP runs beside it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The options of `finality agent`; `cli/agent.py` describes them."""
+"""The options of `finality agent`; `cli/agent.py` describes them."""
 
 from __future__ import annotations
 

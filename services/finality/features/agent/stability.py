@@ -1,4 +1,4 @@
-"""Internal. The node's history: the means of the last 60 minutes, and its stable periods in the last seven days."""
+"""The node's history: the means of the last 60 minutes, and its stable periods in the last seven days."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. What the agent keeps across restarts, and the lock that keeps a second agent out."""
+"""What the agent keeps across restarts, and the lock that keeps a second agent out."""
 
 from __future__ import annotations
 

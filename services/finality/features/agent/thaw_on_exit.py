@@ -1,4 +1,4 @@
-"""Internal. A small process that thaws all jobs when the agent dies, even of SIGKILL."""
+"""A small process that thaws all jobs when the agent dies, even of SIGKILL."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Commands that run in a systemd unit. The agent leaves them there, and never changes the unit's cgroup."""
+"""Commands that run in a systemd unit. The agent leaves them there, and never changes the unit's cgroup."""
 
 from __future__ import annotations
 

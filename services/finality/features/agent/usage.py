@@ -1,4 +1,4 @@
-"""Internal. What one job has used, from the files of its cgroup. A value that no file gives is left out."""
+"""What one job has used, from the files of its cgroup. A value that no file gives is left out."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Stops jobs that show no activity: first a warning, then SIGTERM, then SIGKILL."""
+"""Stops jobs that show no activity: first a warning, then SIGTERM, then SIGKILL."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. All jobs on the node: it adds them when they appear, samples them, and reports them when they end."""
+"""All jobs on the node: it adds them when they appear, samples them, and reports them when they end."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Acknowledgements of job alerts: somebody has taken the alert on, so it needs no reminders."""
+"""Acknowledgements of job alerts: somebody has taken the alert on, so it needs no reminders."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Sends the entries of the audit trail to the receivers whose `causes` include CHANGE.
+"""Sends the entries of the audit trail to the receivers whose `causes` include CHANGE.
 
 Each receiver has a note with what it has accepted, so that a restart or a failover neither loses nor repeats a change.
 A change whose response was lost is sent again, with the same ID.

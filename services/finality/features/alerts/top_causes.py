@@ -1,4 +1,4 @@
-"""Internal. The top cause of an alert for many runs, in one line."""
+"""The top cause of an alert for many runs, in one line."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. An archive in an S3-compatible bucket. It only writes, reads and lists objects and their versions."""
+"""An archive in an S3-compatible bucket. It only writes, reads and lists objects and their versions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Verifies and describes an archive from its files alone."""
+"""Verifies and describes an archive from its files alone."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The names and contents of an archive's files; docs/recover/VERIFY.md specifies them.
+"""The names and contents of an archive's files; docs/recover/VERIFY.md specifies them.
 
 A *stream* is the copy of one site's topics in one generation. A *track* is one partition of one topic in a stream. The
 name of every file ends with a hash of its bytes, and the names alone say which offsets a track has.

@@ -1,4 +1,4 @@
-"""Internal. Restores the last active site from an archive into an empty Kafka cluster.
+"""Restores the last active site from an archive into an empty Kafka cluster.
 
 Each partition gets the archived log, the newest snapshot as its checkpoint, and the input from that snapshot on. The
 control topic is written last, so no service starts on a site that is only partly restored. A second run continues an

@@ -1,4 +1,4 @@
-"""Internal. The archiver as a component. It writes on a thread of its own, because one write can take hours.
+"""The archiver as a component. It writes on a thread of its own, because one write can take hours.
 
 No failure of the archive ends the process or makes it unready: under `finality serve`, that would stop the site.
 """

@@ -1,4 +1,4 @@
-"""Internal. Where an archive's files are kept. A file appears completely or not at all, and is never changed."""
+"""Where an archive's files are kept. A file appears completely or not at all, and is never changed."""
 
 from __future__ import annotations
 

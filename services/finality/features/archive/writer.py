@@ -1,4 +1,4 @@
-"""Internal. Brings an archive up to date with the active site, and with every site that was active before.
+"""Brings an archive up to date with the active site, and with every site that was active before.
 
 The writer keeps no state of its own: the file names in the archive say where to continue. It takes the ends of the
 topics in the order snapshot, log, input, control, and writes them in the opposite order. Wherever it is killed, the

@@ -1,4 +1,4 @@
-"""Internal. The reports as the API and `--json` give them. Times are ISO 8601 in UTC, or "" if they are unknown."""
+"""The reports as the API and `--json` give them. Times are ISO 8601 in UTC, or "" if they are unknown."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Finds the reason or message pattern that dominates the misses.
+"""Finds the reason or message pattern that dominates the misses.
 
 Runs that met their contract have no error, so every error would pass the test for labels. An error is therefore
 compared with the other errors: it counts if it is significantly more than twice as frequent as the next one.

@@ -1,4 +1,4 @@
-"""Internal. Folds recorded events offline, and keeps what the reports need of them."""
+"""Folds recorded events offline, and keeps what the reports need of them."""
 
 from __future__ import annotations
 

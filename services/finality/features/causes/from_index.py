@@ -1,4 +1,4 @@
-"""Internal. Reads what the reports need from the job index. Every query is limited in rows and in time."""
+"""Reads what the reports need from the job index. Every query is limited in rows and in time."""
 
 from __future__ import annotations
 

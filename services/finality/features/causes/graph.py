@@ -1,4 +1,4 @@
-"""Internal. The graph of what led to one outcome, with its critical path.
+"""The graph of what led to one outcome, with its critical path.
 
 The critical path starts at the last moment of the run and goes backwards, each time to the predecessor that came last.
 """

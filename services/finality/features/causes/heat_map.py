@@ -1,4 +1,4 @@
-"""Internal. Counts runs and misses by the value of one label and by time."""
+"""Counts runs and misses by the value of one label and by time."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Reads a label that lists hosts, such as `gpu[03,07-08],login1`, as a set of values."""
+"""Reads a label that lists hosts, such as `gpu[03,07-08],login1`, as a set of values."""
 
 from __future__ import annotations
 

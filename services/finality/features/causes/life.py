@@ -1,4 +1,4 @@
-"""Internal. One run's own life as a sequence of moments, from its certified entries."""
+"""One run's own life as a sequence of moments, from its certified entries."""
 
 from __future__ import annotations
 

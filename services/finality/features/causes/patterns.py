@@ -1,4 +1,4 @@
-"""Internal. Sorts each miss into one drift pattern, by the evidence in its latest entry."""
+"""Sorts each miss into one drift pattern, by the evidence in its latest entry."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Builds the report on many runs. The search may use a sample, but every reported count is exact."""
+"""Builds the report on many runs. The search may use a sample, but every reported count is exact."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The runs among which causes are searched, as bit sets in Python's integers.
+"""The runs among which causes are searched, as bit sets in Python's integers.
 
 A large table is sampled, the misses and the met runs separately. That keeps every miss while misses are rare, and it
 does not invalidate the test. Rows are sorted by series, so a series is a range of bits.

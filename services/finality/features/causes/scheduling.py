@@ -1,4 +1,4 @@
-"""Internal. Finds and classifies the scheduling drift of one run."""
+"""Finds and classifies the scheduling drift of one run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Finds the labels, pairs of labels and time windows that are over-represented among the misses.
+"""Finds the labels, pairs of labels and time windows that are over-represented among the misses.
 
 The search is greedy. It takes the strongest candidate that passes the test, removes its runs, and starts again, so a
 candidate that only repeats a stronger one has nothing left to explain. One that has lost half of its misses is dropped.

@@ -1,4 +1,4 @@
-"""Internal. Whether some runs miss more often than the other runs of the same series.
+"""Whether some runs miss more often than the other runs of the same series.
 
 This is the Cochran-Mantel-Haenszel test. If a label makes no difference, its misses in each series follow a
 hypergeometric distribution. Small tables get the exact tail of the sum. Large ones get Bennett's bound, which applies

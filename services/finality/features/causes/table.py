@@ -1,4 +1,4 @@
-"""Internal. Finished runs in a compact form, so that a million of them fit into memory.
+"""Finished runs in a compact form, so that a million of them fit into memory.
 
 A run's labels are one line of JSON. Finding the runs with a label is then a substring search, and a label with a
 million distinct values costs no more than any other.

@@ -1,4 +1,4 @@
-"""Internal. The times that an entry records about a run, and whether a wait between two of them is scheduling drift.
+"""The times that an entry records about a run, and whether a wait between two of them is scheduling drift.
 
 Entries do not record the precision of a source's clock. A time in whole seconds is taken to be truncated.
 """

@@ -1,4 +1,4 @@
-"""Internal. Counts the failed writes that the node agent reported, by node and series."""
+"""Counts the failed writes that the node agent reported, by node and series."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. GET requests to one system's JSON API, with its credentials, rate limits and pagination links."""
+"""GET requests to one system's JSON API, with its credentials, rate limits and pagination links."""
 
 from __future__ import annotations
 

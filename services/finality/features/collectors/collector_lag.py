@@ -1,4 +1,4 @@
-"""Internal. Keeps a collector's lag from being read as missed runs, or its late records as imported history."""
+"""Keeps a collector's lag from being read as missed runs, or its late records as imported history."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Writes a collector's records to the raw topic of its source.
+"""Writes a collector's records to the raw topic of its source.
 
 Ingest takes a job's tenant and instance from the source's settings. A collector with another tenant or instance
 therefore applies the source itself, with the same redaction rules, and writes the events to the canonical topic.

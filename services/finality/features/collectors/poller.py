@@ -1,4 +1,4 @@
-"""Internal. Moves one collector's time window forward, and decides which position is safe to save.
+"""Moves one collector's time window forward, and decides which position is safe to save.
 
 Windows overlap, because a system may list a change a little late. The poller remembers the version of each run in the
 last window, so an unchanged run is neither fetched nor written again. After a restart it is, which changes no outcome.

@@ -1,4 +1,4 @@
-"""Internal. The collector component: runs the workers at the active site, saves their positions and raises alerts."""
+"""The collector component: runs the workers at the active site, saves their positions and raises alerts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Keeps responses with their ETags, so that a request can ask whether anything has changed."""
+"""Keeps responses with their ETags, so that a request can ask whether anything has changed."""
 
 from __future__ import annotations
 

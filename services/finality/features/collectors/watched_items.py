@@ -1,4 +1,4 @@
-"""Internal. Polls each watched item from its own position, so that one failing item stops no other.
+"""Polls each watched item from its own position, so that one failing item stops no other.
 
 The collector's position is that of the item furthest behind. `Position.ahead` has the progress of the others, for a
 restart and for the validator, which waits only for the items that a contract's runs can come from.

@@ -1,4 +1,4 @@
-"""Internal. Runs one collector's polls on a thread, so that a slow or rate-limited system delays no other."""
+"""Runs one collector's polls on a thread, so that a slow or rate-limited system delays no other."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Widens or removes the terms of a draft that a dry run shows to flag healthy history.
+"""Widens or removes the terms of a draft that a dry run shows to flag healthy history.
 
 A run that succeeded or was skipped is healthy unless it is an outlier. Outliers are rare, follow no calendar pattern,
 and miss a time limit by a wide margin. The same idea applies to slots without a run. All times are in seconds.

@@ -1,4 +1,4 @@
-"""Internal. Finds the schedule that the start times of a series follow. All times are in seconds.
+"""Finds the schedule that the start times of a series follow. All times are in seconds.
 
 The starts are folded onto an hour or a day of local time, and each dense cluster becomes a time of a cron line. The
 line counts only if its real slots and the runs match in both directions. Otherwise, evenly spaced runs get an interval.

@@ -1,4 +1,4 @@
-"""Internal. The objectives of a dry run, and the notes on what it does not evaluate."""
+"""The objectives of a dry run, and the notes on what it does not evaluate."""
 
 from __future__ import annotations
 

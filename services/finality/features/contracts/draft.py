@@ -1,4 +1,4 @@
-"""Internal. A suggested contract while it is being revised, and its YAML text."""
+"""A suggested contract while it is being revised, and its YAML text."""
 
 from __future__ import annotations
 

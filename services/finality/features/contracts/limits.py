@@ -1,4 +1,4 @@
-"""Internal. Limits on durations and metrics that usual runs keep, and that a few past outliers do not widen."""
+"""Limits on durations and metrics that usual runs keep, and that a few past outliers do not widen."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Proposes `after` terms from the datasets that OpenLineage events name as inputs and outputs."""
+"""Proposes `after` terms from the datasets that OpenLineage events name as inputs and outputs."""
 
 from __future__ import annotations
 

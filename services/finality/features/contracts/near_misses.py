@@ -1,4 +1,4 @@
-"""Internal. Warns about jobs that a contract does not select only because of invisible characters in a name."""
+"""Warns about jobs that a contract does not select only because of invisible characters in a name."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Finds the few contracts of a tenant that can affect whether another one is admitted."""
+"""Finds the few contracts of a tenant that can affect whether another one is admitted."""
 
 from __future__ import annotations
 

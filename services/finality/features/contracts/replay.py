@@ -1,4 +1,4 @@
-"""Internal. Turns stored runs back into events, and evaluates contracts on them."""
+"""Turns stored runs back into events, and evaluates contracts on them."""
 
 from __future__ import annotations
 

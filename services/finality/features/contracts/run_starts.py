@@ -1,4 +1,4 @@
-"""Internal. Picks the starts from which the schedule of a series is derived."""
+"""Picks the starts from which the schedule of a series is derived."""
 
 from __future__ import annotations
 

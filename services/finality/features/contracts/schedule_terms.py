@@ -1,4 +1,4 @@
-"""Internal. The grace period and the deadline that a schedule gives to a job without a history. Times are seconds."""
+"""The grace period and the deadline that a schedule gives to a job without a history. Times are seconds."""
 
 from __future__ import annotations
 

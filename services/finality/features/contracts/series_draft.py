@@ -1,4 +1,4 @@
-"""Internal. Writes the first draft of a contract for one series, from its runs and from what the user knows."""
+"""Writes the first draft of a contract for one series, from its runs and from what the user knows."""
 
 from __future__ import annotations
 

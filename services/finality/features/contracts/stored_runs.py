@@ -1,4 +1,4 @@
-"""Internal. Reads the stored runs of a period from the job index, and the other runs that they are judged by."""
+"""Reads the stored runs of a period from the job index, and the other runs that they are judged by."""
 
 from __future__ import annotations
 

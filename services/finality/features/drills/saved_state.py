@@ -1,4 +1,4 @@
-"""Internal. The checkpoint that a production drill's report keeps, so that its entries can be recomputed from there."""
+"""The checkpoint that a production drill's report keeps, so that its entries can be recomputed from there."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Reads the contracts, Sources and policies of files and folders."""
+"""Reads the contracts, Sources and policies of files and folders."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The changes that make a site match some documents."""
+"""The changes that make a site match some documents."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Finds the open jobs that are unlikely to meet their contract in time."""
+"""Finds the open jobs that are unlikely to meet their contract in time."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The series that a series depends on, those that depend on it, and which of them a failure endangers."""
+"""The series that a series depends on, those that depend on it, and which of them a failure endangers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The documents of forecasts, as the API returns them."""
+"""The documents of forecasts, as the API returns them."""
 
 from __future__ import annotations
 

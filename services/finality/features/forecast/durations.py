@@ -1,4 +1,4 @@
-"""Internal. How long a run will take, given the durations of earlier runs and how long it has taken so far.
+"""How long a run will take, given the durations of earlier runs and how long it has taken so far.
 
 Only the earlier runs that lasted longer than this one has so far say anything about it. One imagined run is added to
 them, whose chance of lasting until t is elapsed / t. It keeps the estimate defined when a run outlasts all others.

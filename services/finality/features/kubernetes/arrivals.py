@@ -1,4 +1,4 @@
-"""Internal. Finds out whether a StatefulJob's contract has reached every partition of the input.
+"""Finds out whether a StatefulJob's contract has reached every partition of the input.
 
 A contract is stored in the control topic, and the leading voters copy it to the input. Ingest does not wait for them,
 so while they restart, a job can overtake its contract. It then keeps the default contract. A StatefulJob therefore gets

@@ -1,4 +1,4 @@
-"""Internal. Leaves out the nodes of an Argo Workflow that have not changed since they were last reported.
+"""Leaves out the nodes of an Argo Workflow that have not changed since they were last reported.
 
 Argo keeps all nodes in the workflow's object, so each update repeats all of them under a new revision.
 """

@@ -1,4 +1,4 @@
-"""Internal. The collector's position and its open jobs, in a ConfigMap that any replica can read."""
+"""The collector's position and its open jobs, in a ConfigMap that any replica can read."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Requests and watches at a Kubernetes API server, on plain JSON objects."""
+"""Requests and watches at a Kubernetes API server, on plain JSON objects."""
 
 from __future__ import annotations
 

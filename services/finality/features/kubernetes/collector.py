@@ -1,4 +1,4 @@
-"""Internal. Reports the watched jobs, in an order that survives a crash at any point.
+"""Reports the watched jobs, in an order that survives a crash at any point.
 
 A batch is handled in four steps. New open jobs are checkpointed, so that they can be closed if they vanish. The events
 are sent. Finalizers are changed. Only then does the position move past the batch.

@@ -1,4 +1,4 @@
-"""Internal. Makes a site's contracts and Sources match the cluster's StatefulJobs, Sources and CronJobs."""
+"""Makes a site's contracts and Sources match the cluster's StatefulJobs, Sources and CronJobs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The contract that a CronJob gets without anybody writing one. It does no I/O."""
+"""The contract that a CronJob gets without anybody writing one. It does no I/O."""
 
 from __future__ import annotations
 

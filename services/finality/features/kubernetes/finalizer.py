@@ -1,4 +1,4 @@
-"""Internal. The finalizer that keeps a Job until its ending has been reported."""
+"""The finalizer that keeps a Job until its ending has been reported."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Turns watched objects into events, combining each Job with its Pods. It does no I/O."""
+"""Turns watched objects into events, combining each Job with its Pods. It does no I/O."""
 
 from __future__ import annotations
 

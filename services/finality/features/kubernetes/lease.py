@@ -1,4 +1,4 @@
-"""Internal. Leader election with a Lease. Expiry is judged by the local clock, from when a change was last seen."""
+"""Leader election with a Lease. Expiry is judged by the local clock, from when a change was last seen."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Where a cluster's API server is and how to authenticate there, from a Pod's account or a kubeconfig."""
+"""Where a cluster's API server is and how to authenticate there, from a Pod's account or a kubeconfig."""
 
 from __future__ import annotations
 

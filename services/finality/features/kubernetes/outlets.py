@@ -1,4 +1,4 @@
-"""Internal. Sends the collector's events to Kafka, or to the HTTP API from a cluster that cannot reach Kafka."""
+"""Sends the collector's events to Kafka, or to the HTTP API from a cluster that cannot reach Kafka."""
 
 from __future__ import annotations
 

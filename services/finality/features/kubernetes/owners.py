@@ -1,4 +1,4 @@
-"""Internal. Which contracts and Sources the controller applied. It changes and removes only those."""
+"""Which contracts and Sources the controller applied. It changes and removes only those."""
 
 from __future__ import annotations
 

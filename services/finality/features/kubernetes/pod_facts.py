@@ -1,4 +1,4 @@
-"""Internal. What a Job's Pods add to its state: whether it has really started, its restarts, its node and its cause."""
+"""What a Job's Pods add to its state: whether it has really started, its restarts, its node and its cause."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Checks StatefulJob and Source resources. Their tenant always comes from their namespace."""
+"""Checks StatefulJob and Source resources. Their tenant always comes from their namespace."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The loop of the Kubernetes component. Every replica serves the webhook, and the leader does the rest."""
+"""The loop of the Kubernetes component. Every replica serves the webhook, and the leader does the rest."""
 
 from __future__ import annotations
 

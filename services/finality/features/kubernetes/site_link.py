@@ -1,4 +1,4 @@
-"""Internal. The part of the component that needs a site: contracts, statuses and the collector's position."""
+"""The part of the component that needs a site: contracts, statuses and the collector's position."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Tells the cluster what Finality knows: the status of its resources, and Events for missed contracts."""
+"""Tells the cluster what Finality knows: the status of its resources, and Events for missed contracts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Lists and watches one kind of object on a thread, and queues what it sees in order."""
+"""Lists and watches one kind of object on a thread, and queues what it sees in order."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The work of one replica while it leads: the watches, the collector and the controller."""
+"""The work of one replica while it leads: the watches, the collector and the controller."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The validating admission webhook, which makes `kubectl apply` print Finality's own messages."""
+"""The validating admission webhook, which makes `kubectl apply` print Finality's own messages."""
 
 from __future__ import annotations
 

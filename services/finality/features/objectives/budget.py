@@ -1,4 +1,4 @@
-"""Internal. The error budget of an objective, and how fast recent runs use it."""
+"""The error budget of an objective, and how fast recent runs use it."""
 
 from __future__ import annotations
 

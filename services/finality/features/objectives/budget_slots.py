@@ -1,4 +1,4 @@
-"""Internal. Counts the slots that size an error budget, and those of them in which a run was really due."""
+"""Counts the slots that size an error budget, and those of them in which a run was really due."""
 
 from __future__ import annotations
 

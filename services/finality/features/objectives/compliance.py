@@ -1,4 +1,4 @@
-"""Internal. How each contract fared in a period."""
+"""How each contract fared in a period."""
 
 from __future__ import annotations
 

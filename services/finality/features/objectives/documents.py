@@ -1,4 +1,4 @@
-"""Internal. The documents of objectives and reports, as the API and `finality report --json` return them."""
+"""The documents of objectives and reports, as the API and `finality report --json` return them."""
 
 from __future__ import annotations
 

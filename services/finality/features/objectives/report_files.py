@@ -1,4 +1,4 @@
-"""Internal. A compliance report in each of its formats."""
+"""A compliance report in each of its formats."""
 
 from __future__ import annotations
 

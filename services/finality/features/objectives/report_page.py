@@ -1,4 +1,4 @@
-"""Internal. A compliance report as one HTML file without scripts. Each figure links to the list of its runs."""
+"""A compliance report as one HTML file without scripts. Each figure links to the list of its runs."""
 
 from __future__ import annotations
 

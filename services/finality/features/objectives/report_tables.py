@@ -1,4 +1,4 @@
-"""Internal. A compliance report as CSV: its figures, and the runs behind them with their proofs."""
+"""A compliance report as CSV: its figures, and the runs behind them with their proofs."""
 
 from __future__ import annotations
 

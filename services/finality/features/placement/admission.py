@@ -1,4 +1,4 @@
-"""Internal. Decides whether policies may be stored: together with their contracts and the capacity, they must be
+"""Decides whether policies may be stored: together with their contracts and the capacity, they must be
 satisfiable. This runs in the API and in the CLI, never while a job is being placed."""
 
 from __future__ import annotations

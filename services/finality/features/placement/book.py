@@ -1,4 +1,4 @@
-"""Internal. What is committed on each node, in each zone and for each tenant.
+"""What is committed on each node, in each zone and for each tenant.
 
 Both claims and bound Pods use capacity. A claim stops counting once its Pod is seen on the claim's node, because the
 Pod then counts instead.

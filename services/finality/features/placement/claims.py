@@ -1,4 +1,4 @@
-"""Internal. The documents of the claims API, which the API and the placer share."""
+"""The documents of the claims API, which the API and the placer share."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Holds the constraints of policies against what each class of node has delivered or declares."""
+"""Holds the constraints of policies against what each class of node has delivered or declares."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The record of one placement, and the placer's status, as they are stored and as the API returns them."""
+"""The record of one placement, and the placer's status, as they are stored and as the API returns them."""
 
 from __future__ import annotations
 

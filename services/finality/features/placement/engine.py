@@ -1,4 +1,4 @@
-"""Internal. The placement logic that both front ends share. It does no I/O, and its caller serialises all calls.
+"""The placement logic that both front ends share. It does no I/O, and its caller serialises all calls.
 
 kube-scheduler binds a Pod some time after it has filtered, and binds it itself if an ignorable extender refuses. The
 engine therefore *holds* a Pod's request on every node that passed the filter, until the Pod is bound. A request that

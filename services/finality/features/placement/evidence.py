@@ -1,4 +1,4 @@
-"""Internal. What recent outcomes say about nodes, classes of nodes and clusters. Times are in seconds."""
+"""What recent outcomes say about nodes, classes of nodes and clusters. Times are in seconds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Translates the arithmetic and logic of a CEL predicate into terms of the solver.
+"""Translates the arithmetic and logic of a CEL predicate into terms of the solver.
 
 A predicate that uses anything else, such as a pattern or `size`, is not translated. Leaving it out can only hide a
 conflict, and never reports one that does not exist.

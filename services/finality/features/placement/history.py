@@ -1,4 +1,4 @@
-"""Internal. Reads past decisions from the placement topic."""
+"""Reads past decisions from the placement topic."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. A node as placement sees it, and the classes into which nodes fall."""
+"""A node as placement sees it, and the classes into which nodes fall."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Placement policies: their document, how they are read from YAML, and how the notes store them."""
+"""Placement policies: their document, how they are read from YAML, and how the notes store them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Divides a capacity among tenants by SLA class and risk. A quota is kept as a share of the capacity."""
+"""Divides a capacity among tenants by SLA class and risk. A quota is kept as a share of the capacity."""
 
 from __future__ import annotations
 

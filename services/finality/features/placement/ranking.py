@@ -1,4 +1,4 @@
-"""Internal. The nodes that remain for one request, their scores, and the explanation of both."""
+"""The nodes that remain for one request, their scores, and the explanation of both."""
 
 from __future__ import annotations
 

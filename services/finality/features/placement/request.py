@@ -1,4 +1,4 @@
-"""Internal. A request for capacity, from a Pod or from the claims API, and the stability that it asks for."""
+"""A request for capacity, from a Pod or from the claims API, and the stability that it asks for."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Shares the CPU of all clusters among tenants: quotas, loans, and the requests that are waiting."""
+"""Shares the CPU of all clusters among tenants: quotas, loans, and the requests that are waiting."""
 
 from __future__ import annotations
 

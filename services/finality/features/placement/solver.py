@@ -1,4 +1,4 @@
-"""Internal. Asks Z3 whether any run could satisfy a contract, some policies and the classes of nodes together.
+"""Asks Z3 whether any run could satisfy a contract, some policies and the classes of nodes together.
 
 Every requirement is one statement with a sentence for people. If they cannot all hold, the result is a smallest set
 that conflicts. Importing this module needs the extra `placement`.

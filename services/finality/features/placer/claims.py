@@ -1,4 +1,4 @@
-"""Internal. The front end for other schedulers. The API has already authenticated the caller and checked the tenant."""
+"""The front end for other schedulers. The API has already authenticated the caller and checked the tenant."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Counts the nodes and Pods of one Kubernetes cluster, and keeps that count current."""
+"""Counts the nodes and Pods of one Kubernetes cluster, and keeps that count current."""
 
 from __future__ import annotations
 

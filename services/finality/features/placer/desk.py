@@ -1,4 +1,4 @@
-"""Internal. The engine, the journal and the lock that make the placer a single writer."""
+"""The engine, the journal and the lock that make the placer a single writer."""
 
 from __future__ import annotations
 

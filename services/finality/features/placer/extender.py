@@ -1,4 +1,4 @@
-"""Internal. The front end for kube-scheduler: the verbs filter, prioritize and bind of its extender protocol.
+"""The front end for kube-scheduler: the verbs filter, prioritize and bind of its extender protocol.
 
 The scheduler skips an ignorable extender that reports an error, and then binds the Pod itself. So `filter` is the only
 verb that can refuse a Pod, and an error in any verb means that the Pod is scheduled without the placer.

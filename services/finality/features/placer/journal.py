@@ -1,4 +1,4 @@
-"""Internal. The record of claims in Kafka, which has a single writer.
+"""The record of claims in Kafka, which has a single writer.
 
 A placer becomes the writer by appending a record with the sequence number 0. From there on, only that writer's records
 count, and only while their numbers are consecutive. A record is confirmed when its writer has read it back and it

@@ -1,4 +1,4 @@
-"""Internal. Reads Kubernetes Nodes and Pods for placement. It does no I/O."""
+"""Reads Kubernetes Nodes and Pods for placement. It does no I/O."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Feeds outcomes from the job index into the evidence, and releases the claims of jobs that have ended."""
+"""Feeds outcomes from the job index into the evidence, and releases the claims of jobs that have ended."""
 
 from __future__ import annotations
 

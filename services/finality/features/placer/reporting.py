@@ -1,4 +1,4 @@
-"""Internal. The placer's side of the notes: it reads policies and agent reports, and writes its status."""
+"""The placer's side of the notes: it reads policies and agent reports, and writes its status."""
 
 from __future__ import annotations
 

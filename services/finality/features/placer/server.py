@@ -1,4 +1,4 @@
-"""Internal. The placer's port, for kube-scheduler and for the API.
+"""The placer's port, for kube-scheduler and for the API.
 
 It knows no tokens and no tenants, so it listens on loopback, or accepts only clients with a certificate from its CA.
 """

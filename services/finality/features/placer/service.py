@@ -1,4 +1,4 @@
-"""Internal. The placer as a component: it becomes the writer while its site is active, and does the periodic work."""
+"""The placer as a component: it becomes the writer while its site is active, and does the periodic work."""
 
 from __future__ import annotations
 

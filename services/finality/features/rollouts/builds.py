@@ -1,4 +1,4 @@
-"""Internal. Runs this build as a learner on one partition, and counts what it would compute differently."""
+"""Runs this build as a learner on one partition, and counts what it would compute differently."""
 
 from __future__ import annotations
 

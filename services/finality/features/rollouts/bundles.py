@@ -1,4 +1,4 @@
-"""Internal. A tenant's contracts as a bundle for Open Policy Agent (OPA). It does no I/O.
+"""A tenant's contracts as a bundle for Open Policy Agent (OPA). It does no I/O.
 
 Source: OPA's documentation, "Bundles": the file format, the manifest, and the signature format.
 """

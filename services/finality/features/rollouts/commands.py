@@ -1,4 +1,4 @@
-"""Internal. Starts, advances, promotes and ends rollouts.
+"""Starts, advances, promotes and ends rollouts.
 
 Each command is built from the commands before it, and counts only if no other one came in between. An operator who
 aborts a rollout therefore cannot be overruled by a validator that was about to advance it.

@@ -1,4 +1,4 @@
-"""Internal. The part of the validator that measures rollouts, and advances or rolls back each of them."""
+"""The part of the validator that measures rollouts, and advances or rolls back each of them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. What the commands and the API say about rollouts. Times are in ms since 1970, UTC."""
+"""What the commands and the API say about rollouts. Times are in ms since 1970, UTC."""
 
 from __future__ import annotations
 

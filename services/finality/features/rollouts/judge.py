@@ -1,4 +1,4 @@
-"""Internal. Decides from a measurement whether a rollout waits, advances or is rolled back. It does no I/O."""
+"""Decides from a measurement whether a rollout waits, advances or is rolled back. It does no I/O."""
 
 from __future__ import annotations
 

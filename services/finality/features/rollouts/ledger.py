@@ -1,4 +1,4 @@
-"""Internal. The contracts and rollouts that follow from a site's commands.
+"""The contracts and rollouts that follow from a site's commands.
 
 The commands are the only record of a rollout's plan and step, so both survive whatever the contracts survive.
 """

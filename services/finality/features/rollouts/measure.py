@@ -1,4 +1,4 @@
-"""Internal. Evaluates both versions of a contract on the runs that have changed since its rollout started.
+"""Evaluates both versions of a contract on the runs that have changed since its rollout started.
 
 Both versions are replayed from the job index, so whatever a replay cannot reproduce affects them alike.
 """

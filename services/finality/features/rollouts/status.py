@@ -1,4 +1,4 @@
-"""Internal. Joins the rollouts from the commands with what the notes say about them and about bundles."""
+"""Joins the rollouts from the commands with what the notes say about them and about bundles."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Divides the workers of a pool among its fleets, by the quotas that placement uses for tenants."""
+"""Divides the workers of a pool among its fleets, by the quotas that placement uses for tenants."""
 
 from __future__ import annotations
 

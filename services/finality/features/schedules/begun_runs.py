@@ -1,4 +1,4 @@
-"""Internal. Finds the runs that can fill a schedule among events.
+"""Finds the runs that can fill a schedule among events.
 
 A job belongs to the contract that selects it, and is selected again when its name or series arrives, as in the fold.
 It has begun once an event says that it runs or ran; one that only waits in a queue, or is suspended, has not.

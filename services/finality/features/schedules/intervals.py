@@ -1,4 +1,4 @@
-"""Internal. The timetable of a contract whose next run is due at an interval after the previous one."""
+"""The timetable of a contract whose next run is due at an interval after the previous one."""
 
 from __future__ import annotations
 

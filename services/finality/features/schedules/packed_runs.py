@@ -1,4 +1,4 @@
-"""Internal. Keeps what is known of ended runs on compressed pages, because a further event for one is rare.
+"""Keeps what is known of ended runs on compressed pages, because a further event for one is rare.
 
 As objects, they take 1.2 kB each. They would also keep the memory of an import from being returned to the system,
 because they lie between the objects that are freed.

@@ -1,4 +1,4 @@
-"""Internal. Finds the periods in which a recording may lack runs because their own system has deleted them.
+"""Finds the periods in which a recording may lack runs because their own system has deleted them.
 
 Kubernetes and Argo keep the last few successes of a schedule and, separately, its last failures. A list can therefore
 have an old failure without the successes that followed it. Jenkins numbers the builds of a job, so a gap in the numbers

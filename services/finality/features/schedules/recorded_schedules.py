@@ -1,4 +1,4 @@
-"""Internal. Evaluates `expect` on a recording, as the validator does on the input log.
+"""Evaluates `expect` on a recording, as the validator does on the input log.
 
 A contract's slots are checked from its first recorded run to the last event of the recording. The records may come in
 any order, so nothing is decided before the end. A run with another cause than the schedule is placed only then, when it

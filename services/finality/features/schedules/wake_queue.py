@@ -1,4 +1,4 @@
-"""Internal. Orders timetables by the log time at which they next need attention, so that idle ones cost nothing."""
+"""Orders timetables by the log time at which they next need attention, so that idle ones cost nothing."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Notices that runs keep a constant distance from their slots, which suggests a wrong time zone."""
+"""Notices that runs keep a constant distance from their slots, which suggests a wrong time zone."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Lets the node agent measure the command of `finality exec`. Without an agent, it costs one file check."""
+"""Lets the node agent measure the command of `finality exec`. Without an agent, it costs one file check."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Reads the usual command lines of `finality exec` without Typer, which takes too long to load."""
+"""Reads the usual command lines of `finality exec` without Typer, which takes too long to load."""
 
 from __future__ import annotations
 

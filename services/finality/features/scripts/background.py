@@ -1,4 +1,4 @@
-"""Internal. Work that must never delay a script, or keep its process alive."""
+"""Work that must never delay a script, or keep its process alive."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Starts a command, forwards signals to it, and enforces its timeout.
+"""Starts a command, forwards signals to it, and enforces its timeout.
 
 With a controlling terminal the command stays in our process group, so that it can read from the terminal and job
 control works. Otherwise it gets a group of its own, and the signals that end a job go to that whole group.

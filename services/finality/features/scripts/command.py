@@ -1,4 +1,4 @@
-"""Internal. `finality exec`: runs a command, reports it, and ends as the command did."""
+"""`finality exec`: runs a command, reports it, and ends as the command did."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Sends reports to the API through the spool. A failure becomes a warning, never an exception."""
+"""Sends reports to the API through the spool. A failure becomes a warning, never an exception."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Copies a command's error output to ours, and remembers its end.
+"""Copies a command's error output to ours, and remembers its end.
 
 If our error output is a terminal, the command gets a pseudo-terminal, so that it keeps its colours and progress bars.
 

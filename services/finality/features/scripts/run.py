@@ -1,4 +1,4 @@
-"""Internal. One run of a script, and its two reports."""
+"""One run of a script, and its two reports."""
 
 from __future__ import annotations
 

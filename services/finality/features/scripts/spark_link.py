@@ -1,4 +1,4 @@
-"""Internal. Makes a Spark application a child of the run of `finality exec`, if the exit code is its driver's.
+"""Makes a Spark application a child of the run of `finality exec`, if the exit code is its driver's.
 
 The link consists of Java system properties in `SPARK_SUBMIT_OPTS`. Spark takes them as the settings with the lowest
 precedence, and passes them on to a driver in the cluster. The command's arguments stay as they are.

@@ -1,4 +1,4 @@
-"""Internal. Recognizes `spark-submit` in a command, and finds the settings with which it will run.
+"""Recognizes `spark-submit` in a command, and finds the settings with which it will run.
 
 Every call of `finality exec` loads this module, so its functions import what only Spark needs.
 

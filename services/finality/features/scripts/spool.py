@@ -1,4 +1,4 @@
-"""Internal. Keeps reports on disk until the API has accepted them, one private file for each."""
+"""Keeps reports on disk until the API has accepted them, one private file for each."""
 
 from __future__ import annotations
 

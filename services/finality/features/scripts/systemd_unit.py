@@ -1,4 +1,4 @@
-"""Internal. Finds the systemd unit of a process, and asks systemd why it is stopping the unit of this one."""
+"""Finds the systemd unit of a process, and asks systemd why it is stopping the unit of this one."""
 
 from __future__ import annotations
 

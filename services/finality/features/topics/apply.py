@@ -1,4 +1,4 @@
-"""Internal. Adds versions of Sources, each with the offsets at which it starts.
+"""Adds versions of Sources, each with the offsets at which it starts.
 
 No record may be read under two versions, so a version must start after everything that ingest has mapped. The command
 first stores the version as pending, and only then asks for the partitions' ends. Ingest reads the notes after it has

@@ -1,4 +1,4 @@
-"""Internal. The applied versions of all Source documents, and which of them reads a given record. It does no I/O.
+"""The applied versions of all Source documents, and which of them reads a given record. It does no I/O.
 
 Each version is a note whose offsets never change once they are set. It lists the offset at which it starts in every
 partition that existed when it was applied. In a partition that it does not list, it starts at offset 0.

@@ -1,4 +1,4 @@
-"""Internal. The clusters that Sources can read, and the topics that the configuration allows a tenant there."""
+"""The clusters that Sources can read, and the topics that the configuration allows a tenant there."""
 
 from __future__ import annotations
 

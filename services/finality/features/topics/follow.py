@@ -1,4 +1,4 @@
-"""Internal. Keeps a catalog up to date from the notes topic."""
+"""Keeps a catalog up to date from the notes topic."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Finds the existing topics that Sources have read, for commands: dead letters, gaps and samples."""
+"""Finds the existing topics that Sources have read, for commands: dead letters, gaps and samples."""
 
 from __future__ import annotations
 

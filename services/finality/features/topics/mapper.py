@@ -1,4 +1,4 @@
-"""Internal. Maps one Kafka record under one version of a Source, decoding it first if it is Avro or Protobuf."""
+"""Maps one Kafka record under one version of a Source, decoding it first if it is Avro or Protobuf."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Reads the existing topics of one cluster, and maps each record under the version that applies to it.
+"""Reads the existing topics of one cluster, and maps each record under the version that applies to it.
 
 Records are mapped when they are polled. If a record cannot be mapped yet, for example because its schema registry is
 down, its partition pauses at that record while the others continue.

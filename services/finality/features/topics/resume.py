@@ -1,4 +1,4 @@
-"""Internal. Where ingest resumes in an existing topic, also after a forced failover.
+"""Where ingest resumes in an existing topic, also after a forced failover.
 
 The old site may have committed offsets for events that it never replicated. Each forced failover therefore starts a
 new consumer group, which begins at the last source records that the new site's own log had accepted.

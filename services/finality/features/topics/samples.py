@@ -1,4 +1,4 @@
-"""Internal. Reads the newest records of a topic for `finality sources suggest`, without joining a consumer group."""
+"""Reads the newest records of a topic for `finality sources suggest`, without joining a consumer group."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Runs ingest for existing topics beside ordinary ingest, with one thread for each cluster.
+"""Runs ingest for existing topics beside ordinary ingest, with one thread for each cluster.
 
 A cluster that is unreachable, or that denies a permission, therefore delays only its own topics.
 """

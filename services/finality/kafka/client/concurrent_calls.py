@@ -1,4 +1,4 @@
-"""Internal. Does the same work for several partitions or sites, and overlaps it if that takes long (ADR 71).
+"""Does the same work for several partitions or sites, and overlaps it if that takes long (ADR 71).
 
 Work that makes a dozen Kafka calls takes a second at a distant site, nearly all of it waiting. At a near site, it is
 over before more threads would have opened their connections. The caller therefore starts alone, and threads join it

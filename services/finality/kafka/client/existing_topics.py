@@ -1,4 +1,4 @@
-"""Internal. A group reader for topics that belong to other teams: their set changes, and a partition can be paused."""
+"""A group reader for topics that belong to other teams: their set changes, and a partition can be paused."""
 
 from __future__ import annotations
 

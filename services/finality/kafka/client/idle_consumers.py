@@ -1,4 +1,4 @@
-"""Internal. Consumers that stay open for a few seconds, so that a series of short reads needs only one of them.
+"""Consumers that stay open for a few seconds, so that a series of short reads needs only one of them.
 
 A service reads dozens of single records when it starts: the genesis, the control topic and the last record of every
 output partition. A new consumer for each would cost three connections and their handshakes, which is far more work

@@ -1,4 +1,4 @@
-"""Internal. What this process knows about its Kafka logins, which decides whether a failed one is retried.
+"""What this process knows about its Kafka logins, which decides whether a failed one is retried.
 
 Credentials that have never worked are a mistake in the settings. Credentials that have worked can fail for a while:
 a broker closes a connection whose principal has changed, or the provider of tokens has an outage. A service retries

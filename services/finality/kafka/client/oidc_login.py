@@ -1,4 +1,4 @@
-"""Internal. Logs in with OpenID Connect's client credentials, using one token for all clients of this process.
+"""Logs in with OpenID Connect's client credentials, using one token for all clients of this process.
 
 librdkafka's own implementation fetches a token for each client. It remains in use with any option that this module
 does not know, such as a client assertion.

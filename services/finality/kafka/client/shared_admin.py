@@ -1,4 +1,4 @@
-"""Internal. One admin client per cluster for the short questions of a whole process: offsets and topic ids.
+"""One admin client per cluster for the short questions of a whole process: offsets and topic ids.
 
 A client of its own for each question costs two connections and their handshakes. One for each reader costs four threads
 and a metadata request every second. Slow requests, such as creating topics, must not use this client, because a broker

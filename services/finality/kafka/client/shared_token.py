@@ -1,4 +1,4 @@
-"""Internal. One OAUTHBEARER token for all clients of this process that log in to a cluster with the same credentials.
+"""One OAUTHBEARER token for all clients of this process that log in to a cluster with the same credentials.
 
 A service opens about a hundred clients when it starts, and a token can cost a request to another service. The token is
 therefore fetched before the first client is opened, and renewed on a thread of its own after half of its lifetime.

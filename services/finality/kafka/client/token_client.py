@@ -1,4 +1,4 @@
-"""Internal. Opens a client that logs in with a shared token, without the second that confluent-kafka would wait.
+"""Opens a client that logs in with a shared token, without the second that confluent-kafka would wait.
 
 With `oauth_cb`, the constructor sets the client up completely, and then sleeps in steps of one second until the
 callback has run (`wait_for_oauth_token_set`, up to at least version 2.16). It always sleeps once, because the callback

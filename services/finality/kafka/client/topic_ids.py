@@ -1,4 +1,4 @@
-"""Internal. The current ids of source topics. An id changes when a topic is deleted and created again."""
+"""The current ids of source topics. An id changes when a topic is deleted and created again."""
 
 from __future__ import annotations
 

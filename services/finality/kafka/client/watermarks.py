@@ -1,4 +1,4 @@
-"""Internal. The first and end offsets of many partitions in two requests, instead of one for each partition."""
+"""The first and end offsets of many partitions in two requests, instead of one for each partition."""
 
 from __future__ import annotations
 

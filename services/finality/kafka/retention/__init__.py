@@ -1,1 +1,1 @@
-"""Internal. What happens when retention deletes records that a service still needs."""
+"""What happens when retention deletes records that a service still needs."""

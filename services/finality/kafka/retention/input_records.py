@@ -1,4 +1,4 @@
-"""Internal. Finds the input record that a dead letter is about."""
+"""Finds the input record that a dead letter is about."""
 
 from __future__ import annotations
 

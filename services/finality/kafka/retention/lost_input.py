@@ -1,4 +1,4 @@
-"""Internal. Reads what is needed to describe a loss of input records, and to continue after it."""
+"""Reads what is needed to describe a loss of input records, and to continue after it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Finds readers that retention will soon overtake.
+"""Finds readers that retention will soon overtake.
 
 A reader is reported once the oldest record that it still needs has used up half of its topic's retention. With the
 default of seven days, that leaves three and a half. Positions are taken from Kafka, so a reader that is not running is

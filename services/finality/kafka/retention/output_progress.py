@@ -1,4 +1,4 @@
-"""Internal. How far projectors have published, kept in a compacted topic that outlives the output topics.
+"""How far projectors have published, kept in a compacted topic that outlives the output topics.
 
 An output partition normally tells by its last record where to continue. After a long stop, retention has emptied it,
 and only its end offset is left. If that equals the end offset recorded here, the recorded index is exact. Otherwise the

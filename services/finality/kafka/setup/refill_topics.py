@@ -1,4 +1,4 @@
-"""Internal. Fills the empty topics of a site with records from elsewhere. Every step can be repeated after a kill."""
+"""Fills the empty topics of a site with records from elsewhere. Every step can be repeated after a kill."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Finds out which topic settings a cluster refuses, and says what is at risk without them.
+"""Finds out which topic settings a cluster refuses, and says what is at risk without them.
 
 A policy's error is free text, so the cluster is asked to validate the topics with different subsets of their settings.
 """

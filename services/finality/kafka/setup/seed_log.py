@@ -1,4 +1,4 @@
-"""Internal. Copies the whole retained certified log to a new site, up to the block that certifies its first state.
+"""Copies the whole retained certified log to a new site, up to the block that certifies its first state.
 
 Only accepted records are copied, each with its place, so the copy is accepted like any other. The target is read before
 and after the copy: an interrupted copy continues where it stopped, and nothing counts unless it was read back.

@@ -1,4 +1,4 @@
-"""Internal. A site that has done all its work stops for days, and must then work as before.
+"""A site that has done all its work stops for days, and must then work as before.
 
 After one day it was killed, and everything is retained. After 8 or 30 days it was stopped with SIGTERM, and retention
 has deleted all its input and source records. New jobs must get their full deadline, and old ones must be forgotten.

@@ -1,4 +1,4 @@
-"""Internal. Chains of reruns in a simulated run: jobs that fail, and a model of the executor and its target.
+"""Chains of reruns in a simulated run: jobs that fail, and a model of the executor and its target.
 
 The model reads the action requests of both sites again and again, as executors do that crash or both believe that their
 site is active. Like the real targets, it starts one rerun for each request ID. The rerun's events carry only the mark,

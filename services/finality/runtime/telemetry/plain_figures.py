@@ -1,4 +1,4 @@
-"""Internal. Prometheus metrics for a process that has only gauges and counters, and does not load the Kafka client."""
+"""Prometheus metrics for a process that has only gauges and counters, and does not load the Kafka client."""
 
 from __future__ import annotations
 

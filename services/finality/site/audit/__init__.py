@@ -1,1 +1,1 @@
-"""Internal. The audit trail: who changed which contract, Source, policy, token, silence or setting."""
+"""The audit trail: who changed which contract, Source, policy, token, silence or setting."""

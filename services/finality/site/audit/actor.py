@@ -1,4 +1,4 @@
-"""Internal. On whose behalf the current thread makes changes."""
+"""On whose behalf the current thread makes changes."""
 
 from __future__ import annotations
 

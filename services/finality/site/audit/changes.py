@@ -1,4 +1,4 @@
-"""Internal. One change in the audit trail, and the difference between two documents. It does no I/O."""
+"""One change in the audit trail, and the difference between two documents. It does no I/O."""
 
 from __future__ import annotations
 

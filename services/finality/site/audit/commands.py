@@ -1,4 +1,4 @@
-"""Internal. The part of the audit trail that follows from the control topic. It does no I/O.
+"""The part of the audit trail that follows from the control topic. It does no I/O.
 
 The actor travels as a header of the command itself, so a contract cannot change without an entry in the trail.
 """

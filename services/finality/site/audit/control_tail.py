@@ -1,4 +1,4 @@
-"""Internal. Reads the commands of a site's control topic once each, with their time and their actor."""
+"""Reads the commands of a site's control topic once each, with their time and their actor."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The part of the audit trail that is kept in the notes: everything that is not a command."""
+"""The part of the audit trail that is kept in the notes: everything that is not a command."""
 
 from __future__ import annotations
 

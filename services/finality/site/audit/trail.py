@@ -1,4 +1,4 @@
-"""Internal. Joins the two parts of the audit trail."""
+"""Joins the two parts of the audit trail."""
 
 from __future__ import annotations
 

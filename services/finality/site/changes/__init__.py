@@ -1,1 +1,1 @@
-"""Internal. Changes to a running installation: adding, rebuilding and removing sites, and accepting lost input."""
+"""Changes to a running installation: adding, rebuilding and removing sites, and accepting lost input."""

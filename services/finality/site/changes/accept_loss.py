@@ -1,4 +1,4 @@
-"""Internal. Finds what retention deleted while a site's services were away, and lets the site continue without it."""
+"""Finds what retention deleted while a site's services were away, and lets the site continue without it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Tells writers when they may use what a fold version adds."""
+"""Tells writers when they may use what a fold version adds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Adds, rebuilds and removes the sites of a running installation. Every step is safe to repeat.
+"""Adds, rebuilds and removes the sites of a running installation. Every step is safe to repeat.
 
 A site is a member once the certified log lists its voters. Its topics start empty, and its copier fills them.
 """

@@ -1,4 +1,4 @@
-"""Internal. What the running processes of a site report about their settings and their failures."""
+"""What the running processes of a site report about their settings and their failures."""
 
 from __future__ import annotations
 

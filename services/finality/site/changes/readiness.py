@@ -1,4 +1,4 @@
-"""Internal. What `finality site status` reports beyond system alerts, which only a running voter can raise."""
+"""What `finality site status` reports beyond system alerts, which only a running voter can raise."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Internal. What operators can do about open jobs: close them, and limit how many a tenant may have."""
+"""What operators can do about open jobs: close them, and limit how many a tenant may have."""

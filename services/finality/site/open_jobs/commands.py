@@ -1,4 +1,4 @@
-"""Internal. Sends the administrative commands `close` and `limit`, and reads the limits that are in force."""
+"""Sends the administrative commands `close` and `limit`, and reads the limits that are in force."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The fold's state at the end of a partition's input, from the saved state and the input after it."""
+"""The fold's state at the end of a partition's input, from the saved state and the input after it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Converts the values that a mapping finds into the types of an event's fields.
+"""Converts the values that a mapping finds into the types of an event's fields.
 
 Identity and order must be right, so a bad id, attempt or revision rejects the record. A bad metric becomes unreadable
 and a bad condition is left out. Both are counted as unknown, and the job keeps its ending. Free text is cut to fit.

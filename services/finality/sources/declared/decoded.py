@@ -1,4 +1,4 @@
-"""Internal. Turns a value decoded from Avro or Protobuf into the types of JSON, so that one mapping reads both."""
+"""Turns a value decoded from Avro or Protobuf into the types of JSON, so that one mapping reads both."""
 
 from __future__ import annotations
 

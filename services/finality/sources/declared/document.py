@@ -1,4 +1,4 @@
-"""Internal. Reads, validates and encodes Source documents.
+"""Reads, validates and encodes Source documents.
 
 A document is valid when it has the structure of `shape.py` and compiles. Files and stored bytes get the same checks.
 """

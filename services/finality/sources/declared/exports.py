@@ -1,4 +1,4 @@
-"""Internal. Opens a file for a declared source, and tells JSON from CSV by its content."""
+"""Opens a file for a declared source, and tells JSON from CSV by its content."""
 
 from __future__ import annotations
 

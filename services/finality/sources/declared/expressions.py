@@ -1,4 +1,4 @@
-"""Internal. Compiles the CEL expressions of a Source document.
+"""Compiles the CEL expressions of a Source document.
 
 Every ingest process must compute the same value at a bounded cost. Comprehensions, map literals, times and functions
 that can multiply the size of a string are therefore not available.

@@ -1,4 +1,4 @@
-"""Internal. Compiles the fields of one record type into a function that builds its events.
+"""Compiles the fields of one record type into a function that builds its events.
 
 All decisions that depend only on the document are made here, once. Each field becomes one step, and mapping a record
 runs the steps in order.

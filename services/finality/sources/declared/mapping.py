@@ -1,4 +1,4 @@
-"""Internal. Compiles a Source document into a source.
+"""Compiles a Source document into a source.
 
 Mapping is pure: the same document and record give the same events in every process.
 """

@@ -1,4 +1,4 @@
-"""Internal. Compiles the paths of a Source document into functions.
+"""Compiles the paths of a Source document into functions.
 
 A path is `a.b`, `a[0]`, `a[-1]`, `a["name.with.dots"]` or `a[name=value]` (the first list item with that value). It
 starts at the current item, or at `$record`, `$name`, `$key`, `$headers` or `$timestamp`. A path that leads nowhere

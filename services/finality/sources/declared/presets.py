@@ -1,4 +1,4 @@
-"""Internal. The Source documents that ship in `data/presets`."""
+"""The Source documents that ship in `data/presets`."""
 
 from __future__ import annotations
 

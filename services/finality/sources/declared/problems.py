@@ -1,4 +1,4 @@
-"""Internal. Collects the problems of a Source document while it is compiled, each with its place."""
+"""Collects the problems of a Source document while it is compiled, each with its place."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Compiles what a Source document says about whole records: envelopes, lists, filters, types, tombstones."""
+"""Compiles what a Source document says about whole records: envelopes, lists, filters, types, tombstones."""
 
 from __future__ import annotations
 

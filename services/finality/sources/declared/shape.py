@@ -1,4 +1,4 @@
-"""Internal. The structure of a Source document. The YAML reader and the JSON Schema are both derived from it.
+"""The structure of a Source document. The YAML reader and the JSON Schema are both derived from it.
 
 Unknown keys are rejected everywhere. Defaults are left out of the encoded document, so that a field added in a later
 release does not change the bytes of an existing document.

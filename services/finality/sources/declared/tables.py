@@ -1,4 +1,4 @@
-"""Internal. Reads CSV for a declared source.
+"""Reads CSV for a declared source.
 
 A row of a file becomes one record, with the file's title line in the header `csv-titles`. A record without that header
 uses `csv.columns` from the document, or starts with its own title line. A row that could be read in two ways is

@@ -1,4 +1,4 @@
-"""Internal. Reads the times of a declared source.
+"""Reads the times of a declared source.
 
 Without a `format` or `unit`, only spellings with one possible meaning are read: ISO 8601, those of
 `spelled_times.py`, and numbers whose length tells their unit. Anything else rejects the record, which can be replayed

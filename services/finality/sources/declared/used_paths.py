@@ -1,4 +1,4 @@
-"""Internal. Lists the paths that a Source document uses, to match CSV columns and to point out misspelt paths."""
+"""Lists the paths that a Source document uses, to match CSV columns and to point out misspelt paths."""
 
 from __future__ import annotations
 

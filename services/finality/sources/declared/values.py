@@ -1,4 +1,4 @@
-"""Internal. Compiles the values and conditions of a Source document into functions of a record.
+"""Compiles the values and conditions of a Source document into functions of a record.
 
 Null and the empty string both mean that a value is missing, because CSV cannot tell them apart.
 """

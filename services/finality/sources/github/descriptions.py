@@ -1,4 +1,4 @@
-"""Internal. The series, message, URL and trigger of GitHub's runs, jobs, checks, deployments and commit statuses."""
+"""The series, message, URL and trigger of GitHub's runs, jobs, checks, deployments and commit statuses."""
 
 from __future__ import annotations
 

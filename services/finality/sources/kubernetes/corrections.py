@@ -1,4 +1,4 @@
-"""Internal. Readings of Jobs and Pods that apply from fold version 3 on.
+"""Readings of Jobs and Pods that apply from fold version 3 on.
 
 Source: Kubernetes documentation, "Jobs" (parallel execution, backoff limit per index) and "Pod Lifecycle".
 """

@@ -1,4 +1,4 @@
-"""Internal. The series, schedule and error text of a Kubernetes object.
+"""The series, schedule and error text of a Kubernetes object.
 
 Source: Kubernetes "Well-Known Labels, Annotations and Taints"; the labels and annotations of Argo Workflows, Tekton and
 Velero.

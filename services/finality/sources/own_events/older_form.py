@@ -1,4 +1,4 @@
-"""Internal. Removes the fields of fold version 3 from records in Finality's own format.
+"""Removes the fields of fold version 3 from records in Finality's own format.
 
 An ingest process of an older release turns a record with an unknown field into a dead letter. Writers therefore leave
 these fields out until the whole site has switched.

@@ -1,4 +1,4 @@
-"""Internal. Helpers for the fields that tell people which job an event is about: series, message, URL and trigger."""
+"""Helpers for the fields that tell people which job an event is about: series, message, URL and trigger."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Rejects compression bombs before their content is parsed."""
+"""Rejects compression bombs before their content is parsed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. What the facets of an OpenLineage run say about its schedule and its page, and whether its ID is shared.
+"""What the facets of an OpenLineage run say about its schedule and its page, and whether its ID is shared.
 
 Source: OpenLineage spec 2-0-2 (NominalTimeRunFacet), the Airflow provider's DagRunInfo and TaskInstanceInfo, and the
 Spark integration's SparkApplicationDetailsFacet; dagster-openlineage 0.2 (`adapter.py`, `storage.py`).

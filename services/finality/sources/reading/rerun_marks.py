@@ -1,4 +1,4 @@
-"""Internal. Finds the action request that started a job, and makes the event that counts for the original job.
+"""Finds the action request that started a job, and makes the event that counts for the original job.
 
 docs/monitor/RERUNS.md lists the mark that each target puts on its rerun.
 All of them become the label `finality.dev/order`.

@@ -1,4 +1,4 @@
-"""Internal. What the events of Spark's OpenLineage listener say about errors, and about the run that launched Spark.
+"""What the events of Spark's OpenLineage listener say about errors, and about the run that launched Spark.
 
 Source: OpenLineage 1.53, `SparkSQLExecutionContext.java` and `SparkApplicationExecutionContext.java`.
 """

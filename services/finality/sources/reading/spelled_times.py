@@ -1,4 +1,4 @@
-"""Internal. Rewrites as ISO 8601 the other spellings of a time that have only one meaning.
+"""Rewrites as ISO 8601 the other spellings of a time that have only one meaning.
 
 Such a date has a year of four digits, and either starts with it or names its month in English.
 """

@@ -1,4 +1,4 @@
-"""Internal. Lists the tasks that one row of `sacct` stands for, such as `6200_[1-7:2,10%2]`.
+"""Lists the tasks that one row of `sacct` stands for, such as `6200_[1-7:2,10%2]`.
 
 Source: Slurm's `job_array.shtml`, and `SLURM_BITSTR_LEN` in `sacct.1`.
 """

@@ -1,4 +1,4 @@
-"""Internal. Tells the runs of a `scrontab` job apart, although they share one job ID.
+"""Tells the runs of a `scrontab` job apart, although they share one job ID.
 
 No column marks such a job. Slurm submits it again at the moment when a run ends, so a run is recognized by the row
 before it. The first run keeps the plain ID, and each later one is marked with the time of its submission.

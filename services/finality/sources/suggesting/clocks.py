@@ -1,4 +1,4 @@
-"""Internal. Finds the times among the columns, with their formats."""
+"""Finds the times among the columns, with their formats."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Sample records as columns: every path that leads to a string, number or boolean, with its values."""
+"""Sample records as columns: every path that leads to a string, number or boolean, with its values."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Chooses a column for each field of an event, and writes the lines of the spec."""
+"""Chooses a column for each field of an event, and writes the lines of the spec."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Finds the status among the columns, and proposes a phase for each of its values."""
+"""Finds the status among the columns, and proposes a phase for each of its values."""
 
 from __future__ import annotations
 

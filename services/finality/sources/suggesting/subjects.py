@@ -1,4 +1,4 @@
-"""Internal. Finds the columns that say which recurring job a run belongs to."""
+"""Finds the columns that say which recurring job a run belongs to."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Writes a Source document for sample records. Every guess that could be wrong gets a `CHECK` comment."""
+"""Writes a Source document for sample records. Every guess that could be wrong gets a `CHECK` comment."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Gives the times their roles in a run. A name proposes a role, and the samples must not contradict it."""
+"""Gives the times their roles in a run. A name proposes a role, and the samples must not contradict it."""
 
 from __future__ import annotations
 

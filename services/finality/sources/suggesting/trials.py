@@ -1,4 +1,4 @@
-"""Internal. Runs drafts of a mapping on the samples, to find the id that gives one job for each run."""
+"""Runs drafts of a mapping on the samples, to find the id that gives one job for each run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Finds the column that says whether a schedule started a run."""
+"""Finds the column that says whether a schedule started a run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Starts the second implementation from the checkpoint that a report keeps."""
+"""Starts the second implementation from the checkpoint that a report keeps."""
 
 from __future__ import annotations
 

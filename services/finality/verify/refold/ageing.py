@@ -1,4 +1,4 @@
-"""Internal. The rules that depend on age: milestones, forgetting, stale jobs, and the switch."""
+"""The rules that depend on age: milestones, forgetting, stale jobs, and the switch."""
 
 from __future__ import annotations
 

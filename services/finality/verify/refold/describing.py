@@ -1,4 +1,4 @@
-"""Internal. A job's description (section 15 of the specification), derived from the set of its observations."""
+"""A job's description (section 15 of the specification), derived from the set of its observations."""
 
 from __future__ import annotations
 

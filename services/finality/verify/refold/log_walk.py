@@ -1,4 +1,4 @@
-"""Internal. Runs the acceptance rules over a certified log, from its genesis or from its oldest retained block.
+"""Runs the acceptance rules over a certified log, from its genesis or from its oldest retained block.
 
 When the first records are gone, the oldest block supplies its own index, chain value, term, epoch and fold version. It
 does not say who the voters were, so the walk tries the voter sets that the installation has had, and rules each one

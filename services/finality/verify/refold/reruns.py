@@ -1,4 +1,4 @@
-"""Internal. Section 16 of the specification: events with `repairs`, and the command `rerun`."""
+"""Section 16 of the specification: events with `repairs`, and the command `rerun`."""
 
 from __future__ import annotations
 

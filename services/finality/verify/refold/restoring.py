@@ -1,4 +1,4 @@
-"""Internal. Loads a state snapshot into the second implementation, following section 10 of the specification."""
+"""Loads a state snapshot into the second implementation, following section 10 of the specification."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Turns the state item of a job back into observations that produce exactly the evidence in it."""
+"""Turns the state item of a job back into observations that produce exactly the evidence in it."""
 
 from __future__ import annotations
 

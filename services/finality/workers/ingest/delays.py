@@ -1,4 +1,4 @@
-"""Internal. Marks endings that reached Kafka promptly but waited there for ingest.
+"""Marks endings that reached Kafka promptly but waited there for ingest.
 
 Without the mark, such a run would look like imported history, which opens no alert and triggers no action.
 """

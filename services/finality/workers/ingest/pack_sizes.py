@@ -1,4 +1,4 @@
-"""Internal. Splits many events into packs at once, at the same places as adding them one by one would."""
+"""Splits many events into packs at once, at the same places as adding them one by one would."""
 
 from __future__ import annotations
 

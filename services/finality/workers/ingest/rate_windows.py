@@ -1,4 +1,4 @@
-"""Internal. Counts each tenant's events against its rate limit, in windows of the time at which Kafka received them.
+"""Counts each tenant's events against its rate limit, in windows of the time at which Kafka received them.
 
 The time at which ingest reads a record plays no part. A backlog after an outage is therefore judged exactly as it would
 have been on arrival, in whatever order its partitions are read.

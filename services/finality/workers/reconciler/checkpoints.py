@@ -1,4 +1,4 @@
-"""Internal. Saves the state at the very end of the input, so that a stopped site needs no input record to start again.
+"""Saves the state at the very end of the input, so that a stopped site needs no input record to start again.
 
 The state can be saved only at a digest. From fold version 3 on, a leader gets one on demand by appending a checkpoint
 record. It does so when it shuts down, and when it has started from a state whose input record is gone, because a new

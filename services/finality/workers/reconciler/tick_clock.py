@@ -1,4 +1,4 @@
-"""Internal. Decides which time a leader may write into a tick.
+"""Decides which time a leader may write into a tick.
 
 Log time never goes back, and a jump of it ends deadlines. So the voters' clock is checked against two others: the
 leader's monotonic clock, and, where one voter is a quorum, a reference clock on another server. While the right time is

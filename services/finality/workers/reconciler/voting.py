@@ -1,4 +1,4 @@
-"""Internal. A reconciler's exchanges of votes with Redis, and what it does with the answers."""
+"""A reconciler's exchanges of votes with Redis, and what it does with the answers."""
 
 from __future__ import annotations
 

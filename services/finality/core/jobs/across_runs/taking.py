@@ -1,4 +1,4 @@
-"""Internal. Folds an evidence record into its job."""
+"""Folds an evidence record into its job."""
 
 from __future__ import annotations
 

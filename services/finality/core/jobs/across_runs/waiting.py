@@ -1,4 +1,4 @@
-"""Internal. What a job's entries say about its terms across runs, and how it waits for their evidence.
+"""What a job's entries say about its terms across runs, and how it waits for their evidence.
 
 An ended job publishes a *basis*, which is a hash of the facts that the validator reads. Evidence repeats the basis, so
 an open job never becomes final on evidence about an earlier attempt. docs/internals/FOLD-EVIDENCE.md has the rules.

@@ -1,1 +1,1 @@
-"""Internal. What keeps the state bounded over time: forgetting, closing silent jobs, and limits of tenants."""
+"""What keeps the state bounded over time: forgetting, closing silent jobs, and limits of tenants."""

@@ -1,4 +1,4 @@
-"""Internal. Closes open jobs for which no ending is expected any more (fold version 3).
+"""Closes open jobs for which no ending is expected any more (fold version 3).
 
 Closing never guesses. The outcome is UNPROVEN as long as no ending is known, a mark tells who closed the job, and an
 ending that arrives later amends the outcome.

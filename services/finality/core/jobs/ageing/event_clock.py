@@ -1,4 +1,4 @@
-"""Internal. Log time in events mode from fold version 3 on, where one absurd timestamp must not move it.
+"""Log time in events mode from fold version 3 on, where one absurd timestamp must not move it.
 
 Log time makes a long jump only when events of two different jobs agree on it. Until then, the event that is far ahead
 counts as the time for its own job alone, so that job is judged as if log time had moved.

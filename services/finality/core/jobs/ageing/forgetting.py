@@ -1,4 +1,4 @@
-"""Internal. Which finished jobs the fold forgets, and the horizons that they leave behind.
+"""Which finished jobs the fold forgets, and the horizons that they leave behind.
 
 Versions 1 and 2 measure a job's age by its own time against its source's. Version 3 measures it in log time (see
 `timeline.py`), and uses the job's own time only for the horizon, and only if that time is plausible.

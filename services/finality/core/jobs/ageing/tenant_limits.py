@@ -1,4 +1,4 @@
-"""Internal. Limits on the open jobs of tenants (fold version 3).
+"""Limits on the open jobs of tenants (fold version 3).
 
 Partitions know nothing of each other, so each one enforces an equal share of a limit. Jobs are counted only for tenants
 that have a limit.

@@ -1,1 +1,1 @@
-"""Internal. What tells a reader which job an entry is about, from fold version 3 on."""
+"""What tells a reader which job an entry is about, from fold version 3 on."""

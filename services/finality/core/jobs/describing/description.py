@@ -1,4 +1,4 @@
-"""Internal. A job's description: its name, series, parent, URL, labels, slot and message.
+"""A job's description: its name, series, parent, URL, labels, slot and message.
 
 Each value is that of the event with the greatest order key that has one, so neither the order nor the duplication of
 events matters. Values with the same order key share a layer. Most sources repeat everything in every event, and the

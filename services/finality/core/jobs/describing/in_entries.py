@@ -1,4 +1,4 @@
-"""Internal. Puts a job's description into its deltas, outcomes and amendments, within the size limit of an entry."""
+"""Puts a job's description into its deltas, outcomes and amendments, within the size limit of an entry."""
 
 from __future__ import annotations
 

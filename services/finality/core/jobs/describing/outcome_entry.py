@@ -1,4 +1,4 @@
-"""Internal. Builds the outcome or amendment entry of a job."""
+"""Builds the outcome or amendment entry of a job."""
 
 from __future__ import annotations
 

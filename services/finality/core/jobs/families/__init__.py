@@ -1,1 +1,1 @@
-"""Internal. Jobs that end because their root or their parent has ended."""
+"""Jobs that end because their root or their parent has ended."""

@@ -1,4 +1,4 @@
-"""Internal. Records which open jobs end with a root, under a contract with `cascade`."""
+"""Records which open jobs end with a root, under a contract with `cascade`."""
 
 from __future__ import annotations
 

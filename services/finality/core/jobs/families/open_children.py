@@ -1,4 +1,4 @@
-"""Internal. The open jobs of each parent, for events with `ends_children`. The index is derived from the state."""
+"""The open jobs of each parent, for events with `ends_children`. The index is derived from the state."""
 
 from __future__ import annotations
 

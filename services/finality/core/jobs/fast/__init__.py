@@ -1,1 +1,1 @@
-"""Internal. Connects the fold to the job store of the optional accelerator."""
+"""Connects the fold to the job store of the optional accelerator."""

@@ -1,4 +1,4 @@
-"""Internal. Gives events and ticks to the accelerator's store, and to Python whatever the store leaves."""
+"""Gives events and ticks to the accelerator's store, and to Python whatever the store leaves."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The open jobs of a state, of which the accelerator holds some."""
+"""The open jobs of a state, of which the accelerator holds some."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Answers the accelerator's questions about contracts. None leaves the contract's jobs to Python."""
+"""Answers the accelerator's questions about contracts. None leaves the contract's jobs to Python."""
 
 from __future__ import annotations
 

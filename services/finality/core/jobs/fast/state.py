@@ -1,4 +1,4 @@
-"""Internal. A state whose plain open jobs are in the accelerator's store, each as the body of its item.
+"""A state whose plain open jobs are in the accelerator's store, each as the body of its item.
 
 An open job belongs either to the store or to Python, with its timers and with its bytes at the last digest. It passes
 to Python as soon as a rule asks for it, and stays there. Finished jobs always belong to Python. The store knows the

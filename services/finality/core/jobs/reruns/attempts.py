@@ -1,4 +1,4 @@
-"""Internal. Merges a rerun's events into the job it repairs, and requests a rerun for an operator.
+"""Merges a rerun's events into the job it repairs, and requests a rerun for an operator.
 
 Ingest writes a copy of each event of a rerun to every partition, with the request ID in `repairs`. Only the partition
 that made the request knows that ID. Section 16 of docs/internals/FOLD-RERUNS.md has the rules.

@@ -1,4 +1,4 @@
-"""Internal. The action requests of each job, and the rerun that reported for each one (fold version 3).
+"""The action requests of each job, and the rerun that reported for each one (fold version 3).
 
 They are a state item of their own, so that the fold can find a finished job by a request ID without unpacking it.
 """

@@ -1,1 +1,1 @@
-"""Internal. Contract rollouts in the state machine; see docs/internals/FOLD-ROLLOUTS.md."""
+"""Contract rollouts in the state machine; see docs/internals/FOLD-ROLLOUTS.md."""

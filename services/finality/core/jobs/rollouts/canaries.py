@@ -1,4 +1,4 @@
-"""Internal. Chooses the canary runs of a rollout, and gives them the new version if they satisfy it.
+"""Chooses the canary runs of a rollout, and gives them the new version if they satisfy it.
 
 A canary run stays under the stable version until it ends, and every miss is decided by that version. A miss that only
 the new version finds is therefore in no entry, and can neither page nor trigger an action. From fold version 4 on, a

@@ -1,4 +1,4 @@
-"""Internal. Folds the commands `rollout` and `rollout-end`."""
+"""Folds the commands `rollout` and `rollout-end`."""
 
 from __future__ import annotations
 

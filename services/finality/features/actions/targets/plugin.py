@@ -1,4 +1,4 @@
-"""Internal. Hands a request to a target plugin."""
+"""Hands a request to a target plugin."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Slurm: requeue a job that has ended, or submit a script.
+"""Slurm: requeue a job that has ended, or submit a script.
 
 The controller forgets a job `MinJobAge` after its end. After that, only accounting knows that it was submitted.
 

@@ -1,1 +1,1 @@
-"""Internal. Counts the failed writes of jobs with eBPF."""
+"""Counts the failed writes of jobs with eBPF."""

@@ -1,4 +1,4 @@
-"""Internal. Loads the eBPF program with libbpf, and reads the failed writes and the last write of each job."""
+"""Loads the eBPF program with libbpf, and reads the failed writes and the last write of each job."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The eBPF program that runs when a write system call returns. In C, it would read:
+"""The eBPF program that runs when a write system call returns. In C, it would read:
 
     code = ret >= 0 ? 0 : -ret;
     if (code == EINTR || code == EAGAIN || code > 255) return 1;

@@ -1,4 +1,4 @@
-"""Internal. Email in plain text. All messages of one alert form one thread, and a retry keeps its Message-ID.
+"""Email in plain text. All messages of one alert form one thread, and a retry keeps its Message-ID.
 
 Source: RFC 5321 (reply codes), RFC 5322 (threading) and RFC 3834 (`Auto-Submitted`).
 """

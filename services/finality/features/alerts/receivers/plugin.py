@@ -1,4 +1,4 @@
-"""Internal. A receiver that is a plugin. An alert stays pending until the plugin accepts or rejects it."""
+"""A receiver that is a plugin. An alert stays pending until the plugin accepts or rejects it."""
 
 from __future__ import annotations
 

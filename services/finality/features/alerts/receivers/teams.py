@@ -1,4 +1,4 @@
-"""Internal. Microsoft Teams, through the webhook of a workflow that posts an Adaptive Card.
+"""Microsoft Teams, through the webhook of a workflow that posts an Adaptive Card.
 
 Users' text is sent as `TextRun` elements, which Teams does not read as Markdown. Like Slack, Teams has no key for
 duplicates, so a message whose response was lost arrives twice.

@@ -1,4 +1,4 @@
-"""Internal. Raises the alert BUDGET while a contract uses its error budget too fast."""
+"""Raises the alert BUDGET while a contract uses its error budget too fast."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Tells imported history from events that were delayed because Finality was down.
+"""Tells imported history from events that were delayed because Finality was down.
 
 The active validator leaves a heartbeat in the notes while it can read the log. A gap between two heartbeats is an
 outage, and time that a run spent waiting for the end of an outage does not count towards its age.

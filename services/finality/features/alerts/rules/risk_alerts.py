@@ -1,4 +1,4 @@
-"""Internal. Raises the alert AT_RISK for the open jobs that are likely to be late."""
+"""Raises the alert AT_RISK for the open jobs that are likely to be late."""
 
 from __future__ import annotations
 

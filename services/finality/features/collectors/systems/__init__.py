@@ -1,1 +1,1 @@
-"""Internal. One module for each kind of collector. `base.py` defines what they have in common."""
+"""One module for each kind of collector. `base.py` defines what they have in common."""

@@ -1,4 +1,4 @@
-"""Internal. The interface between the poller and the system that it polls."""
+"""The interface between the poller and the system that it polls."""
 
 from __future__ import annotations
 

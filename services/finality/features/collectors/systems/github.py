@@ -1,4 +1,4 @@
-"""Internal. Lists the workflow runs of GitHub repositories, and the jobs of runs that changed.
+"""Lists the workflow runs of GitHub repositories, and the jobs of runs that changed.
 
 Filtered listings come from a search index that can lag by days, so the collector reads the unfiltered listing from the
 newest run back to the window. A rerun keeps its place in that listing. The collector therefore follows unfinished runs

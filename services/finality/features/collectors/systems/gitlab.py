@@ -1,4 +1,4 @@
-"""Internal. Lists the pipelines of GitLab projects, and writes each changed one in the form of its webhook.
+"""Lists the pipelines of GitLab projects, and writes each changed one in the form of its webhook.
 
 The source recognizes a retried pipeline by the jobs in the record. Without them, a polled ending would count as the
 first attempt and lose against a webhook of the second.

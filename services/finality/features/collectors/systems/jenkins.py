@@ -1,4 +1,4 @@
-"""Internal. Walks Jenkins' folders and lists the recent builds of each job.
+"""Walks Jenkins' folders and lists the recent builds of each job.
 
 Jenkins has no filter by time, so the collector reads each job's builds from the newest back to the window. It follows
 running builds by number. The first poll also searches the previous day, for builds that were running at that time.

@@ -1,4 +1,4 @@
-"""Internal. Lists Slurm's jobs with `sacct`.
+"""Lists Slurm's jobs with `sacct`.
 
 A time window selects the jobs that were eligible to run in it. A job that is held, or requeued with a later start, is
 not eligible and vanishes from all windows, even when it is cancelled. Waiting jobs are therefore followed by ID.

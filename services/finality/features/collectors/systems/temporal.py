@@ -1,4 +1,4 @@
-"""Internal. Lists Temporal's workflow runs and fetches their histories through the server's HTTP API.
+"""Lists Temporal's workflow runs and fetches their histories through the server's HTTP API.
 
 A history can hold 50 MB of inputs and results. The record keeps only the fields that the source reads, so users' data
 stays in Temporal and the record fits into Kafka.

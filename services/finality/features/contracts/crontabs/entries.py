@@ -1,4 +1,4 @@
-"""Internal. Reads the entries of a crontab, each with the settings above it."""
+"""Reads the entries of a crontab, each with the settings above it."""
 
 from __future__ import annotations
 

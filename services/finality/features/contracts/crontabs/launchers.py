@@ -1,4 +1,4 @@
-"""Internal. Finds the program behind launchers such as `nice`, `flock`, `bash -c` and `docker exec`."""
+"""Finds the program behind launchers such as `nice`, `flock`, `bash -c` and `docker exec`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Names a crontab entry after its task.
+"""Names a crontab entry after its task.
 
 Arguments may be secret, so a name takes only those that are known to be a task, a container or a host.
 """

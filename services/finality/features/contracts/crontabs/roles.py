@@ -1,4 +1,4 @@
-"""Internal. Tells the commands that do a line's work from those that prepare, test or report."""
+"""Tells the commands that do a line's work from those that prepare, test or report."""
 
 from __future__ import annotations
 

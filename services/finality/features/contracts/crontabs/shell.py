@@ -1,4 +1,4 @@
-"""Internal. Splits a command line into its commands, with tree-sitter's grammar for Bash.
+"""Splits a command line into its commands, with tree-sitter's grammar for Bash.
 
 The grammar binds a redirection to a whole list, as in `a && b > log | c`. This module therefore takes only the commands
 and operators from it, in their order, and groups them itself. All positions are offsets in the UTF-8 bytes.

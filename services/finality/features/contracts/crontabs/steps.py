@@ -1,4 +1,4 @@
-"""Internal. Finds the steps of a line whose failure is not the job's, and those that the user should check."""
+"""Finds the steps of a line whose failure is not the job's, and those that the user should check."""
 
 from __future__ import annotations
 

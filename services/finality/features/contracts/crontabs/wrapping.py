@@ -1,4 +1,4 @@
-"""Internal. Puts `finality exec` into a command line, so that it sees the job's exit code and changes nothing else.
+"""Puts `finality exec` into a command line, so that it sees the job's exit code and changes nothing else.
 
 The simplest of three forms is used. If the line already exits with the job's code, the wrapper runs all of it. If the
 job comes first and the rest only logs or handles its failure, the wrapper goes in front of the job. Otherwise, each

@@ -1,1 +1,1 @@
-"""Internal. Protects nodes that are short of memory, through the API server only."""
+"""Protects nodes that are short of memory, through the API server only."""

@@ -1,4 +1,4 @@
-"""Internal. The guard on Kubernetes: it cordons a node that is short of memory, and evicts the Pods of batch Jobs.
+"""The guard on Kubernetes: it cordons a node that is short of memory, and evicts the Pods of batch Jobs.
 
 It acts only through the API server, which enforces disruption budgets. A label marks each node that it has cordoned,
 so any later leader can undo that.

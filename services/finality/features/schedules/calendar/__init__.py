@@ -1,1 +1,1 @@
-"""Internal. Computes the times of a schedule. The fold never does, because time zones and holidays change."""
+"""Computes the times of a schedule. The fold never does, because time zones and holidays change."""

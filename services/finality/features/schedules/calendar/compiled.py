@@ -1,4 +1,4 @@
-"""Internal. A contract's `expect`, parsed once: its slots, its intervals and its finish time. Times in ns UTC."""
+"""A contract's `expect`, parsed once: its slots, its intervals and its finish time. Times in ns UTC."""
 
 from __future__ import annotations
 

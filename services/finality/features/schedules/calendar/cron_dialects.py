@@ -1,4 +1,4 @@
-"""Internal. Parses the cron lines of named schedulers. The library cronsim parses Debian's own dialect."""
+"""Parses the cron lines of named schedulers. The library cronsim parses Debian's own dialect."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. The holidays and pauses of a schedule."""
+"""The holidays and pauses of a schedule."""
 
 from __future__ import annotations
 

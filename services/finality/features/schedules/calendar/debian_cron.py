@@ -1,4 +1,4 @@
-"""Internal. Cron lines by the rules of Debian's cron, and advice for lines that other schedulers read differently.
+"""Cron lines by the rules of Debian's cron, and advice for lines that other schedulers read differently.
 
 A time in the skipped hour is due right after it, and a time in the repeated hour is due once. If the minute or the
 hour starts with `*`, the line follows real time instead.

@@ -1,4 +1,4 @@
-"""Internal. Describes the next runs of a schedule for people."""
+"""Describes the next runs of a schedule for people."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Replaces Jenkins' `H` with the numbers that Jenkins derives from the full name of the job."""
+"""Replaces Jenkins' `H` with the numbers that Jenkins derives from the full name of the job."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Parses the calendar events of systemd timers, as systemd.time(7) describes them."""
+"""Parses the calendar events of systemd timers, as systemd.time(7) describes them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. One parsed line of a schedule, and the times that it matches in a time zone."""
+"""One parsed line of a schedule, and the times that it matches in a time zone."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Describes as JSON Schema what a mapping sees of an Avro record after ingest has decoded it.
+"""Describes as JSON Schema what a mapping sees of an Avro record after ingest has decoded it.
 
 Ingest decodes with the writer's schema alone. Aliases and defaults therefore have no effect: every field is present
 under its own name, and only a union with null makes it optional.

@@ -1,4 +1,4 @@
-"""Internal. Finds the contracts that depend on the fields of a mapping that a change breaks."""
+"""Finds the contracts that depend on the fields of a mapping that a change breaks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Recognizes an AsyncAPI, OpenAPI, Avro or JSON Schema document, and lists the messages that it describes."""
+"""Recognizes an AsyncAPI, OpenAPI, Avro or JSON Schema document, and lists the messages that it describes."""
 
 from __future__ import annotations
 

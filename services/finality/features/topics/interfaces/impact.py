@@ -1,4 +1,4 @@
-"""Internal. Compares a version of a producer's interface with a mapping, and with the previous version if known."""
+"""Compares a version of a producer's interface with a mapping, and with the previous version if known."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Says what a path of a Source document can find in the records that a schema allows."""
+"""Says what a path of a Source document can find in the records that a schema allows."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Decides whether a mapping can still read one value, and what becomes of each status."""
+"""Decides whether a mapping can still read one value, and what becomes of each status."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Expands one level of a JSON Schema into its alternatives, each with a single type.
+"""Expands one level of a JSON Schema into its alternatives, each with a single type.
 
 Members stay unexpanded until a path leads to them, so recursive types need no special treatment. Keywords that only
 narrow a value, such as `minimum` and `not`, are ignored.

@@ -1,4 +1,4 @@
-"""Internal. Keeps the registered interface of each Source in the notes, which all sites share."""
+"""Keeps the registered interface of each Source in the notes, which all sites share."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Parses a producer's JSON or YAML document, with limits on its size, depth and aliases."""
+"""Parses a producer's JSON or YAML document, with limits on its size, depth and aliases."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Lists what each record type of a Source document reads, including its conditions and CEL expressions."""
+"""Lists what each record type of a Source document reads, including its conditions and CEL expressions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Selects the messages that a Source reads, and sorts their alternatives into its record types."""
+"""Selects the messages that a Source reads, and sorts their alternatives into its record types."""
 
 from __future__ import annotations
 

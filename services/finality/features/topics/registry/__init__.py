@@ -1,1 +1,1 @@
-"""Internal. Decodes Avro and Protobuf records with the schemas in a Confluent-compatible registry."""
+"""Decodes Avro and Protobuf records with the schemas in a Confluent-compatible registry."""

@@ -1,4 +1,4 @@
-"""Internal. Decodes Avro data with the schema that it was written with."""
+"""Decodes Avro data with the schema that it was written with."""
 
 from __future__ import annotations
 

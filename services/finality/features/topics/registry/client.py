@@ -1,4 +1,4 @@
-"""Internal. Fetches a schema, with all schemas that it refers to, from a registry's REST API."""
+"""Fetches a schema, with all schemas that it refers to, from a registry's REST API."""
 
 from __future__ import annotations
 

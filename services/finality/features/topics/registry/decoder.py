@@ -1,4 +1,4 @@
-"""Internal. Reads the schema id in front of a record, or in its header, and decodes the record with that schema."""
+"""Reads the schema id in front of a record, or in its header, and decodes the record with that schema."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Decodes Protobuf messages with descriptors that are built from a registry's schemas."""
+"""Decodes Protobuf messages with descriptors that are built from a registry's schemas."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Compares each schema that ingest meets with the mapping that reads it, once and in the background.
+"""Compares each schema that ingest meets with the mapping that reads it, once and in the background.
 
 Ingest only notes the schema id of a record. A thread fetches and compares the schema, so that neither a slow registry
 nor a complex schema delays a record, and no result changes what ingest does.

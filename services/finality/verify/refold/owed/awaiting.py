@@ -1,4 +1,4 @@
-"""Internal. Evidence for terms across runs and the wait for it, following docs/internals/FOLD-EVIDENCE.md."""
+"""Evidence for terms across runs and the wait for it, following docs/internals/FOLD-EVIDENCE.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Internal. Section 18 of the specification: the canary runs of a rollout."""
+"""Section 18 of the specification: the canary runs of a rollout."""
 
 from __future__ import annotations
 

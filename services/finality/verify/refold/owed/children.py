@@ -1,4 +1,4 @@
-"""Internal. What an event with `ends_children` does to the open jobs of a partition."""
+"""What an event with `ends_children` does to the open jobs of a partition."""
 
 from __future__ import annotations
 

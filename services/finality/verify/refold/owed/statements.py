@@ -1,4 +1,4 @@
-"""Internal. The deltas and outcomes of a job, as the second implementation writes them."""
+"""The deltas and outcomes of a job, as the second implementation writes them."""
 
 from __future__ import annotations
 

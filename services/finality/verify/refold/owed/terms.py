@@ -1,4 +1,4 @@
-"""Internal. A contract's terms across runs and its objective, as the second implementation reads them."""
+"""A contract's terms across runs and its objective, as the second implementation reads them."""
 
 from __future__ import annotations
 
