@@ -1,4 +1,4 @@
-"""Mistakes about other runs that the fold accepts, and that `contracts check` and `apply` report."""
+"""Finds mistakes in cross-run terms that the fold accepts, for `contracts check` and `apply` to report."""
 
 from __future__ import annotations
 
@@ -30,7 +30,10 @@ def term_faults_alone(contract: Contract) -> list[Fault]:
 
 
 def _percent_fault(name: str, bound: Bound) -> Fault | None:
-    """Metrics have no units, so only the name shows that one is a plain number. `rows` is; `null_rows` may be."""
+    """Return a fault if a percentage bounds a metric that is a plain number.
+
+    Metrics have no units, so this is inferred from the name. `rows` is a plain number; `null_rows` may be one.
+    """
     words = [word.lower() for word in _WORDS.findall(name)]
     if bound.base != "%" or not words or _SHARES.intersection(words) or words[-1] not in _AMOUNTS | _TOTALS:
         return None

@@ -19,7 +19,7 @@ MOST_SCANNED = 1_000  # earlier runs
 
 
 def relative_finding(run: Run, quantity: str, term: Relative, target: str, history: History) -> Finding:
-    """The finding for one quantity. target: the phase in which the runs of a baseline must have ended."""
+    """Return the finding for one quantity. `target` is the phase in which the runs of a baseline must have ended."""
     value = _value(run, quantity)
     if value is None:
         return Finding("MISSING", "", "UNKNOWN")
@@ -43,7 +43,10 @@ def relative_finding(run: Run, quantity: str, term: Relative, target: str, histo
 
 
 def _earlier(run: Run, quantity: str, target: str, history: History, limit: int) -> Iterator[tuple[str, Fraction]]:
-    """A run that ended after this one does not count, so overlapping runs do not change each other's baselines."""
+    """Yield the key and value of each earlier run that counts for the baseline.
+
+    A run that ended after this one does not count, so overlapping runs do not change each other's baselines.
+    """
     for other in history.member_runs(run.tenant, run.group, run.member, (run.began, 0), limit):
         is_earlier = (other.began, other.job) < (run.began, run.job)
         has_ended_before = None in (run.reported_end_ns, other.reported_end_ns) or int(other.end) <= int(run.end)

@@ -19,7 +19,10 @@ _Series = tuple[str, str]  # tenant and name
 
 
 class Dependents:
-    """contracts: all versions that have terms across runs. named: the series that they name."""
+    """Looks up dependent runs in the job index.
+
+    `contracts` holds all contract versions that have cross-run terms. `named` is the set of series that they refer to.
+    """
 
     def __init__(self, jobs: IndexReader, contracts: Iterable[Contract]) -> None:
         self._jobs = jobs

@@ -21,12 +21,15 @@ from finality.index.runs import History, Run
 
 __all__ = ["Decision", "decide"]
 
-_SPOOL_WAIT = 60 * 10**9  # After a gap, the senders deliver what they have kept, in any order.
+_SPOOL_WAIT = 60 * 10**9  # After an ingest gap, producers deliver their spooled events in any order.
 
 
 class Decision(NamedTuple):
-    """record: the evidence to send, if any. is_pending: a term is still undecided. again: the time at which the run
-    has to be evaluated again even if no other run changes, or 0."""
+    """The result of evaluating a run's cross-run terms.
+
+    `record` is the evidence to send, if any. `is_pending` means that a term is still undecided. `again` is the time at
+    which the run must be evaluated again even if no other run changes, or 0.
+    """
 
     record: EvidenceRecord | None = None
     is_pending: bool = False
@@ -56,7 +59,10 @@ def decide(
     before = last.items if last.basis == run.basis else {}
 
     def gaps_for(item: str) -> HasGap:
-        """After a restart, only the latest gaps are known. An earlier finding then stands in for the older ones."""
+        """Return the gap lookup for a term.
+
+        After a restart, only the latest gaps are known, so an earlier finding is taken as evidence of the older ones.
+        """
         if item not in before or before[item].actual != MAY_BE_LOST:
             return has_gap
         return lambda since, until: has_gap(since, until) or not has_gap(0, until)
@@ -69,7 +75,7 @@ def decide(
     for item, after in terms.shared.items():
         if permitted is not None and item in permitted:
             results[item] = shared_finding(run, after, zone, history, known, gaps_for(item), before.get(item))
-        else:  # The end of a sharing does not change what was already judged.
+        else:  # Revoking a share does not change an earlier finding.
             results[item] = NOT_EVALUATED if permitted is None else before.get(item, NOT_SHARED)
     for item, follow in terms.followed_by.items():
         results[item] = follow_up_finding(
@@ -91,8 +97,11 @@ def _may_still_arrive(result: Finding | int) -> bool:
 
 
 def _kept(item: str, result: Finding | int, before: Finding | None, history: History) -> Finding | None:
-    """An earlier finding stays if the run that it rests on has left the history. It also stays if only its text or a
-    baseline has changed, because each new finding costs an amendment."""
+    """Choose between a term's new result and its earlier finding.
+
+    The earlier finding is kept if the run that it is based on has left the history. It is also kept if only its text or
+    a baseline has changed, because each new finding causes an amendment.
+    """
     if isinstance(result, int):
         return before
     if before is not None and before != NOT_SHARED:

@@ -1,4 +1,4 @@
-"""What the evidence sender needs from Kafka: the contract versions, log time, and the input topic."""
+"""Gives the evidence sender access to Kafka: contract versions, log time and the input topic."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _CATCH_UP_S = 5.0
 
 
 class InputLink:
-    """Connects only when it is needed. Its methods raise `DependencyError` while Kafka is unreachable."""
+    """A lazy connection to Kafka. Its methods raise `DependencyError` while Kafka is unreachable."""
 
     def __init__(self, site: OpenSite) -> None:
         self._site = site
@@ -57,9 +57,10 @@ class InputLink:
         return [contract for contract in self._compiled.values() if contract.terms is not None]
 
     def log_time(self) -> int:
-        """The earliest of the partitions' latest ticks, or 0 until each has had one. This does not wait.
+        """Return the earliest of the partitions' latest ticks, or 0 until each has had one. Does not block.
 
-        A leap counts only after a few seconds, because the backlog that came with it is not in the index yet.
+        A jump in log time takes effect only after a few seconds, because the backlog that came with it is not indexed
+        yet.
         """
         before = self._ticks.log_time
         if self._reader is None:
@@ -85,11 +86,16 @@ class InputLink:
         return self._site.reader("input", offsets_at(self._site.kafka, self._topic, sorted(partitions), since // 10**6))
 
     def known_until(self, contract: Contract, time: int) -> int:
-        """Limit a time while any source of the contract's tenant is behind, because the other run may come from it."""
+        """Cap `time` while any source of the contract's tenant lags, because the other run may come from that
+        source.
+        """
         return min(time, self._ticks.complete_until(contract.tenant, None)) if self.has_ticks else time
 
     def beat(self) -> None:
-        """Tell the leaders that evidence, slots and finish times are being sent. Without that, jobs wait for them."""
+        """Send the heartbeat that shows partition leaders that evidence, slots and finish times are being sent.
+
+        While it is missing, jobs wait for those records.
+        """
         if self._compiled or self._has_schedules:
             self._heartbeat.beat()
 

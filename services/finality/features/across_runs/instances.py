@@ -13,7 +13,7 @@ _MOST = 1_000  # runs and missed slots
 
 
 def preferred_member(run: Run, series: str, history: History) -> Member | None:
-    """The run's own instance, if it counted for the other series when the run began."""
+    """Return the run's own instance if it was an active member of the other series when the run started."""
     own = Member(run.member.instance)
     for limit in (PACE_RUNS, _MOST):
         runs = history.member_runs(run.tenant, series, own, (run.began, 0), limit) if own.instance else ()

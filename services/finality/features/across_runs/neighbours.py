@@ -32,7 +32,7 @@ STILL_OPEN = "was still open after this run started"
 
 
 def no_gap(since: int, until: int) -> bool:
-    """For a history that is complete."""
+    """Report no gap. This is the `HasGap` of a complete history."""
     return False
 
 
@@ -110,7 +110,11 @@ def follow_up_finding(
 
 
 def _is_settling_undated(run: Run, series: str, history: History) -> bool:
-    """A run whose ending arrived first shows its times only with its outcome, and may then be the upstream run."""
+    """Whether a recent run of the series has ended but has no timestamps yet.
+
+    If a run's final event arrived first, its times appear only with its outcome. It may then prove to be the upstream
+    run.
+    """
     recent = history.runs(run.tenant, series, (run.time_ns + _ARRIVAL_SPREAD, 0), _FEW)
     return any(map(_is_undated, recent))
 
@@ -118,7 +122,7 @@ def _is_settling_undated(run: Run, series: str, history: History) -> bool:
 def _may_have_successor(upstream: Run, run: Run, history: History, known: int) -> bool:
     """Whether a newer upstream run may be among the reports that arrive together after an outage.
 
-    Log time still stands at the outage's start then, so an undated run can seem to be older than the period.
+    Log time is then still at the start of the outage, so a run without timestamps can appear older than the period.
     """
     if run.outcome:
         return False
@@ -129,12 +133,16 @@ def _may_have_successor(upstream: Run, run: Run, history: History, known: int) -
 
 
 def _hides_end(run: Run) -> bool:
-    """A run that has succeeded may show its end only with its outcome, and that end can be in any later period."""
+    """Whether the run has ended but its end time will only appear with its outcome. It can be in any later period."""
     return run.phase in ENDED and not (run.outcome or run.end or run.due) and bool(run.start or run.created)
 
 
 def _is_undated(run: Run) -> bool:
-    """Such a run stands at its entry's log time. If its own times are later, its next entry wakes no earlier run."""
+    """Whether the run has ended and has neither an outcome nor timestamps.
+
+    Such a run is sorted by its entry's log time. If its own times turn out to be later, its next entry does not cause
+    earlier runs to be evaluated again.
+    """
     return run.phase in ENDED and not (run.outcome or run.start or run.created or run.end)
 
 
@@ -149,7 +157,10 @@ def _may_be_lost(upstream: Run | None, run: Run, term: After, has_gap: HasGap) -
 
 
 def _upstream(run: Run, series: str, is_in_period: Callable[[Run], bool], since: int, history: History) -> Run | None:
-    """The search ends a few runs before `since`, because a long run can begin before the period and end in it."""
+    """Return the upstream run, or None.
+
+    The search extends a few runs before `since`, because a long run can start before the period and end in it.
+    """
     start, own = run.began, preferred_member(run, series, history)
 
     def runs(span: tuple[int, int], limit: int) -> Sequence[Run]:
@@ -171,12 +182,15 @@ def _upstream(run: Run, series: str, is_in_period: Callable[[Run], bool], since:
 
 
 def _is_backfill(run: Run) -> bool:
-    """Schedulers do not label the runs with which they catch up, so a slot more than a day ago counts too."""
+    """Whether the run is a backfill.
+
+    Schedulers do not label catch-up runs, so a run whose slot is more than a day old also counts.
+    """
     return run.labels.get(TRIGGER) == "backfill" or (bool(run.slot) and run.appeared - run.slot_ns > DAY)
 
 
 def period_start(run: Run, term: After, default_zone: str) -> int:
-    """When the period begins in which the upstream run has to be."""
+    """Return the start of the period that must contain the upstream run."""
     if term.within:
         return max(1, run.began - parse_duration(term.within))
     earliest = min(run.began, run.slot_ns or run.began)

@@ -74,7 +74,10 @@ class Link(Protocol):
 
 
 class EvidenceSender:
-    """known_until: limits log time for a contract whose runs come from a collector that is behind."""
+    """Evaluates cross-run terms and writes the evidence to the input log.
+
+    `known_until` caps log time for a contract whose runs come from a lagging collector.
+    """
 
     def __init__(
         self,
@@ -104,7 +107,7 @@ class EvidenceSender:
         self._known = self._newest = self._resume_at = self._rest_at = self._count = self._errors = 0
 
     def notice(self, changes: Sequence[Run]) -> None:
-        """The index has written these entries. Any thread may call this."""
+        """Queue runs whose entries the index has just written. Thread-safe."""
         named = self._dependents.named
         if len(self._changed) > _MOST:
             self._needs_scan = True
@@ -128,7 +131,7 @@ class EvidenceSender:
         self._follow_contracts()
         changed = [self._changed[number] for number in range(min(len(self._changed), _AT_ONCE))]
         self._due.extend([*(run.job for run in changed if run.basis), *self._dependents.of(changed)])
-        for _ in changed:  # Only now, because a query can fail.
+        for _ in changed:  # Dequeue only after the queries, because they can fail.
             self._changed.popleft()
         self._follow_silent(changed)
         self._follow_time(is_caught_up)
@@ -162,7 +165,7 @@ class EvidenceSender:
             key = self._due.peek()
             with self._failed.guard(key):
                 self._evaluate(key)
-            self._due.advance()  # Only now, because a query can fail.
+            self._due.advance()  # Dequeue only after the evaluation, because a query can fail.
             count += 1
         return count
 
@@ -181,7 +184,7 @@ class EvidenceSender:
             self._needs_scan, self._scan = False, self._recent(sorted({key[:2] for key in self._contracts}))
 
     def _recent(self, contracts: list[tuple[str, str]]) -> Iterator[str]:
-        """The jobs that may still be waiting come first."""
+        """Yield the keys of the contracts' recent jobs, starting with those that may still be waiting for evidence."""
         try:
             for limit, outcomes in ((_MOST, _UNDECIDED), (max(_LEAST, _RECENT // max(1, len(contracts))), ())):
                 for tenant, name in contracts:
@@ -252,7 +255,7 @@ class EvidenceSender:
             self._link.send(row.partition, record)
             self._count += 1
             self._sent[key] = Findings(record.basis, record.items, record.number)
-            if len(self._sent) > _MOST:  # The fold does not answer for jobs that it has forgotten.
+            if len(self._sent) > _MOST:  # The fold emits no entry for a job that it has evicted.
                 self._sent.popitem(last=False)
         again = again and max(again, self._known + _SECOND)  # A collector can be behind log time.
         if not again:

@@ -45,7 +45,7 @@ class _Watch:
 
 
 class SilentRuns:
-    """It reads only while a dependant is waiting, and stores nothing."""
+    """Watches the input log for reports of silent runs. It reads only while a dependant waits, and stores nothing."""
 
     def __init__(self, open_input: OpenInput, clock: Clock) -> None:
         self._open_input = open_input
@@ -69,7 +69,7 @@ class SilentRuns:
         return False
 
     def forget(self, job: str) -> None:
-        """The job has ended, so its entries decide its dependants."""
+        """Stop watching a job that has ended. Its entries now decide its dependants."""
         self._watches.pop(job, None)
 
     def step(self) -> list[str]:

@@ -1,4 +1,4 @@
-"""Shares the answers of a history among the runs of one step."""
+"""Caches history queries for the runs that are evaluated in one step."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""Actions: what an order does, as short files beside the contracts, checked in the same way.
+"""Parses and validates action files, which define what an action request does.
+
+Action files are stored next to the contracts and are validated in the same way.
 
 ```yaml
 apiVersion: finality.dev/v1alpha1
@@ -11,7 +13,7 @@ spec:
     clear: {dag: nightly}
 ```
 
-One struct for each kind of target says what stands below it; the file in `targets/` of the same name carries it out.
+Each target type has a struct that defines its fields. The module of the same name in `targets/` executes it.
 """
 
 from __future__ import annotations
@@ -56,7 +58,7 @@ _Patterns = Annotated[tuple[Annotated[str, Meta(max_length=256)], ...], Meta(min
 
 
 class Secret(Level, frozen=True):
-    """A text that no file of actions holds: from the environment, or a file."""
+    """A reference to a secret in an environment variable or a file. Action files never contain the value."""
 
     env: Text | None = None
     file: Text | None = None
@@ -70,14 +72,14 @@ class Login(Level, frozen=True):
 
 
 class AirflowTrigger(Level, frozen=True):
-    """Begin a run. conf: for the DAG."""
+    """Trigger a DAG run. `conf` is passed to the DAG."""
 
     dag: Text
     conf: dict[str, Any] = msgspec.field(default_factory=dict)
 
 
 class AirflowClear(Level, frozen=True):
-    """Let the failed tasks of a run go again. dag, run: by default those that the job belongs to."""
+    """Clear the failed tasks of a DAG run so that they run again. `dag` and `run` default to those of the job."""
 
     dag: Text | None = None
     run: str = ""
@@ -85,7 +87,7 @@ class AirflowClear(Level, frozen=True):
 
 
 class Airflow(Level, frozen=True):
-    """Airflow 3, by its REST API v2."""
+    """An Airflow 3 server, called through its REST API v2."""
 
     url: Url
     token: Secret | None = None
@@ -101,8 +103,11 @@ class Restart(Level, frozen=True):
 
 
 class Kubernetes(Level, frozen=True):
-    """url, token: default those of the cluster that the executor runs in. job: a Job's manifest. copy: create a
-    copy of the Job that missed its contract."""
+    """A Kubernetes target.
+
+    `url` and `token` default to the cluster that the executor runs in. `job` is a Job manifest. `copy` creates a copy
+    of the Job that missed its contract.
+    """
 
     namespace: Text = "${labels.namespace}"
     url: Url | None = None
@@ -123,7 +128,7 @@ class Argo(Level, frozen=True):
 
 
 class GitHub(Level, frozen=True):
-    """Run the failed jobs of a workflow run again. repository: OWNER/NAME. rerun: id of the run."""
+    """Rerun the failed jobs of a workflow run. `repository` is OWNER/NAME, and `rerun` is the ID of the run."""
 
     repository: Annotated[str, Meta(pattern=r"^[A-Za-z0-9._-]+/[A-Za-z0-9._-]+$", max_length=140)]
     rerun: Text
@@ -132,7 +137,7 @@ class GitHub(Level, frozen=True):
 
 
 class Dbt(Level, frozen=True):
-    """`dbt retry` in a project. program: as the configuration allows it."""
+    """Run `dbt retry` in a project. `program` must be allowed in the configuration."""
 
     project: Text
     program: Text = "dbt"
@@ -141,7 +146,11 @@ class Dbt(Level, frozen=True):
 
 
 class Slurm(Level, frozen=True):
-    """requeue: id of a job. submit: a script and its words. programs: folder of scontrol and sbatch, "" = by PATH."""
+    """A Slurm target.
+
+    `requeue` is a job ID. `submit` is a script and its arguments. `programs` is the directory of scontrol and sbatch,
+    or "" to search PATH.
+    """
 
     requeue: str = ""
     submit: Texts = ()
@@ -150,7 +159,7 @@ class Slurm(Level, frozen=True):
 
 
 class HttpRequest(Level, frozen=True):
-    """Any request. idempotent: the target knows the header Idempotency-Key, or asking twice does no harm."""
+    """An HTTP request. `idempotent` means that the target honors Idempotency-Key, or that duplicates are harmless."""
 
     url: Url
     method: Literal["POST", "PUT", "PATCH", "DELETE", "GET"] = "POST"
@@ -161,7 +170,7 @@ class HttpRequest(Level, frozen=True):
 
 
 class LocalCommand(Level, frozen=True):
-    """A program of this machine with its words; no shell reads them. idempotent: running it twice does no harm."""
+    """A local program and its arguments, run without a shell. `idempotent` means that running it twice is harmless."""
 
     run: Annotated[tuple[Annotated[str, Meta(max_length=4096)], ...], Meta(min_length=1, max_length=256)]
     folder: str = ""
@@ -214,7 +223,7 @@ _TARGET_NAMES = tuple(
 
 
 class Action(Level, frozen=True):
-    """One action of a tenant; its name is what compensations say."""
+    """An action of a tenant. Compensations in contracts refer to it by name."""
 
     api_version: Literal["finality.dev/v1alpha1"]
     kind: Literal["Action"]
@@ -223,7 +232,7 @@ class Action(Level, frozen=True):
 
     @property
     def target(self) -> Any:
-        """The one that is given."""
+        """The one target that the spec sets."""
         return next(found for found in self._targets() if found is not None)
 
     @property
@@ -238,7 +247,10 @@ class Action(Level, frozen=True):
 
     @property
     def reported_names(self) -> list[str]:
-        """The placeholders that it uses and a producer chooses. Some targets use the job's name implicitly."""
+        """The placeholders in use whose values the job's producer controls.
+
+        Some targets use the job's name implicitly.
+        """
         clear = getattr(self.target, "clear", None)
         uses_name = getattr(self.target, "copy", False) or (clear is not None and not clear.dag)
         return reported_names([*self.texts, "${name}" if uses_name else ""])
@@ -248,7 +260,7 @@ class Action(Level, frozen=True):
 
 
 def read_action(text: str, where: str) -> tuple[Action | None, list[Fault]]:
-    """An action in a YAML text, None when a fault refuses it."""
+    """Parse an action from YAML. Return the action, or None if it is invalid, and the faults."""
     found, faults = load_other(text, where, Action)
     if found is None:
         return None, faults
@@ -267,7 +279,7 @@ class _Written(Action, frozen=True):
 
 
 def rerun_warning(action: Action, text: str, where: str) -> str:
-    """A line for an action whose new job counts as a rerun only by default, or "". text: the action's file."""
+    """Return a warning if the action's new job counts as a rerun only by default, or "". `text` is the action file."""
     starts_job = any(getattr(action.target, name, None) for name in ("trigger", "job", "submit"))
     written = load_other(text, where, _Written)[0] if starts_job else None
     if written is None or written.spec.rerun == action.spec.rerun:
@@ -290,7 +302,7 @@ def read_actions(folder: Path, warn: Callable[[str], object] = str) -> dict[tupl
         except (OSError, UnicodeDecodeError) as error:
             raise UsageError(f"{file} cannot be read: {getattr(error, 'strerror', None) or error}") from None
         if "kind: StatefulJob" in text or '"StatefulJob"' in text:
-            continue  # a contract that lies beside them
+            continue  # Skip contracts in the same directory.
         action, faults = read_action(text, str(file))
         if action is None:
             raise UsageError(faults[0].render())
@@ -309,7 +321,7 @@ def _line_of(text: str, fault: Fault) -> int:
 
 
 def _relations(action: Action) -> Iterator[Fault]:
-    """What cannot be right although each value is."""
+    """Yield the faults that arise from combinations of individually valid values."""
     spec = action.spec
     given = [name for name in _TARGET_NAMES if getattr(spec, name) is not None]
     if len(given) != 1:

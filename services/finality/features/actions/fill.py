@@ -1,8 +1,8 @@
-"""A job's values in the texts of an action: `${id}` stands for the value, whatever it holds.
+"""Substitutes a job's values for placeholders such as `${id}` in an action.
 
-A value is put in once and never looked at again, so a job named `${order}` or `$(touch x)` stays that text. In an
-address it is percent-encoded; in JSON and in a command's words it stands as it is, since neither is put together from
-text. `$${` stands for `${`.
+Substitution is a single pass, so a job named `${order}` or `$(touch x)` stays literal text. In a URL, values are
+percent-encoded. In JSON and in command arguments they are inserted unchanged, because neither is built by concatenating
+text. `$${` is the escape for `${`.
 """
 
 from __future__ import annotations
@@ -37,7 +37,10 @@ _PART = re.compile(r"id\.([1-9][0-9]?)")
 
 
 def values_of(order: Order) -> dict[str, str]:
-    """What an action may use. id.1, id.2, …: the parts of the id between slashes. The slot is in RFC 3339."""
+    """Return the placeholder values of a request.
+
+    `id.1`, `id.2`, … are the slash-separated parts of the ID. The slot is in RFC 3339.
+    """
     key = parse_job_key(order.job)
     parts = {f"id.{number}": part for number, part in enumerate(key.id.split("/"), 1)}
     slot = (_EPOCH + timedelta(microseconds=int(order.slot) // 1000)).isoformat() if order.slot else ""
@@ -56,7 +59,7 @@ def values_of(order: Order) -> dict[str, str]:
 
 
 def fill(text: str, values: Mapping[str, str], quoted: Callable[[str], str] = str) -> str:
-    """The text with the values in it; a part that the id does not have is empty."""
+    """Return the text with its placeholders replaced. A part that the ID does not have becomes empty."""
 
     def value(match: re.Match[str]) -> str:
         return match[0][1:] if match[1] else quoted(values.get(match[2], ""))
@@ -65,13 +68,16 @@ def fill(text: str, values: Mapping[str, str], quoted: Callable[[str], str] = st
 
 
 def fill_address(text: str, values: Mapping[str, str]) -> str:
-    """The same for an address: no value can leave its place in it. One with `..` in it might, at a server that decodes
-    before it looks; `is_allowed` refuses the address then."""
+    """Like `fill`, but percent-encode the values so that they cannot escape from their part of the URL.
+
+    A value that contains `..` could still escape on a server that decodes before routing, so `is_allowed` rejects such
+    a URL.
+    """
     return fill(text, values, lambda value: quote(value, safe=""))
 
 
 def fill_tree(tree: Any, values: Mapping[str, str]) -> Any:
-    """All texts of a document, names of fields excepted."""
+    """Replace the placeholders in all strings of a document, except in field names."""
     if isinstance(tree, str):
         return fill(tree, values)
     if isinstance(tree, dict):
@@ -82,7 +88,7 @@ def fill_tree(tree: Any, values: Mapping[str, str]) -> Any:
 
 
 def unknown_names(texts: Iterable[str]) -> list[str]:
-    """Names in braces that stand for nothing."""
+    """Return the placeholder names that are not defined."""
     return [name for name in _names(texts) if not (name in NAMES or _PART.fullmatch(name) or is_described(name))]
 
 

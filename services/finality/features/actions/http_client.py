@@ -1,6 +1,7 @@
-"""HTTP for targets: only addresses on the list, no redirects, bounded answers, and a record without secrets.
+"""The HTTP client of action targets.
 
-In a rehearsal, a request that would change something is recorded and not sent. A dry run may be sent in its place.
+It calls only allowlisted URLs, follows no redirects, limits the response size, and records requests without secrets. In
+a rehearsal, a mutating request is recorded but not sent. A dry-run request may be sent in its place.
 """
 
 from __future__ import annotations
@@ -20,12 +21,14 @@ __all__ = ["Answer", "Away", "Http", "InDoubt", "Refused"]
 
 _LARGEST = 1_000_000
 _RATE_LIMIT_S = 60.0  # GitHub asks for this pause if its response gives none.
-_SHOWN = 300  # characters of an answer that are kept
+_SHOWN = 300  # characters of a response that are kept
 
 
 class Away(Exception):
-    """The target does not answer, or asks for patience. after_s: for how long, 0 = it does not say.
-    is_unsure: it may have done what was asked all the same."""
+    """The target is unreachable or has requested a retry.
+
+    `after_s` is the delay that it requested, or 0. `is_unsure` means that it may have executed the request anyway.
+    """
 
     def __init__(self, text: str, after_s: float = 0, is_unsure: bool = False) -> None:
         super().__init__(text)
@@ -34,18 +37,18 @@ class Away(Exception):
 
 
 class InDoubt(Away):
-    """The request may have been carried out, and the target cannot tell. It must not be repeated."""
+    """The request may have been executed, and the target offers no way to check. It must not be repeated."""
 
     def __init__(self, text: str) -> None:
         super().__init__(text, is_unsure=True)
 
 
 class Refused(Exception):
-    """The target will not do it, however often it is asked."""
+    """The target rejected the request permanently, so a retry is pointless."""
 
 
 class Answer(NamedTuple):
-    """status 0: a rehearsal. text: the beginning of the body."""
+    """An HTTP response. The status is 0 if the request was only rehearsed."""
 
     status: int
     body: bytes
@@ -60,7 +63,7 @@ class Answer(NamedTuple):
 
     @property
     def document(self) -> Any:
-        """The JSON in it; an empty object where there is none."""
+        """The body parsed as JSON, or an empty object if it is not JSON."""
         try:
             return msgspec.json.decode(self.body)
         except msgspec.DecodeError:
@@ -68,14 +71,18 @@ class Answer(NamedTuple):
 
     @property
     def text(self) -> str:
-        """For people."""
+        """The status and the start of the body, with secrets removed, for display."""
         said = self.body.decode("utf-8", "replace").strip()
         return f"{self.status} {scrub(said)[:_SHOWN]}".strip() if self.status else "not sent"
 
 
 class Http:
-    """allowed: URL prefixes. route: the configured proxy and CAs; by default there are none. ca_file: the only CAs to
-    trust for this target, in place of the route's. told: each request that changes something, as people read it."""
+    """Sends a target's HTTP requests.
+
+    `allowed` lists URL prefixes. `route` holds the configured proxy and CAs; by default there are none. `ca_file` has
+    the only CAs to trust for this target, in place of the route's. `told` records each mutating request in readable
+    form.
+    """
 
     def __init__(
         self,
@@ -111,9 +118,9 @@ class Http:
     def change(
         self, method: str, url: str, headers: Mapping[str, str], body: Any = None, done: Sequence[int] = ()
     ) -> Answer:
-        """A request that does something. done: further statuses to return, for the caller to interpret.
+        """Send a mutating request. `done` lists further statuses to return, for the caller to interpret.
 
-        Raises `Away`; `Refused` for every other answer that is no success.
+        Raises `Away` for a temporary failure, and `Refused` for any other unsuccessful response.
         """
         text = "" if body is None else f" {scrub(msgspec.json.encode(body).decode())[:_SHOWN]}"
         self.told.append(f"{method} {url}{text}")

@@ -1,7 +1,7 @@
-"""Answers the executor's questions from a job index, which must be up to date before it allows a rerun.
+"""Checks in the job index whether an action is still needed. A rerun requires an up-to-date index.
 
-An index counts as usable while it lags a little, and a shared one even while its indexers are down. It may then lack
-the very entry that says that a job has recovered.
+An index counts as usable while it lags a little, and a shared one even while its indexers are down. It may then be
+missing the entry that shows that a job has recovered.
 """
 
 from __future__ import annotations
@@ -56,7 +56,10 @@ class IndexCheck:
         return BEHIND if answer is None else answer
 
     def _has_reached_goal(self, question: Question) -> bool:
-        """The goal of a question is fixed, because an index never stays at the end of a busy log."""
+        """Whether the index has reached the end offsets that the log had when the question was first checked.
+
+        The offsets are fixed once, because an index never stays at the end of a busy log.
+        """
         site, key = self._index.opened(), (question.order.id, question.asked)
         if key not in self._goals:
             now = self._clock.monotonic_ns()
@@ -67,7 +70,7 @@ class IndexCheck:
         return not missing_records(site, self._index.jobs, self._goals[key].ends)
 
     def _fetch_ends(self, site: OpenSite) -> dict[int, int]:
-        """After a failure, the other questions do not each wait for Kafka too."""
+        """Fetch the log's end offsets. Back off after a failure, so that not every question waits for Kafka."""
         try:
             partitions = range(site.genesis.partitions)
             return end_offsets(site.kafka, site.names.topic("log"), partitions, timeout_s=_TIMEOUT_S)

@@ -25,7 +25,10 @@ LOADED = "loaded"  # the ID of the only note
 
 
 class KnownAction(msgspec.Struct, frozen=True, omit_defaults=True):
-    """approval_s: how long a request waits for approval, or 0 if it needs none. rerun: whether it starts one."""
+    """A loaded action.
+
+    `approval_s` is how long a request waits for approval, or 0 if it needs none. `rerun` is whether it starts a rerun.
+    """
 
     approval_s: int = 0
     rerun: bool = True

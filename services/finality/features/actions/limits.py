@@ -1,4 +1,4 @@
-"""How many orders one executor may begin: for an action, for a tenant, and at a target."""
+"""Rate limits for one executor: per action, per tenant and per target."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _MINUTE_NS = 60 * 10**9
 
 
 class Limits:
-    """Counts the tries of the last minute. at_once: orders that may be under way."""
+    """Counts the attempts of the last minute. `at_once` is the maximum number of concurrent requests."""
 
     def __init__(self, options: ActionOptions) -> None:
         self.at_once = options.at_once
@@ -21,7 +21,7 @@ class Limits:
         self._begun: dict[tuple[str, ...], deque[int]] = defaultdict(deque)
 
     def admit(self, action: Action, now: int) -> bool:
-        """Count one more try, if every limit has room for it. now: monotonic ns."""
+        """Count an attempt and return True if all limits allow it. `now` is in monotonic ns."""
         options, tenant = self._options, action.metadata.tenant
         windows = (
             (self._begun["action", tenant, action.metadata.name], options.a_minute),
@@ -39,7 +39,7 @@ class Limits:
 
 
 def _target_of(action: Action) -> str:
-    """Host and port as the action writes them, or the program; else the kind of target."""
+    """Return the rate-limit key of a target: its host and port as written, its program, or else its type."""
     target = action.target
     if isinstance(target, LocalCommand):
         return target.run[0]

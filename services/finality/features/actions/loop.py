@@ -1,19 +1,19 @@
-"""The executor's loop: each order once, as far as its target allows that.
+"""The executor's main loop, which executes each action request (`Order`) once, as far as its target allows.
 
-| step | remembered as | who dies after it leaves |
+| Step | Stored state | After a crash at this point |
 | --- | --- | --- |
-| an order is read | nothing | an order that is read again |
-| it needs approval | awaiting approval | an order that goes on waiting |
-| it is about to be sent | begun | one that was perhaps sent: again where that does no harm, else in doubt |
-| the target has answered | done, failed | an answer that the log is still to be told |
-| the log was told | told | nothing |
+| The request is read | none | It is read again. |
+| It needs approval | awaiting approval | It continues to wait. |
+| It is about to be sent | begun | It is sent again if that is safe, and is otherwise in doubt. |
+| The target has responded | done, failed | The result is still written to the input log. |
+| The result is in the input log | told | Nothing is left to do. |
 
-An order that nobody waits for any more is not begun. A target that is away is asked again, with growing pauses, until
-then; but a request that may have arrived is in doubt where a second one could do harm. Orders in doubt are left to the
-fold: it lets them expire, and orders the next one if the contract allows it.
+An expired request is never started. An unreachable target is retried with backoff until the request expires. A request
+that may have arrived is marked as in doubt if a duplicate could do harm. The fold lets such a request expire, and
+issues the next one if the contract allows it.
 
-Members of one group share the partitions of the topic of commands; offsets are stored behind orders that need nothing
-more. Only the site that leads acts.
+Executors form a consumer group on the commands topic, and commit offsets only past finished requests. Only the active
+site executes actions.
 """
 
 from __future__ import annotations
@@ -51,19 +51,25 @@ _MOST_WAITING = 10_000
 _GRACE_S = 20.0
 _CHECK_VALID_MS = 20_000
 _WAITING_NS = 2 * 10**9  # between two checks of a make-up run that has to wait
-_CALM_S = 300.0  # a target that nobody has asked for so long hinders nobody
+_CALM_S = 300.0  # A target's outage warning clears if no request has gone to it for this long.
 CarryOut = Callable[[Action, Order, bool], Result]
 
 
 class Answers(Protocol):
-    """Tells the log how orders ended."""
+    """Writes the results of action requests to the input log."""
 
     def tell(self, orders: Mapping[str, bool], jobs: Mapping[str, str]) -> None:
-        """orders: by id, whether they were carried out; jobs: theirs. Raises `DependencyError` until it is there."""
+        """Write results. `orders` maps request IDs to success, and `jobs` maps them to job keys.
+
+        Raises `DependencyError` until the write is acknowledged.
+        """
 
 
 class _Task:
-    """An order that is not over. due: when it is tried next, monotonic ns. is_ours: noted here as begun."""
+    """An unfinished action request.
+
+    `due` is the time of the next attempt, in monotonic ns. `is_ours` means that this executor recorded it as begun.
+    """
 
     def __init__(self, order: Order, place: SourcePartition, offset: int) -> None:
         self.order = order
@@ -82,12 +88,16 @@ class _Task:
 
     @property
     def since(self) -> int:
-        """From when its time to expire counts. The log time of the request may have been stale."""
+        """The time from which the expiry counts. The request's own log time may have been stale."""
         return max(int(self.order.time), self.published)
 
 
 class Executor:
-    """actions: by tenant and name. leads: this site does. pool: carries orders out. epoch: the current one."""
+    """Reads action requests, executes them and reports the results.
+
+    `actions` is keyed by tenant and name. `leads` returns whether this site is active, and `epoch` the current epoch.
+    `pool` runs the requests.
+    """
 
     def __init__(
         self,
@@ -121,18 +131,21 @@ class Executor:
         self._pool = pool or ThreadPoolExecutor(limits.at_once, "order")
         self._failed = SetAside("the action request", clock)
         self._tasks: dict[str, _Task] = {}
-        self._read: dict[SourcePartition, int] = {}  # offset behind the last record
+        self._read: dict[SourcePartition, int] = {}  # the offset after the last record read
         self._stored: dict[SourcePartition, int] = {}
         self._counts: Counter[str] = Counter()
         self._has_published = False
 
     def step(self) -> int:
-        """Read, begin, collect, tell. Raises `DependencyError`, and goes on after."""
+        """Read requests, start those that are due, and collect and report results.
+
+        May raise `DependencyError`. The next call resumes the work.
+        """
         self._memory.follow()
         if not self._leads():
             self._has_published = False
             time.sleep(0.1)
-            return self._collect()  # who leads now finds the answers in the notes
+            return self._collect()  # The active site finds the results in the notes.
         if not self._has_published:
             self._memory.publish(_known(self._actions))
             self._has_published = True
@@ -158,11 +171,11 @@ class Executor:
         return all(task.running is None for task in self._tasks.values())
 
     def figures(self) -> list[Figure]:
-        """Numbers for whoever watches."""
+        """Return the executor's metrics."""
         return [Figure("finality_waiting_orders", len(self._tasks)), *by_label("finality_orders_total", self._counts)]
 
     def close(self) -> None:
-        """Wait a while for what is under way; the rest is in doubt, and whoever goes on looks at it."""
+        """Wait briefly for running requests, then close. The next executor handles the unfinished ones as in doubt."""
         over = time.monotonic() + _GRACE_S
         with suppress(FinalityError):
             while any(task.running is not None for task in self._tasks.values()) and time.monotonic() < over:
@@ -175,7 +188,7 @@ class Executor:
         self._memory.close()
 
     def _take(self) -> int:
-        """New orders, as long as not too many wait."""
+        """Read new requests, unless too many are already waiting."""
         if len(self._tasks) >= _MOST_WAITING:
             return 0
         records = self._reader.poll(_BATCH, 0.02 if self._tasks else 0.25)
@@ -210,7 +223,7 @@ class Executor:
         return order.time.isdecimal() and int(order.time) < self._restored_at
 
     def _is_wanted(self, task: _Task) -> bool:
-        """There is something left to do. An order that somebody had begun is looked at more closely."""
+        """Whether the request still needs work. One that was already begun is resent only if that is safe."""
         order, known = task.order, self._started(task.order.id)
         if known is None and self._predates_restore(order) and self._memory.order(order.id) is None:
             if order.ends > self._restored_at:
@@ -227,12 +240,12 @@ class Executor:
         return not known.is_over
 
     def _started(self, ident: str) -> Done | None:
-        """What is known of an order, unless it only waits for approval."""
+        """Return the stored state of a request, or None if it has none or is only awaiting approval."""
         known = self._memory.order(ident)
         return None if known is not None and known.state == "awaiting approval" else known
 
     def _is_approved(self, task: _Task, action: Action, asking: dict[str, Done]) -> bool:
-        """Whether the order may be sent. Adds it to `asking` if people do not know of it yet."""
+        """Whether the request is approved. Adds it to `asking` if approval has not been requested yet."""
         order, known = task.order, self._memory.order(task.order.id)
         expires = (task.since + min(action.approval_ns, int(order.expires_after))) // 10**6
         needs_other = action.spec.approval is not None and action.spec.approval.second_person
@@ -314,7 +327,7 @@ class Executor:
         return action
 
     def _collect(self) -> int:
-        """Remember what targets have answered."""
+        """Store the results of finished attempts, and schedule retries."""
         ended: dict[str, Done] = {}
         for ident, task in self._tasks.items():
             if task.running is None or not task.running.done():
@@ -354,7 +367,7 @@ class Executor:
         return len(ended)
 
     def _tell(self) -> int:
-        """Tell the log of all that have ended."""
+        """Write the results of finished requests to the input log."""
         known = {ident: self._memory.order(ident) for ident in self._tasks}
         ended = {ident: done for ident, done in known.items() if done is not None and done.state in ("done", "failed")}
         if not ended:
@@ -376,7 +389,7 @@ class Executor:
         return len(ended)
 
     def _end(self, task: _Task, state: State, answer: str) -> None:
-        """An order that was not carried out."""
+        """Finish a request without executing it."""
         done = self._note(task, state, answer=answer)
         self._memory.keep({task.order.id: done})
         self._say(done)
@@ -399,7 +412,7 @@ class Executor:
         self._log.event("order", f"{done.action} for {done.job}: {done.state}; {done.answer}", level, job=done.job)
 
     def _store(self) -> None:
-        """Store offsets behind which every order is over."""
+        """Commit each partition's offset up to its first unfinished request."""
         open_at: dict[SourcePartition, int] = {}
         for task in self._tasks.values():
             open_at[task.place] = min(task.offset, open_at.get(task.place, task.offset))
@@ -407,7 +420,7 @@ class Executor:
         moved = [(place, offset) for place, offset in behind.items() if offset > self._stored.get(place, 0)]
         try:
             self._reader.commit(moved)
-        except Retry:  # the group moved on; what is read again is known
+        except Retry:  # The group has rebalanced. Requests that are read again are deduplicated.
             return
         self._stored |= dict(moved)
 

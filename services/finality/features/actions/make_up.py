@@ -12,7 +12,7 @@ from finality.index.runs import Run
 __all__ = ["make_up_obstacle"]
 
 _MOST_RUNS = 100
-_GIVEN_UP = frozenset({"CLOSED", "STALE", "CASCADED"})  # Nobody expects an ending from a run with one of these marks.
+_GIVEN_UP = frozenset({"CLOSED", "STALE", "CASCADED"})  # A run with one of these marks is no longer expected to finish.
 
 
 def make_up_obstacle(jobs: IndexReader, missed: Run) -> str:
@@ -27,7 +27,7 @@ def make_up_obstacle(jobs: IndexReader, missed: Run) -> str:
 
 
 def _recovers(run: Run, missed: Run) -> bool:
-    """A rerun or a backfill for an earlier slot says nothing about this one."""
+    """Whether `run` makes up for the missed slot. A rerun or a backfill for an earlier slot does not."""
     is_for_its_slot = is_placeholder_key(run.job) or run.reruns or run.labels.get(TRIGGER) == "backfill"
     started = run.slot_ns if is_for_its_slot and run.slot else run.began
     return run.outcome == "SATISFIED" and 0 < missed.slot_ns < started
@@ -46,7 +46,7 @@ def _is_latest_open(newest_first: list[Run]) -> bool:
 
 
 def _is_queued_behind(missed: Run, others: list[Run]) -> bool:
-    """The oldest slot goes first. That also covers the time until its make-up run has reported."""
+    """Whether an older empty slot must be made up first. This includes the time until its make-up run has reported."""
     slots = (run for run in others if _is_empty_slot(run) and run.contract[0] == missed.contract[0])
     return any(not run.outcome and (run.slot_ns, run.job) < (missed.slot_ns, missed.job) for run in slots)
 

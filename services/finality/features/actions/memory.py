@@ -1,7 +1,6 @@
-"""What is remembered of orders, and whether they rest: in the notes, which all sites share.
+"""Stores the state of action requests and the global pause in the notes, which all sites share.
 
-So an order that was carried out at one site is known at the other after a takeover, and to another process after a
-crash.
+A request that was executed is therefore known to the other site after a failover, and to another process after a crash.
 """
 
 from __future__ import annotations
@@ -18,13 +17,13 @@ from finality.site.audit.notes import audited_as
 
 __all__ = ["ALL_ACTIONS", "PAUSE", "PAUSES", "Memory", "Pause", "pause_of"]
 
-PAUSE = "pause"  # kind of note; there is one, `actions`
+PAUSE = "pause"  # The note kind. It has a single note, `actions`.
 _SETTLE_S = 10.0
 ALL_ACTIONS = "actions"
 
 
 class Pause(msgspec.Struct, frozen=True):
-    """All actions rest. since: ms UTC."""
+    """A pause of all actions. `since` is in ms UTC."""
 
     owner: str
     reason: str
@@ -42,12 +41,12 @@ PAUSES = Collection(
 
 
 def pause_of(notes: Notes, now: int) -> Pause | None:
-    """Whether actions rest, and why."""
+    """Return the current pause of all actions, or None."""
     return PAUSES.get(notes, ALL_ACTIONS, now)
 
 
 class Memory:
-    """notes: followed by whoever steps."""
+    """The executor's persistent state. The executor's loop keeps `notes` up to date by calling `follow`."""
 
     def __init__(self, notes: Followed, clock: Clock) -> None:
         self._notes = notes
@@ -55,12 +54,12 @@ class Memory:
         self.pause: Pause | None = None
 
     def follow(self) -> None:
-        """Take in what others said."""
+        """Read the notes that other processes have written."""
         self._notes.follow()
         self.pause = pause_of(self._notes.notes, self._clock.wall_ns())
 
     def order(self, ident: str) -> Done | None:
-        """What is known of an order."""
+        """Return the stored state of a request, or None."""
         return ORDERS.get(self._notes.notes, ident, self._clock.wall_ns())
 
     def was_done(self, order: Order) -> bool:
@@ -70,17 +69,20 @@ class Memory:
         return any(done.state == "done" and not done.requested_by for done in own)
 
     def decision(self, ident: str) -> Approval | None:
-        """A person's decision about an order, if there is one."""
+        """Return the approval decision for a request, if there is one."""
         return APPROVALS.get(self._notes.notes, ident, self._clock.wall_ns())
 
     def publish(self, actions: KnownActions) -> None:
-        """Tell others which actions exist. The note is written in the background, because nothing depends on it."""
+        """Publish the list of loaded actions. The note is written in the background, because nothing depends on it."""
         now = self._clock.wall_ns()
         if ACTIONS.get(self._notes.notes, LOADED, now) != actions:
             ACTIONS.put(self._notes.notes, LOADED, actions, now)
 
     def keep(self, orders: dict[str, Done]) -> None:
-        """Remember these, and return when they are kept. Raises `DependencyError`: nothing may follow from them yet."""
+        """Store these request states and wait until they are durable.
+
+        After a `DependencyError`, the caller must not act on them yet.
+        """
         if not orders:
             return
         now = self._clock.wall_ns()
@@ -89,5 +91,5 @@ class Memory:
         self._notes.settle(_SETTLE_S)
 
     def close(self) -> None:
-        """Free the connections."""
+        """Close the connections."""
         self._notes.close()

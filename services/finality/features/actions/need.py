@@ -1,7 +1,7 @@
-"""Asks, just before an action runs, whether its job still needs it.
+"""Checks, just before an action runs, whether its job still needs it.
 
-The answer comes from the job index. An executor in a process of its own has neither an index nor the permission to
-build one, so it asks the validator through the notes.
+The check uses the job index. A standalone executor has neither an index nor the permission to build one, so it queries
+the validator through the notes.
 """
 
 from __future__ import annotations
@@ -30,7 +30,11 @@ _EXPIRY = Expiry("5 minutes after the last write", lambda _, now: now + 300 * 10
 
 
 class Question(msgspec.Struct, frozen=True):
-    """asked: ms UTC. answer: why the request must not run, "" if it may, `WAITING`, or None until that is known."""
+    """A query whether an action request is still needed.
+
+    `asked` is in ms UTC. `answer` is the reason why the request must not run, "" if it may, `WAITING`, or None until it
+    is known.
+    """
 
     order: Order
     is_rerun: bool
@@ -39,7 +43,7 @@ class Question(msgspec.Struct, frozen=True):
 
 
 class _Presence(msgspec.Struct, frozen=True):
-    """is_behind: the validator cannot answer for reruns until its index has advanced."""
+    """The validator's heartbeat. `is_behind` means that it cannot check reruns until its index has advanced."""
 
     at: int
     is_behind: bool = False
@@ -55,16 +59,20 @@ _PRESENCE = Collection(
 
 
 class NeedCheck:
-    """The executor's side. A series whose reruns are unmarked stays blocked for a day, or until this is closed."""
+    """The executor's side of the check.
+
+    A series whose reruns are unmarked stays blocked for a day, or until this object is closed.
+    """
 
     def __init__(self, answer: _Answer, clock: Clock) -> None:
         self._answer, self._clock = answer, clock
         self._blocked: dict[str, int] = {}
 
     def reason(self, question: Question) -> str | None:
-        """See `Question.answer`. Without an answer in time, the certified request stands. An operator's always does.
+        """Return the answer; see `Question.answer`.
 
-        No time limit applies while the index is known to be behind.
+        If no answer arrives in time, the request may run. An operator's request may always run. No time limit applies
+        while the index is known to be behind.
         """
         order, now = question.order, self._clock.wall_ns() // 10**6
         if order.requested_by:
@@ -102,7 +110,7 @@ def ask_validator(notes: Notes, question: Question, now: int) -> str | None:
 
 
 class Answerer:
-    """The validator's side."""
+    """The validator's side of the check, which answers the executors' queries."""
 
     def __init__(self, answer: _Answer, notes: Notes, clock: Clock) -> None:
         self._answer, self._notes, self._clock = answer, notes, clock
@@ -111,7 +119,8 @@ class Answerer:
     def step(self, is_catching_up: bool = False) -> None:
         """Answer the open questions.
 
-        An index that is catching up is announced before anyone asks, because its failures can delay the next step.
+        An index that is catching up is announced before any query arrives, because its failures can delay the next
+        step.
         """
         now = self._clock.wall_ns()
         presence = _Presence(now // 10**6, self._answer_all(now) or is_catching_up)

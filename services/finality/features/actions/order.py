@@ -1,4 +1,4 @@
-"""An order, as the topic of commands holds it."""
+"""An action request, as stored in the commands topic."""
 
 from __future__ import annotations
 
@@ -8,10 +8,11 @@ __all__ = ["Order", "read_order"]
 
 
 class Order(msgspec.Struct, frozen=True, gc=False):
-    """A command entry of the certified log. id: idempotency key. time: log time, ns; expires_after: from there on.
+    """An action request: a command entry of the certified log.
 
-    name, series, labels and slot (ns UTC) describe the job, from fold version 3 on. requested_by: the operator, if any.
-    epoch: the one in which it was made.
+    `id` is the idempotency key. `time` is log time in ns, and `expires_after` counts from it. `name`, `series`,
+    `labels` and `slot` (ns UTC) describe the job, from fold version 3 on. `requested_by` is the operator, if any.
+    `epoch` is the epoch in which the request was made.
     """
 
     action: str
@@ -30,12 +31,12 @@ class Order(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def tenant(self) -> str:
-        """Whose job it is."""
+        """The tenant of the job."""
         return self.job.partition("/")[0]
 
     @property
     def ends(self) -> int:
-        """When nobody waits for it any more, ns UTC."""
+        """When the request expires, in ns UTC."""
         return int(self.time) + int(self.expires_after)
 
 
@@ -43,7 +44,7 @@ _order = msgspec.json.Decoder(Order)
 
 
 def read_order(value: bytes | None) -> Order | None:
-    """The order in a record of the topic, None for a filler or anything else."""
+    """Decode an action request from a record's value. Return None for a filler record or any other value."""
     try:
         return _order.decode(value or b"")
     except msgspec.DecodeError:

@@ -1,4 +1,4 @@
-"""The record of orders to executors: what was sent for a job, and what came back. It lies in the notes, for 30 days."""
+"""The history of action requests: what was sent for a job, and the response. The notes keep it for 30 days."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ __all__ = [
     "with_decisions",
 ]
 
-ORDER = "order"  # kind of note, by the order's id
+ORDER = "order"  # The note kind. The key is the request ID.
 State = Literal["begun", "done", "failed", "expired", "in doubt", "awaiting approval"]
 
 
@@ -44,7 +44,10 @@ class Approval(msgspec.Struct, frozen=True):
     second_person: bool = False
 
     def refusal(self, requested_by: str, second_person: bool) -> str:
-        """Why this decision ends the request, or "". The executor asks, because an older API checks no names."""
+        """Return why this decision ends the request, or "".
+
+        The executor checks this too, because an older API does not compare the names.
+        """
         if self.decision == "rejected":
             return f"{self.by} rejected it"
         is_own = second_person and _is_same_person(self.by, requested_by)
@@ -52,9 +55,12 @@ class Approval(msgspec.Struct, frozen=True):
 
 
 class Done(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What is kept of an order. request: what was sent, without secrets; answer: what came back. begun, ended: ms UTC.
-    told: the log knows how it ended. requested_by: the operator, if no compensation asked for it.
-    epoch: the one in which the order was first made."""
+    """The stored state of an action request.
+
+    `request` is what was sent, without secrets, and `answer` is the response. `begun` and `ended` are in ms UTC. `told`
+    means that the result is in the input log. `requested_by` is the operator, unless a compensation made the request.
+    `epoch` is the epoch in which the request was first made.
+    """
 
     job: str
     action: str
@@ -98,7 +104,7 @@ APPROVALS = Collection(
 
 
 def orders_in(notes: Notes, now: int, job: str = "") -> dict[str, Done]:
-    """Orders by id, the newest first; of one job, or of all. now: ns UTC."""
+    """Return the requests of one job, or of all jobs, by ID and newest first. `now` is in ns UTC."""
     found = {ident: done for ident, done in ORDERS.all(notes, now).items() if job in ("", done.job)}
     return with_decisions(notes, found, now)
 
@@ -141,12 +147,12 @@ def decide(done: Done, is_approved: bool, by: str, comment: str, now: int, is_ve
 
 
 def _is_same_person(one: str, other: str) -> bool:
-    """A name can have the form `CALLER for OWNER`, and then stands for both."""
+    """Whether two names refer to the same person. A name of the form `CALLER for OWNER` matches both."""
     return not set(one.casefold().split(" for ")).isdisjoint(other.casefold().split(" for "))
 
 
 def order_row(ident: str, done: Done) -> dict[str, Any]:
-    """An order as a document. It has `approval` and `requested_by` only if they apply."""
+    """Return a request as a JSON document. It has `approval` and `requested_by` only if they apply."""
     more: dict[str, Any] = {"requested_by": done.requested_by} if done.requested_by else {}
     if (asked := done.approval) is not None:
         times = {"expires": show_moment(asked.expires * 10**6), "at": show_moment(asked.at * 10**6) if asked.at else ""}

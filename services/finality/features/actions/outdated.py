@@ -129,7 +129,10 @@ def _slot_acted_on(jobs: IndexReader, run: Run, action: str, sent: Callable[[], 
 
 
 def _is_named_after_slot(jobs: IndexReader, job: str, run: Run) -> bool:
-    """A failover can lose the job of a missed slot, but not the record of its action."""
+    """Whether `job` is the placeholder of the run's slot.
+
+    A failover can lose the job of a missed slot, but not the record of its action.
+    """
     if not run.slot or not is_placeholder_key(job) or (key := parse_job_key(job)).tenant != run.tenant:
         return False
     if key.id.removeprefix(f"{EXPECTED}:") != slot_id(run.contract[0], run.slot_ns):
@@ -161,7 +164,10 @@ def _is_unmarked_rerun(jobs: IndexReader, run: Run, action: str, sent: Callable[
 
 
 def _has_started(done: Done, later: Run, earlier: Run) -> bool:
-    """A job that began again after the request was retried in place, and needs no mark."""
+    """Whether the request `done`, sent for the run `earlier`, appears to have started the run `later`.
+
+    A job that started again after the request was retried in place, and needs no mark.
+    """
     began = later.appeared // 10**6
     was_sent = done.job == earlier.job and _was_sent(done)
     is_prompt = done.begun <= began <= (done.ended or began) + _START_MS

@@ -1,4 +1,7 @@
-"""The executor on the real drivers. One may run at each site, and several there: they share the topic's partitions."""
+"""Builds the executor on the Kafka drivers.
+
+Each site may run one or more executors. Those of one site share the partitions of the commands topic.
+"""
 
 from __future__ import annotations
 
@@ -56,9 +59,9 @@ def executor_of(
     shared: Shared | None = None,
     tenants: Callable[[Notes, int], set[str]] = lambda notes, now: set(),
 ) -> Executor:
-    """Raises `UsageError` for an action that cannot be read. `shared` holds the resources of the host.
+    """Build the executor. Raises `UsageError` for an action that cannot be read.
 
-    `tenants` finds the tenants that exist at a given time.
+    `shared` holds the resources of the host process. `tenants` finds the tenants that exist at a given time.
     """
     context, clock = site.context, SystemClock()
     shared = shared or Shared(context, site.name)
@@ -69,7 +72,7 @@ def executor_of(
     topic = site.names.topic("commands")
 
     def over_gap(topic_id: str, partition: int, offset: int) -> int:
-        """What retention took has expired long ago."""
+        """Skip the offsets that retention has deleted. Their requests expired long ago."""
         return max(offset, start_offsets(site.kafka, topic, (partition,))[partition])
 
     @cache

@@ -19,7 +19,10 @@ _TIMEOUT_S = 20.0
 
 
 class Reply(NamedTuple):
-    """trouble: why there are no answers, or "". is_rejected: sending the same report again cannot help."""
+    """The result of sending a report.
+
+    `trouble` is the error if there are no answers, or "". `is_rejected` means that resending the report cannot help.
+    """
 
     answers: list[JobAnswer]
     trouble: str = ""
@@ -27,7 +30,7 @@ class Reply(NamedTuple):
 
 
 class ApiLink:
-    """Raises `UsageError` for an invalid URL or token."""
+    """The agent's API client. Raises `UsageError` for an invalid URL or token."""
 
     def __init__(self, url: str, token: str) -> None:
         try:
@@ -54,7 +57,7 @@ class ApiLink:
         self._sending = Background(lambda: setattr(self, "_reply", self._post(report)))
 
     def reply(self, wait_s: float = 0) -> Reply | None:
-        """The result of the request, once."""
+        """Return the result of the request, only once. Return None if there is none yet."""
         if self._sending is None or not self._sending.wait(wait_s):
             return None
         self._sending = None

@@ -31,11 +31,11 @@ def is_foreign_job(path: str) -> bool:
 
 
 class Discovery:
-    """top: the cgroup below which it searches. parents: the relative paths of the cgroups that contain jobs."""
+    """Searches for job cgroups below `top`. `parents` has the relative paths of the cgroups that contain jobs."""
 
     def __init__(self, top: Cgroup, pod_logs: Path) -> None:
         self.top, self._pod_logs = top, pod_logs
-        self.parents: dict[str, str] = {}  # with the folder in which their children are listed
+        self.parents: dict[str, str] = {}  # The values are the directories that list their children.
 
     def find_parents(self) -> None:
         """Look for new parents, in the first hierarchy that has each."""
@@ -59,7 +59,7 @@ class Discovery:
         }
 
     def reference(self, path: str, cgroup: Cgroup) -> JobReference | None:
-        """What identifies the job in a cgroup, or None if it is no job. Names can appear after the cgroup."""
+        """Return the identity of the job in a cgroup, or None if it is not a job. Its name may only be known later."""
         name = path.rpartition("/")[2]
         if pod := _POD.fullmatch(name):
             uid = pod[1].replace("_", "-")

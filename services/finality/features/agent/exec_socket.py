@@ -1,7 +1,7 @@
-"""The Unix socket at which `finality exec` asks to be watched, and later for its job's summary.
+"""The Unix socket through which `finality exec` registers its job, and later fetches the job's summary.
 
-A request is one packet, `join NAME@ID` or `end NAME@ID`, and the reply is one JSON object. The kernel tells the agent
-who is calling, so a process can put only itself into a cgroup, and can end only the jobs of its own user.
+A request is one packet, `join NAME@ID` or `end NAME@ID`, and the reply is one JSON object. The kernel supplies the
+caller's credentials, so a process can put only itself into a cgroup, and can end only the jobs of its own user.
 """
 
 from __future__ import annotations
@@ -39,7 +39,10 @@ class _Caller(NamedTuple):
 
 
 class ExecSocket:
-    """group: whose members may connect, besides the agent's user. Raises `UsageError` if the socket cannot be made."""
+    """The listening socket. Members of `group` may connect, besides the agent's user.
+
+    Raises `UsageError` if the socket cannot be created.
+    """
 
     def __init__(self, path: str, group: str, poller: select.epoll, handlers: Mapping[str, Handler]) -> None:
         self._path, self._poller, self._handlers = path, poller, handlers

@@ -19,7 +19,10 @@ _ESCALATE_S = 2.0  # of shortage, before normal jobs are frozen too
 
 
 class Guard:
-    """can_thaw: whether something will thaw the jobs if the agent dies. Without that, the guard freezes nothing."""
+    """Limits and freezes jobs.
+
+    `can_thaw` returns whether another process will thaw the jobs if the agent dies. If not, the guard freezes nothing.
+    """
 
     def __init__(self, tree: OwnTree, settings: AgentSettings, record: Record, can_thaw: Callable[[], bool]) -> None:
         self._tree, self._record, self._can_thaw = tree, record, can_thaw
@@ -29,7 +32,7 @@ class Guard:
         self._is_overdue = False  # The runner has been frozen for the longest time allowed.
 
     def step(self, jobs: Sequence[WatchedJob], shortage: str, now: float) -> None:
-        """jobs: those of `finality exec`. shortage: why memory is short, or ""."""
+        """Apply limits, and freeze or thaw the jobs of `finality exec`. `shortage` is why memory is short, or ""."""
         for job in jobs:
             if job.entry.policy is not None and job.entry.policy is not job.applied:
                 self.limit(job)
@@ -76,7 +79,11 @@ class Guard:
         job.applied = _NO_LIMITS
 
     def _victims(self, jobs: Sequence[WatchedJob], now: float) -> list[WatchedJob]:
-        """A job whose class is unknown may be critical, and one that is being stopped must be able to exit."""
+        """Return the jobs to freeze.
+
+        A job of unknown class is exempt because it may be critical, and one that is being stopped because it must be
+        able to exit.
+        """
         classes: dict[str, list[WatchedJob]] = {"critical": [], "normal": [], "batch": []}
         for job in jobs:
             if job.entry.policy is not None and not job.hung:
@@ -86,7 +93,10 @@ class Guard:
         return [job for job in classes["batch"] + (classes["normal"] if escalates else []) if job.unit is None]
 
     def _choose_runner(self, victims: list[WatchedJob], jobs: Sequence[WatchedJob], now: float) -> WatchedJob | None:
-        """Frozen jobs keep their memory. So one runs if nothing more important does, or if it has waited too long."""
+        """Choose the one victim that may keep running, if any.
+
+        Frozen jobs keep their memory, so one runs if no more important job does, or if it has been frozen for too long.
+        """
         if self._runner not in victims:
             self._runner, self._is_overdue = None, False
         if self._is_overdue or not victims:

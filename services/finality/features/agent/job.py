@@ -21,13 +21,16 @@ _REMOTE_CHECKS = 3  # in a row, so that a short migration is no loss of locality
 
 
 class WatchedJob:
-    """name: that of its cgroup, unless it has a `unit`. is_own: it is a command of `finality exec`.
+    """The agent's state for one job. Times are monotonic seconds.
 
-    unit: set if the command stays in the cgroup of its systemd unit. Times are monotonic seconds.
-
-    cgroup_id: what the eBPF program calls it, or 0 if the program does not see it. is_probed_fully: the program has
-    seen it from its start. is_over: its command has ended, although other processes may be left. applied: the limits
-    that the guard has set or advised. hung: the watchdog's reason for stopping it.
+    - `name`: the name of its cgroup, unless it has a `unit`.
+    - `is_own`: it is a command of `finality exec`.
+    - `unit`: set if the command stays in the cgroup of its systemd unit.
+    - `cgroup_id`: its ID in the eBPF program, or 0 if the program does not see it.
+    - `is_probed_fully`: the eBPF program has seen it from its start.
+    - `is_over`: its command has exited, although other processes may be left.
+    - `applied`: the limits that the guard has set or advised.
+    - `hung`: the watchdog's reason for stopping it.
     """
 
     def __init__(self, name: str, cgroup: Cgroup, entry: Entry, is_own: bool, now: float) -> None:

@@ -11,7 +11,10 @@ __all__ = ["NestedCounter"]
 
 
 class NestedCounter:
-    """path: the file in the top cgroup. combine: joins a cgroup's own value with the sum of its children's values."""
+    """A counter over a cgroup tree.
+
+    `path` is the file in the top cgroup. `combine` joins a cgroup's own value with the sum of its children's values.
+    """
 
     __slots__ = ("_combine", "_file", "_known", "_name", "_removed", "_top")
 

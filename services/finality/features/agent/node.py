@@ -29,7 +29,10 @@ class _Sample(NamedTuple):
 
 
 class Node:
-    """shortage: why memory is short, or "". bounds: cgroups whose memory limits apply to all jobs of the agent."""
+    """Samples the node's resources.
+
+    `shortage` is why memory is short, or "". `bounds` are cgroups whose memory limits apply to all jobs of the agent.
+    """
 
     def __init__(self, history: History, reserve: float, bounds: Sequence[Cgroup] = (), proc: str = "/proc") -> None:
         self.history, self._reserve, self._bounds, self._proc = history, reserve, bounds, proc
@@ -106,7 +109,10 @@ class Node:
         self._strain = f"{high[0]} pressure was high" if high else ""
 
     def _judge_memory(self, now: float, free: float | None) -> None:
-        """A shortage ends only after three calm seconds with a margin, so that jobs are not frozen again at once."""
+        """Update `shortage`.
+
+        A shortage ends only after three seconds with memory to spare, so that jobs are not frozen again at once.
+        """
         shares = [share for share in (free, *map(self._free_in, self._bounds)) if share is not None]
         least, stalled = min(shares, default=1.0), (self.pressure(4).memory or 0) if len(self._samples) > 4 else 0
         if least < self._reserve:

@@ -1,4 +1,4 @@
-"""What the agent has to tell or ask the API about each job. Its size is limited while the API is away."""
+"""Queues the agent's job reports and queries for the API. The queue stays bounded while the API is unreachable."""
 
 from __future__ import annotations
 
@@ -26,10 +26,14 @@ _REFRESH_S, _UNKNOWN_S, _KEPT_S = 60.0, 3_600.0, 86_400.0
 
 
 class Entry(msgspec.Struct, eq=False):
-    """One job. Times are seconds since the Unix epoch, and `number` is in milliseconds.
+    """The reporting state of one job. Times are seconds since the Unix epoch, and `number` is in milliseconds.
 
-    policy: None until the API has answered. has_ended: the API says so. gone_at: when the agent stopped watching it.
-    changes, sent: the report is unsent while they differ. due: when to ask next. script: see `Outbox.policy_of`.
+    - `policy`: None until the API has responded.
+    - `has_ended`: the API reports that the job has ended.
+    - `gone_at`: when the agent stopped watching it.
+    - `changes`, `sent`: the report is unsent while they differ.
+    - `due`: when to query the API next.
+    - `script`: see `Outbox.policy_of`.
     """
 
     reference: JobReference
@@ -59,7 +63,11 @@ class Entry(msgspec.Struct, eq=False):
 
 
 class Outbox:
-    """watched: the entries of running jobs. ended: those of other jobs, oldest first. dropped: lost reports."""
+    """The queue of job reports.
+
+    `watched` has the entries of running jobs, and `ended` those of other jobs, oldest first. `dropped` counts lost
+    reports.
+    """
 
     def __init__(self) -> None:
         self.watched: set[Entry] = set()
@@ -109,7 +117,7 @@ class Outbox:
         )
 
     def answered(self, answers: Sequence[JobAnswer], wall: float) -> None:
-        """Take in the answers to the last request."""
+        """Process the API's responses to the last request."""
         for (entry, changes), answer in zip(self._asked, answers, strict=True):
             entry.key = answer.key
             if answer.key:

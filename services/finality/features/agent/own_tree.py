@@ -26,7 +26,11 @@ _PERIOD_US = 100_000
 
 
 class OwnTree:
-    """root: of all hierarchies. path: of the agent's cgroup. pins: jobs also join the v1 hierarchy for cpusets."""
+    """The agent's cgroup tree.
+
+    `root` is the root of all hierarchies, and `path` the agent's cgroup. With `pins`, jobs also join the v1 hierarchy
+    for cpusets.
+    """
 
     def __init__(self, root: Cgroup, path: str, pins: bool) -> None:
         self._pins = pins

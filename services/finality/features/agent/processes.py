@@ -14,7 +14,7 @@ __all__ = ["Process", "process_of", "signal_all"]
 
 
 class Process(NamedTuple):
-    """born: the start time in clock ticks, which tells the process apart from a later one with the same ID."""
+    """A process's parent and start time. `born` is in clock ticks, and distinguishes processes that reuse an ID."""
 
     parent: int
     born: int

@@ -41,7 +41,10 @@ _UNDONE_BY: dict[Action, Action] = {"freeze": "thaw", "limit": "release"}
 
 
 class Agent:
-    """Raises `UsageError` if it cannot start. trouble: why it is not ready, or "" if the API took its last report."""
+    """The node agent. Raises `UsageError` if it cannot start.
+
+    `trouble` is why it is not ready, or "" if the API accepted its last report.
+    """
 
     def __init__(self, settings: AgentSettings) -> None:
         self._settings, self._link, self._outbox = settings, ApiLink(settings.url, settings.token), Outbox()
@@ -137,7 +140,7 @@ class Agent:
         return probe
 
     def _take_over(self, state: State) -> None:
-        """Undo what an earlier agent left behind, go on watching its jobs, and accept new ones."""
+        """Undo the limits that an earlier agent left behind, resume watching its jobs, and accept new ones."""
         settings, tree = self._settings, self._tree
         tree.prepare()
         held = lock(tree.top.main)
@@ -190,7 +193,7 @@ class Agent:
         SERVICE_LOG.look()
 
     def _exchange(self, now: float, wait_s: float = 0.0) -> None:
-        """Take in the API's last reply, and start the next request if there is something to say."""
+        """Process the API's last response, and start the next request if there is anything to report."""
         if (reply := self._link.reply(wait_s)) is not None:
             self.trouble = reply.trouble
             if not reply.trouble:

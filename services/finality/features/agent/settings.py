@@ -11,7 +11,7 @@ GuardMode = Literal["off", "advise", "on"]
 
 
 class AgentSettings(NamedTuple):
-    """cgroup, search: cgroup paths. socket: "" if the agent takes no jobs from `finality exec`."""
+    """The agent's settings. `cgroup` and `search` are cgroup paths. An empty `socket` disables `finality exec` jobs."""
 
     node: str
     url: str = ""

@@ -17,8 +17,11 @@ _LEAST_POINTS = 5
 
 
 class History(msgspec.Struct):
-    """Times are seconds since the Unix epoch. periods: the start and end of each finished stable period. since: the
-    start of the current one, or None during a disturbance. seen: the last sample. boot: the kernel's boot ID."""
+    """The node's stability history. Times are seconds since the Unix epoch.
+
+    `periods` has the start and end of each finished stable period. `since` is the start of the current one, or None
+    during a disturbance. `seen` is the time of the last sample, and `boot` the kernel's boot ID.
+    """
 
     points: list[Point] = []
     periods: list[tuple[int, int]] = []

@@ -21,9 +21,10 @@ _WAIT_S = 3.0  # for the process that thaws the jobs of an agent that has just d
 
 
 class State(msgspec.Struct):
-    """ended: the unsent reports. watched: the entries of running jobs that have decisions, by cgroup name.
+    """The state that survives a restart.
 
-    units: the commands that are watched in their systemd units, by the same names.
+    `ended` has the unsent reports. `watched` has the entries of running jobs that have decisions, and `units` the
+    commands that are watched in their systemd units, both by cgroup name.
     """
 
     history: History = msgspec.field(default_factory=History)
@@ -47,7 +48,7 @@ def lock(folder: str | Path) -> int:
 
 
 class StateFile:
-    """Raises `UsageError` if the folder cannot be created, or if another agent uses it."""
+    """The agent's locked state file. Raises `UsageError` if its folder cannot be created or another agent uses it."""
 
     def __init__(self, folder: Path) -> None:
         self._path = folder / "state.json"

@@ -18,7 +18,10 @@ read -r _
 
 
 class ThawOnExit:
-    """top: the agent's cgroup. lock: the descriptor of the agent's lock, which keeps a new agent waiting."""
+    """Manages the thawing process.
+
+    `top` is the agent's cgroup. `lock` is the descriptor of the agent's lock, which keeps a new agent waiting.
+    """
 
     def __init__(self, top: Cgroup, lock: int) -> None:
         folders = [top.folders.get(role, "") for role in (V2, "freezer")]

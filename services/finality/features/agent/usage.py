@@ -22,10 +22,11 @@ _MOST_PROCESSES = 64  # whose writes are read from /proc
 
 
 class Usage:
-    """values: by metric name without the prefix. All of them only grow, so they outlast the cgroup.
+    """The resource usage of one job.
 
-    is_own: it is a script's cgroup, which holds the processes itself and is still there when the job has ended.
-    before: what the cgroup had used before the job began. It does not count.
+    `values` is keyed by metric name without the prefix. The values only grow, so they outlast the cgroup. `is_own`
+    marks a script's cgroup, which holds the processes itself and still exists when the job has ended. `before` is what
+    the cgroup had used before the job started, and is not counted.
     """
 
     __slots__ = ("_cgroup", "_is_own", "_parts", "_written", "before", "values")

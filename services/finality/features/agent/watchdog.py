@@ -15,7 +15,10 @@ __all__ = ["Watchdog"]
 
 
 class Watchdog:
-    """grace_s: the time between two steps. sample: measures a job now, so that no step rests on an old sample."""
+    """Escalates against hung jobs.
+
+    `grace_s` is the time between two steps. `sample` measures a job now, so that no step is based on an old sample.
+    """
 
     def __init__(self, tree: OwnTree, grace_s: float, record: Record, sample: Callable[[WatchedJob], None]) -> None:
         self._tree, self._grace_s, self._record, self._sample = tree, grace_s, record, sample
@@ -66,5 +69,8 @@ def _idle_s(job: WatchedJob, now: float) -> float:
 
 
 def _is_blocked(job: WatchedJob) -> bool:
-    """A job that is waiting for a core is starved, perhaps by the guard itself, and an empty one has ended."""
+    """Whether the job has processes and none is runnable.
+
+    A job that is waiting for a core is starved, perhaps by the guard itself, and an empty one has ended.
+    """
     return job.has_processes() and all(fields[0] != b"R" for fields in job.cgroup.thread_stats())

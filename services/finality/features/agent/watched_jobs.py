@@ -28,7 +28,10 @@ _NEW_S = 5.0  # A short job may have no processes left in the next round.
 
 
 class WatchedJobs:
-    """own, foreign: by the name or path of their cgroups. totals: the OOM kills and failed writes of all jobs."""
+    """The jobs that the agent watches.
+
+    `own` and `foreign` are keyed by cgroup name or path. `totals` counts the OOM kills and failed writes of all jobs.
+    """
 
     def __init__(
         self, tree: OwnTree, discovery: Discovery, outbox: Outbox, probe: WriteProbe | None, poller: select.epoll
@@ -248,7 +251,10 @@ class WatchedJobs:
         return has_run
 
     def _is_empty(self, job: WatchedJob) -> None:
-        """`finality exec` has until the next round to take the summary. A Slurm job may start another step."""
+        """Handle a job whose cgroup is empty.
+
+        `finality exec` has until the next round to fetch the summary. A Slurm job may start another step.
+        """
         if job.is_own and (job.was_empty or job.is_over):
             if not job.is_over:
                 self._summarise(job)

@@ -1,4 +1,4 @@
-"""Acknowledgements of job alerts: somebody has taken the alert on, so it needs no reminders."""
+"""Acknowledgements of job alerts. An acknowledged alert is being handled by a person, so it gets no reminders."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ __all__ = ["ACKNOWLEDGEMENTS", "Acknowledgement"]
 
 
 class Acknowledgement(msgspec.Struct, frozen=True):
-    """opened: when the acknowledged alert opened. at: when it was acknowledged. Both are ms UTC."""
+    """An acknowledgement. `opened` is when the alert opened, and `at` when it was acknowledged, both in ms UTC."""
 
     opened: int
     owner: str

@@ -1,4 +1,4 @@
-"""Checks what people request about alerts and silences."""
+"""Validates users' requests to close alerts and to create silences."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def exactly(name: str) -> str:
 
 
 def check_silence(silence: Silence, now: int) -> None:
-    """Raises `UsageError` that says what is wrong with it."""
+    """Raise `UsageError` with the reason if the silence is invalid."""
     for name, text in (("reason", silence.reason), ("owner", silence.owner), ("contract", silence.contract)):
         if not text or not text.isprintable() or len(text) > _LONGEST:
             raise UsageError(f"the {name} of a silence must have 1 to {_LONGEST} printable characters")

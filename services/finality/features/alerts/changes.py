@@ -34,7 +34,10 @@ _LOOK_MS = 60_000  # The trail is read again after this long, even without a sig
 
 
 class _Sent(msgspec.Struct, frozen=True):
-    """since: changes before this time are not sent, in ms UTC. changes: the time of each later one that was, by ID."""
+    """The changes that a receiver has accepted.
+
+    Changes before `since` (ms UTC) are not sent. `changes` has the time of each later one that was sent, by ID.
+    """
 
     since: int
     changes: dict[str, int] = {}
@@ -110,7 +113,10 @@ class _UnsentChanges:
 
 
 class ChangeSender:
-    """One thread calls it, at the active site. `trail` returns all changes, oldest first, and may raise."""
+    """Sends audit changes to receivers. Only one thread calls it, at the active site.
+
+    `trail` returns all changes, oldest first, and may raise.
+    """
 
     def __init__(
         self, options: AlertOptions, notes: Notes, clock: Clock, trail: Callable[[], list[Change]], senders: Senders

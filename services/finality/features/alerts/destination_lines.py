@@ -1,6 +1,6 @@
-"""Keeps a `Line` for each destination that has alerts, as long as its tenant may use it.
+"""Manages a delivery queue (`Line`) for each destination that has alerts, as long as its tenant may use it.
 
-This is the only way from the outbox to a destination, so the check here applies to every message. The destinations of
+This is the only path from the outbox to a destination, so the check here applies to every message. The destinations of
 one receiver share its sender, and with it the rate limit and the backoff.
 """
 
@@ -23,7 +23,7 @@ _MAILBOX_FAULTS = ("450", "451", "452")  # A mail server can defer one address w
 
 
 class DestinationLines:
-    """`connect` returns a new line, given the names of a receiver, a tenant and a destination."""
+    """The `Line` of each destination. `connect` creates one from the names of a receiver, tenant and destination."""
 
     def __init__(self, receivers: Mapping[str, ReceiverOptions], connect: Callable[[str, str, str], Line]) -> None:
         self.problems: list[ReceiverHealth] = []  # Each tenant has at most one, so that it cannot flood the operators.
@@ -53,9 +53,10 @@ class DestinationLines:
         return [(line, grouped.get(key, {})) for key, line in self._lines.items()]
 
     def count_results(self, own_lines: Mapping[str, Line]) -> None:
-        """Count the latest responses under their receivers. Only a fault that would affect all tenants is theirs.
+        """Add the latest responses to their receivers' counts.
 
-        The results get a prefix, because a reload is rolled back if a receiver's own requests fail.
+        A fault counts against a receiver only if it would affect all tenants. The results get a prefix, because a
+        reload is rolled back if a receiver's own requests fail.
         """
         for key, line in self._lines.items():
             if line.sent:

@@ -23,7 +23,7 @@ MAX_ENDED = 500
 
 
 class _Ended(NamedTuple):
-    """`stored` is the alert's note if that still describes this ending."""
+    """An ended alert. `stored` is the alert's note if that still describes this ending."""
 
     id: str
     ended: int

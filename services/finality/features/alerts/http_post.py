@@ -1,6 +1,7 @@
-"""One request to a receiver, and its answer. Redirections are not followed: who is told stands in the configuration.
+"""Sends one request to a receiver and returns the response.
 
-What matters to alerts is whether a request may have arrived although no answer came.
+Redirects are not followed, because only the configuration may determine who is notified. The result also shows whether
+a request without a response may have arrived.
 """
 
 from __future__ import annotations
@@ -19,13 +20,13 @@ from finality.plugins.registry import PLUGINS
 
 __all__ = ["Answer", "Post", "http_post", "receiver_route"]
 
-_READ = 500  # bytes of an answer
-_READ_DOCUMENT = 200_000  # bytes of an answer that is parsed
-_SHOWN = 120  # characters of it
+_READ = 500  # bytes of a response to read
+_READ_DOCUMENT = 200_000  # bytes to read of a response that is parsed
+_SHOWN = 120  # characters of a response to show
 
 
 class Post(NamedTuple):
-    """A request. secret: never shown, even if the receiver repeats it."""
+    """A request to a receiver. `secret` is masked in all output, even if the receiver echoes it."""
 
     url: str
     body: bytes
@@ -37,8 +38,11 @@ class Post(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """status: of HTTP or SMTP; 0 = none came, and text says why. arrived: the receiver may have had the request.
-    after_s: when it wants to be asked again, None = it did not say."""
+    """A receiver's response.
+
+    `status` is the HTTP or SMTP status, or 0 if there was no response, in which case `text` is the reason. `arrived`
+    means that the receiver may have got the request. `after_s` is the retry delay that it requested, or None.
+    """
 
     status: int
     text: str

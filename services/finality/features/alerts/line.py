@@ -32,7 +32,10 @@ _CALM_S = 300.0  # A fault counts as over after this time, which is longer than 
 
 
 class ReceiverHealth(NamedTuple):
-    """Times are ms UTC, or 0. `fault` says why requests have failed since `failing_since`, or is empty."""
+    """The delivery status of a receiver.
+
+    Times are ms UTC, or 0. `fault` says why requests have failed since `failing_since`, or is empty.
+    """
 
     name: str
     last_success: int = 0
@@ -58,10 +61,11 @@ class _Pause(NamedTuple):
 
 
 class Line:
-    """The alerts of one receiver. `sent` counts the requests by result, and `senders` are those of the process.
+    """Delivers alerts to one receiver.
 
-    `renewed` is when its settings were last reloaded, in ms UTC. What it rejected until then is sent once more.
-    A destination brings its own `channel`, and a Slack bot its `threads`.
+    `sent` counts the requests by result, and `senders` are those of the process. `renewed` is when the receiver's
+    settings were last reloaded, in ms UTC; messages that it rejected before then are sent once more. A destination
+    supplies its own `channel`, and a Slack bot its `threads`.
     """
 
     def __init__(
@@ -201,7 +205,7 @@ class Line:
         return {one.ident for one in known if self._apply(alerts[one.ident], one, answer, verdict, fault)}
 
     def forget(self, ident: str) -> None:
-        """An alert no longer exists."""
+        """Drop the retry state of an alert."""
         self._pauses.pop(ident, None)
 
     def close(self) -> None:
@@ -212,7 +216,10 @@ class Line:
         return self._clock.monotonic_ns() // NS_PER_MS
 
     def _recall(self, alerts: Mapping[str, Standing], now: int) -> None:
-        """A record has only the time of its last message, so the earlier ones count as equally recent."""
+        """Restore the channel's rate budget from the stored alerts.
+
+        A record has only the time of its last message, so the earlier ones count as equally recent.
+        """
         self._must_recall = False
         sent = [told for alert in alerts.values() if (told := alert.told.get(self.name)) is not None]
         counts = {told.at: 1 + min(told.reminders, len(told.updates)) + (not told.open) for told in sent}
@@ -257,7 +264,8 @@ class Line:
             alert.told[self.name] = replace(request.message, deferred=answer.deferred)
         elif verdict is Verdict.REFUSED:
             self._refused(alert, request, fault)
-        elif verdict is Verdict.GONE or not answer.arrived or answer.status == 429:  # It surely lacks the message.
+        # The message was certainly not delivered.
+        elif verdict is Verdict.GONE or not answer.arrived or answer.status == 429:
             alert.told.pop(self.name, None)
             alert.told |= {self.name: request.before} if request.before else {}
         return known != _stored(alert, self.name)
@@ -265,7 +273,7 @@ class Line:
     def _most_urgent(
         self, alerts: Mapping[str, Standing], now: int, backlog: Callable[[str], Backlog], acknowledged: Collection[str]
     ) -> list[_Request]:
-        """A message that keeps failing, or that only repeats an earlier one, must not hold up the others."""
+        """Choose the next message or batch. One that keeps failing or only repeats another must not delay the rest."""
         due = []
         rhythm = self._kind.rhythm
         tick = self._tick()
@@ -327,7 +335,7 @@ class Line:
         self._pauses[request.ident] = _Pause(request.attempt, until, request.message.identity, was_answered)
 
     def _refused(self, alert: Standing, request: _Request, fault: str) -> None:
-        """A receiver that rejects an update still needs the ending."""
+        """Record a rejection. A receiver that rejects an update must still be notified when the alert ends."""
         before = request.before
         message = request.message
         has_opening = message.reminders > 0 or (before is not None and before.open and before.how != "doubtful")
@@ -345,6 +353,6 @@ def _is_retried(answer: Answer, verdict: Verdict) -> bool:
 
 
 def _stored(alert: Standing, name: str) -> tuple[Told | None, str | None]:
-    """The time of a repeated message is not worth a write."""
+    """Return a receiver's state in an alert for comparison. The time is left out, because it is not worth a write."""
     told = alert.told.get(name)
     return told and replace(told, at=0), alert.faults.get(name)

@@ -30,7 +30,7 @@ _PROBES = Index(
 
 
 class Listed(NamedTuple):
-    """An alert. silence: the ID of the one that covers it now, or "". key: that of its note, if it is open."""
+    """A listed alert. `silence` is the ID of its active silence, or "". `key` is its note's key, if it is open."""
 
     alert: Standing
     silence: str
@@ -38,12 +38,12 @@ class Listed(NamedTuple):
 
     @property
     def is_closable(self) -> bool:
-        """An alert about a present condition would open again at once."""
+        """Whether a user can close it. An alert about an ongoing condition would reopen at once."""
         return self.alert.has_misses
 
 
 class Listing:
-    """What the notes said last. One thread takes them in, and others may ask meanwhile."""
+    """A view of the alerts and silences in the notes. One thread updates it, and others may read concurrently."""
 
     def __init__(self) -> None:
         self._recoveries = Recoveries()
@@ -60,7 +60,7 @@ class Listing:
         self.silences = SILENCES.view(notes, now)
 
     def probe(self, tenant: str, contract: str) -> str:
-        """What a contract's liveness probe answers while it fails, else ""."""
+        """Return the response of a contract's liveness probe while it fails, and otherwise ""."""
         found = _newest_first(_PROBES.get(self._notes, (tenant, contract), self._now))
         return found[-1].worst[0].text if found else ""
 
@@ -71,7 +71,7 @@ class Listing:
         return [own, *(row.profile for row in alerts if series and series in (row.series, *row.affected))]
 
     def alerts(self, now: int) -> list[Listed]:
-        """All that are open, the newest first. now: ms UTC."""
+        """Return the open alerts, newest first. `now` is in ms UTC."""
         silences, found = dict(self.silences.items()), _OPEN.get(self._notes, True, self._now)
         requests = {(ident, one.opened) for ident, one in CLOSINGS.all(self._notes, self._now).items()}
         closed = {row.id for row in found.values() if (row.id, row.opened) in requests}
@@ -82,7 +82,7 @@ class Listing:
         ]
 
     def recovery(self, row: Listed, quiet_ms: int) -> Recovery | None:
-        """Set if an alert is open although its jobs have recovered."""
+        """Return the recovery of an alert that is still open although its jobs have recovered, or None."""
         if not row.alert.is_open:
             return None
         return self._recoveries.find(self._notes, row.key, row.alert, quiet_ms, self._now)
@@ -102,7 +102,7 @@ def _newest_first(alerts: Mapping[str, Standing]) -> list[Standing]:
 
 
 def alert_row(row: Listed) -> dict[str, Any]:
-    """In plain words, with ISO times."""
+    """Return an alert as a JSON document, with ISO times."""
     alert = row.alert
     news = news_of(alert, alert.turn, True, "")._replace(affected=alert.affected, affected_count=alert.affected_count)
     news = news.for_people()
@@ -147,7 +147,7 @@ def _job_row(job: BrokenJob) -> dict[str, Any]:
 
 
 def silence_row(ident: str, row: Silence, now: int) -> dict[str, Any]:
-    """Likewise. ends, every, lasts: "" for never."""
+    """Return a silence as a JSON document. `ends`, `every` and `lasts` are "" if they do not apply."""
     return {
         "id": ident,
         **{name: getattr(row, name) for name in ("tenant", "contract", "reason", "owner", "every", "zone")},

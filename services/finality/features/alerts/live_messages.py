@@ -45,9 +45,9 @@ class LiveMessage(msgspec.Struct, frozen=True, omit_defaults=True):
     turn: int = 0
     opened: int = 0
     is_open: bool = False  # It heads the thread of an open incident.
-    gist: str = ""  # It changes when the open incident needs another card.
+    gist: str = ""  # A hash that changes when the open incident needs another card.
     acknowledged_by: str = ""
-    is_stale: bool = False  # Slack shows something else.
+    is_stale: bool = False  # The message in Slack is out of date.
 
 
 MESSAGES = Collection(
@@ -113,7 +113,10 @@ class Threads:
         MESSAGES.put(self._notes, key, head, now * 10**6)
 
     def follow(self, news: News, now: int) -> None:
-        """Have the message of an open alert edited if it no longer says what is failing. This notifies nobody."""
+        """Request an edit of an open alert's message if it no longer shows what is failing.
+
+        Edits do not notify users.
+        """
         key = f"{news.id}/{self._name}"
         known = MESSAGES.get(self._notes, key, now * 10**6)
         if known is not None and known.is_open and known.gist != _gist(news):

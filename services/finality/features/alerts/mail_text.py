@@ -22,7 +22,7 @@ def mail_text(news: News) -> str:
 
 
 def _run(news: News, job: BrokenJob) -> str:
-    """It leaves out what the first paragraph has said about the run in the title."""
+    """Describe a run, without what the first paragraph has already said about the run in the title."""
     is_subject = news.subject is not None and job.job == news.subject.job and not news.is_summary
     rows = [] if is_subject else [("Error", job.error), *(("Unmet", text) for text in job.unmet), *job.place]
     rows += [

@@ -1,4 +1,4 @@
-"""What a receiver is told of an alert, and its words. Foreign text is printable and short already (`standing.py`)."""
+"""The content of an alert notification. Text from users has already been sanitized and cut by `standing.py`."""
 
 from __future__ import annotations
 
@@ -21,18 +21,26 @@ _SHOWN = {
     "DRIFT": {"owing": "true"},
     "AT_RISK": {"outcome": "OPEN"},
     "BUDGET": {"unmet": "true"},
-}  # which jobs the dashboard's list has
+}  # the filters of the dashboard's job list for each cause
 _LONGEST = 700
 _LISTED = 5
-_KEY = "/%-._~:@!$'()*+,;="  # what a job's key may hold
+_KEY = "/%-._~:@!$'()*+,;="  # characters of a job key that need no escaping in a URL
 
 
 class News(NamedTuple):
-    """An alert, now open or over. id: the same for both, and while it returns. turn: another for each of them. number:
-    of jobs, at the end the most that there were; jobs: the worst. opened, ended: ms UTC. base: where the dashboard is.
-    mark: stands before the title. series: set if the alert is grouped by series. reminder: its number, 0 for none.
-    part: tells alerts apart that differ only in their route, or are summaries. top_cause: see `top_causes.py`.
-    change: set if this is no alert, but an entry of the audit trail.
+    """A notification that an alert is open or has ended.
+
+    - `id`: the same for the opening and the ending, and if the alert soon reopens.
+    - `turn`: differs for each opening and ending.
+    - `number`: the number of jobs; in an ending, the peak number. `jobs` has the worst ones.
+    - `opened`, `ended`: ms UTC.
+    - `base`: the dashboard's URL.
+    - `mark`: a prefix for the title.
+    - `series`: set if the alert is grouped by series.
+    - `reminder`: the number of the reminder, or 0.
+    - `part`: distinguishes summaries, and alerts that differ only in their route.
+    - `top_cause`: see `top_causes.py`.
+    - `change`: set if this is an entry of the audit trail instead of an alert.
     """
 
     id: str
@@ -58,7 +66,7 @@ class News(NamedTuple):
     budgets: tuple[str, ...] = ()  # The contracts whose error budgets it burns.
     why: str = "recovered"
     is_update: bool = False
-    is_late: bool = False  # It was over before the receiver heard of it.
+    is_late: bool = False  # The alert ended before the receiver was notified of it.
     is_incident: bool = False
     profile: Profile = NO_PROFILE
     dismissal: str = ""  # The excuse, pause, retirement or removal that has closed it.
@@ -70,7 +78,10 @@ class News(NamedTuple):
     former_root: str = ""  # The series of that root, once `for_people` has replaced it.
 
     def for_people(self) -> News:
-        """Once the root has recovered, people need the run that still fails, and its owner. Programs keep the root."""
+        """Return the notification as people should see it.
+
+        Once the root has recovered, people need the run that still fails, and its owner. Programs still get the root.
+        """
         root = self.root
         if root is None or not self.is_root_ok or self.is_summary:
             return self
@@ -102,7 +113,7 @@ class News(NamedTuple):
 
     @property
     def describes_failure(self) -> bool:
-        """Whether the receiver needs the details: the alert is open, or it hears of a miss only now."""
+        """Whether the receiver needs the details, because the alert is open or this is the first notice of a miss."""
         return self.is_open or self.is_late or bool(self.jobs and self.root)
 
     def severity(self, default: str) -> str:
@@ -144,12 +155,12 @@ class News(NamedTuple):
 
     @property
     def name(self) -> str:
-        """By which receivers route it."""
+        """The alert name, which receivers can use for routing."""
         return "ContractDriftAlert" if self.cause == "DRIFT" else "FinalityJobs"
 
     @property
     def title(self) -> str:
-        """One line without markup."""
+        """The title as one line without markup."""
         return "".join(self.title_parts)
 
     @property
@@ -188,14 +199,17 @@ class News(NamedTuple):
         return self.link or next((job.url for job in self.jobs), "")
 
     def link_of(self, job: str) -> str:
-        """The dashboard's page of a job, likewise."""
+        """Return the URL of a job's page in the dashboard, or "" if no dashboard URL is configured."""
         if not self.base or self.cause == "SYSTEM":
             return self.link
         return f"{self.base}/jobs/{quote(job.replace('%', '%25'), safe=_KEY)}"
 
 
 def news_of(alert: Standing, turn: int, is_open: bool, link: str) -> News:
-    """That it is open, or that it is over, or was until it came back. link: address of the dashboard."""
+    """Build the notification that an alert is open or has ended, even if it has since reopened.
+
+    `link` is the dashboard's URL.
+    """
     return News(
         alert.id,
         turn,
@@ -283,7 +297,7 @@ def _sentence(job: BrokenJob) -> str:
 
 
 def words_of(job: BrokenJob) -> tuple[str, str]:
-    """A job's unmet requirements; and since when, which attempt it was, and where the proof is."""
+    """Return two texts: a job's unmet requirements, and its details such as time, attempt and log position."""
     lacks = job.unmet
     if job.lacks > len(job.owed) and "phase" not in job.owed:
         lacks.append(f"and {job.lacks - len(job.owed)} more")
@@ -293,10 +307,10 @@ def words_of(job: BrokenJob) -> tuple[str, str]:
 
 
 def text_of(job: BrokenJob) -> str:
-    """All that is known of a job, in one line: its name, its error, what it lacks, and the link to its own system."""
+    """Describe a job in one line: its name, its error, its unmet requirements and the link to its source system."""
     return "; ".join(filter(None, (job.name or job.series, job.what, job.error, *words_of(job), job.url)))
 
 
 def iso(at: int) -> str:
-    """ms UTC as RFC 3339 has it."""
+    """Format a time in ms UTC as RFC 3339."""
     return rfc3339(at * 10**6, "milliseconds")

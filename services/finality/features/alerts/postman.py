@@ -1,4 +1,4 @@
-"""Carries one request at a time to one receiver, on a thread of its own: however long that takes, nobody else waits."""
+"""Sends requests to one receiver, one at a time, on a dedicated thread so that a slow receiver blocks nothing."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _TIMEOUT_S = 20.0
 
 
 class Postman:
-    """is_away: a request is on its way, or its answer was not taken yet."""
+    """A sender thread. `is_away` means that a request is in flight or its response has not been collected."""
 
     def __init__(self, name: str, route: Route | None = None) -> None:
         self.is_away = False
@@ -26,12 +26,12 @@ class Postman:
         Thread(target=self._run, name=f"alerts {name}", daemon=True).start()
 
     def give(self, post: Post) -> None:
-        """Send this. Only while he is not away."""
+        """Start sending a request. Call this only while `is_away` is false."""
         self.is_away = True
         self._posts.put(post)
 
     def answer(self, wait_s: float) -> Answer | None:
-        """What came of it, once; None while there is nothing. Waits so long for it, if he is away."""
+        """Return the response once, or None if there is none yet. Waits up to `wait_s` if a request is in flight."""
         try:
             answer = self._answers.get(self.is_away and wait_s > 0, wait_s)
         except Empty:
@@ -40,7 +40,7 @@ class Postman:
         return answer
 
     def close(self) -> None:
-        """End the thread, after a request that is on its way. Never waits."""
+        """Stop the thread after any request in flight. Does not block."""
         self._posts.put(None)
 
     def _run(self) -> None:

@@ -1,4 +1,4 @@
-"""What whoever watches jobs says of one that is not as its contract wants it."""
+"""Describes how a job fails to meet its contract, as the alert rules report it."""
 
 from __future__ import annotations
 
@@ -9,23 +9,32 @@ from finality.features.series.profile import NO_PROFILE, Profile
 
 __all__ = ["CAUSES", "ENDINGS", "NOTICES", "PROBE_SAYS", "Problem"]
 
-ENDINGS = ("VIOLATED", "EXPIRED", "UNPROVEN")  # outcomes: over when later jobs of the contract end well
-CAUSES = (*ENDINGS, "DRIFT", "PROBE", "AT_RISK", "BUDGET")  # the others are over when they are mended
+ENDINGS = ("VIOLATED", "EXPIRED", "UNPROVEN")  # These outcomes resolve when later runs of the contract succeed.
+CAUSES = (*ENDINGS, "DRIFT", "PROBE", "AT_RISK", "BUDGET")  # The other causes resolve when their condition clears.
 NOTICES = ("SYSTEM", "APPROVAL", "NOT_JUDGED")  # The text of such a problem is its title.
 PROBE_SAYS = "its probe says: "  # The text of a PROBE problem starts with this.
 
 
 class Problem(NamedTuple):
-    """What is wrong with one job.
+    """A problem with one job.
 
-    cause: of `CAUSES`; DRIFT: a due delta that nobody mends, PROBE: a contract's liveness probe fails, AT_RISK: it is
-    likely to miss its deadline, BUDGET: it is the latest miss of a contract that burns its error budget. job: its key.
-    owed, got: only the items that it lacks. since: ns UTC, the same however often it is told. attempts: None = unknown.
-    proof: where in the log it stands. text: a further line, such as what a probe answered.
-    name, series, message, url: how the job's source describes it. by_series: the alert is that of its series, not of
-    its contract. receivers: those of the contract's route, () = all. remind_ms: the time between two reminders.
-    is_repeat: the job's outcome is not new; only its evidence has grown. member: the key of its member of
-    the series. what: what happened to the run, such as "failed". slot: of a NOT_JUDGED notice, in ms UTC.
+    - `cause`: one of `CAUSES`. DRIFT is a due delta that remains unresolved. PROBE means that a contract's liveness
+      probe fails, and AT_RISK that the job is likely to miss its deadline. BUDGET marks the latest miss of a contract
+      that is burning its error budget.
+    - `job`: the job key.
+    - `owed`, `got`: the expected and actual values of the unmet requirements only.
+    - `since`: ns UTC. It is the same each time that the problem is reported.
+    - `attempts`: None if unknown.
+    - `proof`: the position in the log.
+    - `text`: a further line, such as a probe's response.
+    - `name`, `series`, `message`, `url`: the source's description of the job.
+    - `by_series`: the alert is grouped by series instead of by contract.
+    - `receivers`: those of the contract's route, or () for all.
+    - `remind_ms`: the time between two reminders.
+    - `is_repeat`: the job's outcome is not new; only its evidence has grown.
+    - `member`: the key of its member of the series.
+    - `what`: what happened to the run, such as "failed".
+    - `slot`: the slot of a NOT_JUDGED notice, in ms UTC.
     """
 
     cause: str

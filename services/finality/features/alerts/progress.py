@@ -39,7 +39,10 @@ class Mark(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Unwanted(msgspec.Struct, frozen=True):
-    """A receiver wants no more alerts. `settings` is the hash of its settings at that time."""
+    """Records that a receiver is disabled because it wants no more alerts.
+
+    `settings` is a hash of its settings then.
+    """
 
     settings: str
 

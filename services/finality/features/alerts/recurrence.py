@@ -1,7 +1,7 @@
-"""Times that come back each week or day, as people write them: `Sat 22:00`, `Mon-Fri 18:30`, `Sat,Sun 00:00`, `22:00`.
+"""Parses weekly or daily times such as `Sat 22:00`, `Mon-Fri 18:30`, `Sat,Sun 00:00` and `22:00`.
 
-They are local times of a zone. Where a clock is put forward, a time that is skipped that day is as much later; where it
-is put back, a time that comes twice counts once, the first time.
+They are local times in a time zone. A time that a daylight saving change skips is moved later by the length of the gap.
+A time that occurs twice counts only the first time.
 """
 
 from __future__ import annotations
@@ -19,15 +19,15 @@ _TEXT = re.compile(r"(?:(?P<days>[A-Za-z]+(?:[-,] ?[A-Za-z]+)*) +)?(?P<hour>[0-9
 
 
 class Every(NamedTuple):
-    """days: 0 = Monday."""
+    """A time of day on certain weekdays. In `days`, 0 is Monday."""
 
     days: frozenset[int]
     at: time
 
     def latest(self, now: int, zone: tzinfo) -> int:
-        """When it was last. Both are ms UTC."""
+        """Return the latest occurrence up to `now`. Both times are in ms UTC."""
         today = datetime.fromtimestamp(now / 1000, zone).date()
-        for back in range(9):  # a day more than a week: today's may still be ahead
+        for back in range(9):  # Look back over a week, because today's time may be in the future.
             at = self._on(today - timedelta(days=back), zone)
             if at is not None and at <= now:
                 return at
@@ -40,7 +40,7 @@ class Every(NamedTuple):
 
 
 def every_of(text: str) -> Every:
-    """Read it. Raises `UsageError`."""
+    """Parse a recurring time. Raises `UsageError`."""
     found = _TEXT.fullmatch(text.strip())
     days = _days(found["days"]) if found else None
     if found is None or not days or int(found["hour"]) > 23 or int(found["minute"]) > 59:
@@ -51,7 +51,7 @@ def every_of(text: str) -> Every:
 
 
 def _days(text: str | None) -> frozenset[int] | None:
-    """None for what is no day."""
+    """Parse a list of weekdays. Return None if it is invalid."""
     if text is None or text.lower() == "daily":
         return frozenset(range(7))
     days: set[int] = set()

@@ -69,7 +69,10 @@ def unmet_in_words(expected: Mapping[str, str], actual: Mapping[str, str], deadl
 
 
 def _causes(values: Mapping[str, str]) -> list[str]:
-    """A run that failed or has not ended also lacks its metrics, and a late run exceeds several limits."""
+    """Return the unmet requirements that do not follow from another.
+
+    A run that failed or has not ended also lacks its metrics, and a late run exceeds several limits.
+    """
     measured = [item for item, value in values.items() if value not in _NO_VALUE]
     late = [item for item in _TIME_LIMITS if item in measured][:1]
     if "phase" in values:

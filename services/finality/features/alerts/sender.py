@@ -28,7 +28,7 @@ from finality.settings import ReceiverOptions
 __all__ = ["Channel", "Senders", "retry_pause_ms"]
 
 _FIRST_PAUSE_MS = 5_000
-_LONGEST_PAUSE_MS = 20_000  # A receiver that is back must hear of a miss within a minute.
+_LONGEST_PAUSE_MS = 20_000  # A receiver that recovers must be notified of a miss within a minute.
 _LONGEST_THROTTLE_MS = 240_000
 _FAILED_GAP_MS = 1_000  # After a failure, other messages wait this long.
 _GONE = Answer(410, "the receiver is disabled", arrived=False)
@@ -63,7 +63,7 @@ class Senders:
 
 
 class Channel:
-    """One user's way to a receiver, with at most one request outstanding. One thread at a time may use it."""
+    """One component's handle on a receiver, with at most one request outstanding. One thread at a time may use it."""
 
     def __init__(self, sender: _Sender, tenant: str = "") -> None:
         self.tenant = tenant
@@ -78,7 +78,7 @@ class Channel:
 
     @property
     def awaits_response(self) -> bool:
-        """Whether its request has left. One that waits for its turn or for a rate limit has not."""
+        """Whether its request is in flight. One that waits for its turn or for a rate limit is not."""
         return self.is_sending and not self._sender.is_queued(self)
 
     def disable(self) -> None:
@@ -90,7 +90,7 @@ class Channel:
         return not self.is_sending and self._sender.accepts(self)
 
     def is_within_budget(self, count: int) -> bool:
-        """Return whether this many messages can be sent one by one. Without a budget, batches need no reason."""
+        """Return whether this many messages can be sent individually. Without a budget, they are always batched."""
         return self._sender.free_requests() >= count
 
     def recall(self, ages_ms: Iterable[int]) -> None:
@@ -183,7 +183,10 @@ class _Sender:
                 self._postman.close()
 
     def accepts(self, channel: Channel) -> bool:
-        """A channel that did not send last may queue up during the rate limit, so that a busy one cannot starve it."""
+        """Whether a channel may queue a request.
+
+        A channel that did not send last may queue during the rate limit, so that a busy one cannot starve it.
+        """
         with self._lock:
             may_queue = not self._has_failed and self._last_channel is not channel
             return not self.is_disabled and (may_queue or self._now_ms() >= self._not_before_ms)
@@ -249,7 +252,7 @@ class _Sender:
 
 
 def _settings_hash(options: ReceiverOptions) -> str:
-    """Newer settings are left out, so that the hash is the one that earlier releases stored."""
+    """Hash a receiver's settings. Newer settings are left out, so that it matches what earlier releases stored."""
     newer = ("sender", "recipients", "plugin", "owners", "labels", "allow")
     hashed = {name: value for name, value in msgspec.to_builtins(options).items() if name not in newer}
     return sha256(msgspec.json.encode(hashed)).hexdigest()

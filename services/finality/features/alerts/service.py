@@ -72,9 +72,10 @@ def _locked(method: Callable[Concatenate[Alerting, _P], _T]) -> Callable[Concate
 
 
 class Alerting:
-    """Any thread may call its methods, but must hold `lock` while it uses `outbox` or the cursors.
+    """The job alerting service.
 
-    Each receiver has a thread for its requests, so a slow one delays nothing.
+    Any thread may call its methods, but must hold `lock` while it uses `outbox` or the cursors. Each receiver has a
+    thread for its requests, so a slow one delays nothing.
     """
 
     def __init__(
@@ -85,7 +86,10 @@ class Alerting:
         top_cause: Callable[[Standing], str] = lambda alert: "",
         senders: Senders | None = None,
     ) -> None:
-        """Only this may write to the notes, and it closes them. Raises `UsageError` for an unusable key or CA file."""
+        """Take ownership of `notes`: only this object may write to them, and it closes them.
+
+        Raises `UsageError` for an unusable key or CA file.
+        """
         self.lock = RLock()
         self._options = options
         self._followed = notes
@@ -114,7 +118,7 @@ class Alerting:
         ]
         self._choices = Derived(lambda notes, now: TeamChoices(DESTINATIONS.all(notes, now)), DESTINATIONS)
         self._outbox: Outbox | None = None
-        self._revision = -1  # of the notes that the outbox agrees with
+        self._revision = -1  # the revision of the notes that the outbox reflects
         self._cursors: dict[int, Mark] = {}
         self._safe_cursors: dict[int, Mark] = {}  # Everything before these has been stored.
         self._cursors_at = clock.monotonic_ns()
@@ -171,7 +175,7 @@ class Alerting:
 
     @_locked
     def mended(self, cause: str, job: str) -> None:
-        """A job no longer has this problem, if it ever had it."""
+        """Clear a job's problem with this cause, if it has one."""
         if cause not in ENDINGS:
             self.outbox.clear_conditions(cause, lambda alert: alert.mend(job, self.now()))
         elif any(miss.cause == cause for miss in self.outbox.misses.find("subject", job)):
@@ -179,7 +183,10 @@ class Alerting:
 
     @_locked
     def only(self, cause: str, jobs: Collection[str], unknown: Collection[tuple[str, str]] = ()) -> None:
-        """Only these jobs still have this condition. The alerts of the contracts in `unknown` stay as they are."""
+        """Clear this condition for all jobs except `jobs`.
+
+        The alerts of the contracts in `unknown` are left unchanged.
+        """
         names = {short_name(job) for job in jobs}
         now = self.now()
         self.outbox.clear_conditions(
@@ -194,7 +201,7 @@ class Alerting:
 
     @_locked
     def set_affected(self, cause: str, job: str, series: Collection[str]) -> None:
-        """These series cause the condition for which the job stands."""
+        """Record which series cause the condition that `job` represents."""
         name = short_name(job)
         self.outbox.clear_conditions(cause, lambda alert: name in alert.jobs and alert.set_affected(series))
 
@@ -267,7 +274,7 @@ class Alerting:
         return self._stored_cursors() | self._cursors
 
     def move_cursor(self, partition: int, cursor: Mark) -> None:
-        """The outbox has every entry up to this one."""
+        """Record that the outbox has processed every entry up to this one."""
         self._cursors[partition] = cursor
 
     def start_cursor(self, partition: int, cursor: Mark) -> None:

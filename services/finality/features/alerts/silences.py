@@ -1,6 +1,7 @@
-"""Silences: for how long nobody is told of some contracts' alerts, who wanted that, and why.
+"""Silences, which suppress notifications for matching alerts for a time, with an owner and a reason.
 
-They lie in the notes. What happens meanwhile is recorded as ever; what is still broken at the end is told then.
+They are stored in the notes. Misses during a silence are recorded as usual, and those that are still failing are
+notified when it ends.
 """
 
 from __future__ import annotations
@@ -28,8 +29,13 @@ SILENCE = "silence"  # kind of note
 
 
 class Silence(msgspec.Struct, frozen=True, omit_defaults=True):
-    """tenant, contract: patterns. begins, ends: ms UTC, 0 = never. every, zone: when it comes back, "" = never; lasts:
-    ms, for how long then. series: the exact name of the one series whose alerts it covers, "" = all."""
+    """A silence.
+
+    - `tenant`, `contract`: glob patterns.
+    - `begins`, `ends`: ms UTC. `ends` is 0 if it never ends.
+    - `every`, `zone`: when it recurs, or "" if it does not. `lasts` is the length of each recurrence in ms.
+    - `series`: the exact name of the one series whose alerts it covers, or "" for all.
+    """
 
     tenant: str
     contract: str
@@ -55,22 +61,22 @@ class Silence(msgspec.Struct, frozen=True, omit_defaults=True):
         _glob(self.contract)
 
     def covers(self, tenant: str, contract: str) -> bool:
-        """It is about this contract."""
+        """Whether its patterns match this tenant and contract."""
         return self.covers_tenant(tenant) and _glob(self.contract).matches(contract)
 
     def covers_tenant(self, tenant: str) -> bool:
-        """It is about contracts of this tenant."""
+        """Whether its pattern matches this tenant."""
         return _glob(self.tenant).matches(tenant)
 
     def until(self, now: int) -> int:
-        """When the silence ends that is now, ms UTC; 0 where there is none."""
+        """Return when the current period of silence ends, in ms UTC, or 0 if the silence is not active."""
         if now < self.begins or 0 < self.ends <= now:
             return 0
         if not self.every:
             return self.ends
         try:
             end = _every(self.every).latest(now, zone_of(self.zone) or UTC) + self.lasts
-        except UsageError:  # another machine's zones
+        except UsageError:  # The time zone is unknown on this machine.
             return 0
         end = min(end, self.ends) if self.ends else end
         return end if now < end else 0
@@ -95,7 +101,7 @@ SILENCES = Collection(
 
 
 def silences_of(notes: Notes, now: int) -> Mapping[str, Silence]:
-    """Those that are not over, by id. now: ms UTC."""
+    """Return the silences that have not expired, by ID. `now` is in ms UTC."""
     return SILENCES.all(notes, now * 10**6)
 
 

@@ -46,12 +46,12 @@ __all__ = [
 ]
 
 ALERT = "alert"  # kind of note
-KNOWN = 2_000  # jobs of an alert that are known one by one
+KNOWN = 2_000  # jobs per alert that are tracked individually
 WORST = 5
 NAMED_SERIES = 50
 _MEMORY_MS = 30 * 86_400_000
-_ITEMS = 5  # of a job, in words
-_LONGEST = 60  # characters of one value in words
+_ITEMS = 5  # unmet requirements shown per job
+_LONGEST = 60  # characters shown per value
 _NAME, _TEXT = 120, 300
 _LINK = re.compile(r"https?://[!#-;=?-\[\]-_a-z~]{1,1016}")  # nothing that could end a link in a chat message
 UNFINISHED = "had not finished"  # describes an upstream run that is still open
@@ -59,7 +59,10 @@ ANY_CONTRACT = "*"  # of a summary; no contract can have this name
 
 
 class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A job in words; see `Problem`. lacks: how many items, of which the first five stand here."""
+    """A job of an alert as printable text; see `Problem`.
+
+    `lacks` is the number of unmet requirements, of which the first five are stored.
+    """
 
     job: str
     owed: dict[str, str]
@@ -110,7 +113,7 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def title(self) -> str:
-        """What people call it."""
+        """The job's display name."""
         return self.name or self.series or self.job
 
     def is_of(self, series: str) -> bool:
@@ -119,9 +122,15 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Told(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What a receiver knows of an alert. open: that it is, or that it is over. how: taken; doubtful: no answer came, so
-    perhaps; refused: it will never take that. turn: of the alert, when it was told. count: of jobs. at: when.
-    reminders: how many it has taken since the opening."""
+    """The delivery state of an alert for one receiver.
+
+    - `open`: whether the last message said that the alert is open or has ended.
+    - `how`: "taken" if it was accepted, "doubtful" if there was no response, or "refused" if it was rejected
+      permanently.
+    - `turn`, `count`: the alert's turn and number of jobs in that message.
+    - `at`: when it was sent.
+    - `reminders`: how many reminders the receiver has accepted since the opening.
+    """
 
     open: bool
     how: Literal["taken", "doubtful", "refused"]
@@ -132,7 +141,7 @@ class Told(msgspec.Struct, frozen=True, omit_defaults=True):
     covers: int = 0  # The message covers the misses up to this sequence number.
     labels: tuple[str, ...] = ()  # See `Backlog`.
     updates: tuple[int, ...] = ()  # The times of the latest updates.
-    is_late: bool = False  # The alert was over before the receiver heard of it.
+    is_late: bool = False  # The alert ended before the receiver was notified of it.
     deferred: tuple[str, ...] = ()  # These email recipients still lack the message.
     has_stray_request: bool = False  # A request that opens the alert got no response, so it may still arrive.
 
@@ -143,14 +152,22 @@ class Told(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Standing(msgspec.Struct, omit_defaults=True):
-    """An alert. id: the receivers' key for it. turn: odd while it is open, grows with each opening and end. opened,
-    ended: when that was last. broke: when a job was added last; since: the latest of their problems. met: when a later
-    job did. emptied: when the last job was mended. returned: it came back within the quiet time. held: it opened during
-    a silence. more: jobs that are only counted. most: how many there were at once since it opened.
+    """The stored state of an alert.
 
-    series: set if it is grouped by series. receivers: the only ones that get it, () = all. remind: ms between two
-    reminders. members: if it is a summary, the notes of the open alerts that it stands for. summary: the note of the
-    summary that is sent in its place.
+    - `id`: the key by which receivers identify it.
+    - `turn`: odd while it is open. It is incremented by each opening and ending.
+    - `opened`, `ended`: when it last opened and ended.
+    - `broke`: when a job was last added. `since`: the time of the latest of their problems.
+    - `met`: when a later run met the contract.
+    - `emptied`: when its last job recovered.
+    - `returned`: it reopened within the quiet period.
+    - `held`: it opened during a silence.
+    - `more`: the jobs that are only counted. `most`: the peak number of jobs since it opened.
+    - `series`: set if it is grouped by series.
+    - `receivers`: the only ones that get it, or () for all.
+    - `remind`: ms between two reminders.
+    - `members`: for a summary, the note keys of the open alerts that it replaces.
+    - `summary`: the note key of the summary that is sent in its place.
     """
 
     tenant: str
@@ -184,7 +201,7 @@ class Standing(msgspec.Struct, omit_defaults=True):
     is_root_ok: bool = False  # The root has recovered, but a run that followed from it has not.
     affected: tuple[str, ...] = ()  # The first of its failing series.
     affected_count: int = 0
-    incident: str = ""  # The ID of the alert in which the `covered` receivers hear of this one.
+    incident: str = ""  # The ID of the alert through which the `covered` receivers are notified of this one.
     covered: tuple[str, ...] = ()
     faults: dict[str, str] = {}  # The last response of each receiver that did not accept everything.
     profile: Profile = NO_PROFILE  # Silences and filters select the alert by this.
@@ -206,12 +223,12 @@ class Standing(msgspec.Struct, omit_defaults=True):
 
     @property
     def is_summary(self) -> bool:
-        """It stands for many series that failed together."""
+        """Whether it summarizes many series that failed together."""
         return self.contract == ANY_CONTRACT
 
     @property
     def is_open(self) -> bool:
-        """Something is broken, or was until lately."""
+        """Whether the alert is open. It can stay open for a while after its jobs have recovered."""
         return self.turn % 2 == 1
 
     @property
@@ -230,11 +247,11 @@ class Standing(msgspec.Struct, omit_defaults=True):
 
     @property
     def is_met(self) -> bool:
-        """A later job of the contract ended as it should."""
+        """Whether a later run has met the contract."""
         return self.met > self.since
 
     def add(self, problem: Problem, now: int, quiet: int) -> bool:
-        """A job is broken. False where that was known."""
+        """Add a job's problem, and open the alert if necessary. Return False if the problem was already known."""
         name, since, place = short_name(problem.job), problem.since // 10**6, fingerprint(problem)
         if name in self.jobs or (self.cause in ENDINGS and self.gone.get(name) == place):
             return False
@@ -255,7 +272,7 @@ class Standing(msgspec.Struct, omit_defaults=True):
         return True
 
     def mend(self, job: str, now: int) -> bool:
-        """A job is as it should be. False where it was not in the alert."""
+        """Remove a job that has recovered. Return False if it was not in the alert."""
         name = short_name(job)
         place = self.jobs.pop(name, None)
         if place is None:
@@ -267,7 +284,7 @@ class Standing(msgspec.Struct, omit_defaults=True):
         return True
 
     def keep_only(self, names: abc.Collection[str], now: int) -> bool:
-        """All but the jobs of these short names are mended. False where there are none."""
+        """Remove all jobs except those with these short names. Return False if nothing changed."""
         over = {name: place for name, place in self.jobs.items() if name not in names}
         kept = len(self.jobs) - len(over)
         more = min(self.more, len(names) - kept) if kept else 0
@@ -288,21 +305,21 @@ class Standing(msgspec.Struct, omit_defaults=True):
         return before != (self.affected, self.affected_count)
 
     def hold(self) -> bool:
-        """Nobody is to be told at present. False where that changes nothing."""
+        """Mark the alert as held back by a silence. Return False if nothing changed."""
         if self.held or not self.is_open or any(told.open for told in self.told.values()):
             return False
         self.held = True
         return True
 
     def meet(self, at: int) -> bool:
-        """A job of the contract ended as it should. False where that changes nothing."""
+        """Record that a run met the contract at this time. Return False if nothing changed."""
         if self.cause not in ENDINGS or not self.is_open or self.is_met or at <= self.since:
             return False
         self.met = at
         return True
 
     def look(self, now: int, quiet: int) -> bool:
-        """End it, if it is time. True where it was."""
+        """End the alert if it is due to end, and return whether it did."""
         if not self.is_open:
             return False
         if self.is_summary:
@@ -335,7 +352,7 @@ class Standing(msgspec.Struct, omit_defaults=True):
         self.since = self.met = self.most = 0
 
     def _forget(self, jobs: Mapping[str, int]) -> None:
-        """Remember these as gone, and let go of the oldest such ones."""
+        """Record these jobs as removed, and keep only the latest `KNOWN` such records."""
         self.gone |= jobs
         for name in list(self.gone)[: max(0, len(self.gone) - KNOWN)]:
             del self.gone[name]
@@ -357,12 +374,12 @@ def ident_of(tenant: str, contract: str, cause: str, series: str = "", receivers
 
 
 def alert_id(alert: Standing, job: str, occasion: int) -> str:
-    """With a miss's fingerprint, a validator that has lost the alert's note arrives at the same ID again."""
+    """Derive an alert's ID. With a miss's fingerprint, a validator that has lost the note derives the same ID again."""
     return _hash("\0".join((alert.tenant, alert.contract, alert.cause, job, str(occasion))))
 
 
 def fingerprint(problem: Problem) -> int:
-    """Tells two problems of one job apart, by when and where the log says so; fits into every reader's numbers."""
+    """Hash a problem's time and log position, to distinguish two problems of one job. Any JSON number can hold it."""
     return int(_hash(f"{problem.since}\0{problem.proof}")[:12], 16)
 
 
@@ -372,17 +389,17 @@ def _hash(text: str) -> str:
 
 @lru_cache(10_000)
 def short_name(job: str) -> str:
-    """Stands for a job in a note."""
+    """Return the short hash that represents a job in a note."""
     return urlsafe_b64encode(sha256(job.encode()).digest()[:6]).decode()
 
 
 def _badness(row: BrokenJob) -> tuple[int, int, str]:
-    """The worst first: who lacks most, then who was broken first."""
+    """Sort key for the worst job first: the most unmet requirements, then the earliest problem."""
     return (-row.lacks, row.since, row.job)
 
 
 def _newest(row: BrokenJob) -> tuple[int, int, str]:
-    """Within one series, the latest run matters most."""
+    """Sort key for the newest job first. Within one series, the latest run matters most."""
     return (-row.since, 0, row.job)
 
 

@@ -1,17 +1,16 @@
-"""One file for each kind of target: what is sent, and whether sending it again does harm.
+"""Executes actions, with one module for each target type.
 
-| target | the same order twice |
+| Target | Effect of sending the same request twice |
 | --- | --- |
-| airflow trigger | one run: its id is the order's |
-| airflow clear | tasks that have started since the request are not cleared again |
-| kubernetes job, copy | one Job: its name is the order's |
-| kubernetes restart | one rollout: an annotation names the order |
-| argo | the workflow is asked first: one that runs or has run again is left alone |
-| github | likewise |
-| dbt | never run twice |
-| slurm requeue | a job that waits, runs or has run again is left alone |
-| slurm submit | the queue and accounting are searched first; in doubt if they cannot tell |
-| http, command, plugin | never sent twice, unless the action says `idempotent` |
+| airflow trigger | One run, whose ID is derived from the request ID. |
+| airflow clear | Tasks that have started since the request are not cleared again. |
+| kubernetes job, copy | One Job, whose name is derived from the request ID. |
+| kubernetes restart | One rollout, because an annotation holds the request ID. |
+| argo, github | The status is checked first. A workflow that is running or was rerun is left alone. |
+| dbt | It is never run twice. |
+| slurm requeue | A job that is pending, running or already rerun is left alone. |
+| slurm submit | The queue and accounting are searched first. If that is inconclusive, the request is in doubt. |
+| http, command, plugin | It is never sent twice, unless the action sets `idempotent`. |
 """
 
 from finality.features.actions.targets.carry_out import Means, Result, carry_out, may_repeat

@@ -1,9 +1,9 @@
-"""Airflow 3: begin a run, or let the failed tasks of one go again.
+"""The Airflow 3 target, which triggers a DAG run or clears the failed tasks of one.
 
-A run that is cleared as a whole gets a new id in OpenLineage, and would be another job. So its tasks are cleared alone,
-and then the run is queued: it is the same job that goes on, with another try.
+A run that is cleared as a whole gets a new ID in OpenLineage, and would count as another job. So only its tasks are
+cleared, and then the run is queued. The same job then continues with another attempt.
 
-Which run a job tells of is read from its key: OpenLineage's run ids begin with the run's date.
+The DAG run of a job is derived from the job key, because OpenLineage's run IDs start with the run's date.
 
 Source: Airflow's public REST API v2: "Trigger Dag Run", "Post Clear Task Instances", "Get Dag Runs", "Patch Dag Run",
 and the token of its auth managers (`/auth/token`); `clear_task_instances` (`clear_number`) and OpenLineage's
@@ -53,7 +53,7 @@ class _Dag:
         return self._http.change(method, self._place + path, self._headers, body, accepted)
 
     def require_active(self) -> None:
-        """Airflow accepts work for a paused DAG, but does not run it."""
+        """Raise `Refused` if the DAG is paused. Airflow would accept the work, but not run it."""
         if self.ask("").object_with("Airflow", "is_paused")["is_paused"]:
             raise Refused(f"the DAG {self.name} is paused, so Airflow would not run it")
 
@@ -81,7 +81,7 @@ class _Dag:
 
 
 def airflow(target: Airflow, means: Means) -> str:
-    """See the module's head; what Airflow answered."""
+    """Execute an Airflow action, and return a summary of the response."""
     if target.trigger is not None:
         return _trigger(target.trigger, _Dag(target, means, means.text(target.trigger.dag)), means)
     assert target.clear is not None

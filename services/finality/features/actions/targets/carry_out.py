@@ -1,4 +1,4 @@
-"""Finds the file for a target, and says what came of an order."""
+"""Dispatches an action request to the module for its target type, and returns the result."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ __all__ = ["Means", "Result", "carry_out", "may_repeat"]
 
 
 class Result(NamedTuple):
-    """ok: the target took it. request: what was sent, without secrets. answer: what came back."""
+    """The result of a request. `ok` means that the target accepted it.
+
+    `request` is what was sent, without secrets, and `answer` is the response.
+    """
 
     ok: bool
     request: str
@@ -63,7 +66,7 @@ _TARGETS: dict[type, Callable[[Any, Means], str]] = {
 
 
 def may_repeat(action: Action) -> bool:
-    """An order that was perhaps carried out may be sent again."""
+    """Whether it is safe to resend a request that may already have been executed."""
     target = action.target
     if isinstance(target, Dbt):  # dbt cannot tell whether it has already run for this request.
         return False
@@ -72,7 +75,7 @@ def may_repeat(action: Action) -> bool:
 
 @secret_scope()
 def carry_out(action: Action, means: Means, owners: NamespaceOwners | None = None) -> Result:
-    """Do what an action says. Raises `Away` where the target does not answer: then it is worth another try."""
+    """Execute an action. Raises `Away` if the target is unreachable, in which case a retry can help."""
     target = action.target
     if missing := missing_names(action.texts, means.values):
         reason = f"the job has no value for ${{{missing[0]}}}; its source must report one, under fold version 3"

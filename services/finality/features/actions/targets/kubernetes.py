@@ -1,7 +1,8 @@
-"""Kubernetes: a Job from a template, a copy of a Job, or a Deployment whose Pods are replaced.
+"""The Kubernetes target, which creates a Job from a template, copies a Job, or restarts a Deployment.
 
-The Job's name is made from the order, so a second one is refused by the cluster itself. A restart is what `kubectl
-rollout restart` does: an annotation of the Pod template changes; here it names the order, so twice is once.
+The Job's name is derived from the request ID, so the cluster itself rejects a duplicate. A restart changes an
+annotation of the Pod template, like `kubectl rollout restart`. The annotation holds the request ID, so a restart is
+idempotent.
 
 Source: Kubernetes API reference, "Job" and "Deployment"; "Jobs", section on names; "Accessing the API from a Pod".
 """
@@ -29,7 +30,7 @@ _NOT_COPIED = ("batch.kubernetes.io/", "kubectl.kubernetes.io/", "argocd.argopro
 
 
 def kubernetes(target: Kubernetes, means: Means) -> str:
-    """See the module's head; what the cluster answered."""
+    """Execute a Kubernetes action, and return a summary of the response."""
     host, port = os.environ.get("KUBERNETES_SERVICE_HOST", ""), os.environ.get("KUBERNETES_SERVICE_PORT", "443")
     host = f"[{host}]" if ":" in host else host
     base = (target.url or (f"https://{host}:{port}" if host else "")).rstrip("/")

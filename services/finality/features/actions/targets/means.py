@@ -1,4 +1,4 @@
-"""What a target's file works with: HTTP, programs, secrets, and the order's values."""
+"""The execution context of a target: HTTP, local programs, secrets and the request's placeholder values."""
 
 from __future__ import annotations
 
@@ -21,18 +21,19 @@ from finality.settings.scrubbing import remember_secret, scrub
 __all__ = ["Means", "Ran", "TimedOut", "secret_text"]
 
 _SHOWN = 300
-_KEPT = ("HOME", "LANG", "LC_ALL", "PATH", "TZ", "USER")  # of the environment: a secret of the executor is nobody's
+# The environment variables that programs inherit. The others may hold the executor's secrets.
+_KEPT = ("HOME", "LANG", "LC_ALL", "PATH", "TZ", "USER")
 
 
 class Ran(NamedTuple):
-    """How a program ended. code None: a rehearsal."""
+    """A program's exit code and output. `code` is None in a rehearsal."""
 
     code: int | None
     text: str
 
     @property
     def tail(self) -> str:
-        """The end of the output, for people."""
+        """The end of the output, with secrets removed, for display."""
         return scrub(self.text)[-_SHOWN:]
 
 
@@ -41,7 +42,7 @@ class TimedOut(Refused):
 
 
 def secret_text(secret: Secret | None) -> str:
-    """The secret, "" for none. Raises `Refused`, which names the place and never the text."""
+    """Return the value of a secret, or "" for None. Raises `Refused`, which gives its source but never its value."""
     if secret is None:
         return ""
     if secret.env is not None:
@@ -56,9 +57,12 @@ def secret_text(secret: Secret | None) -> str:
 
 
 class Means:
-    """told: what was done, as people read it. is_rehearsal: nothing is changed. is_again: the order may have been
-    carried out before, by somebody who died then. is_rerun: a job that the target starts must carry the mark that
-    docs/monitor/RERUNS.md specifies; mark: its usual form."""
+    """The context in which a target executes one request.
+
+    `told` records what was done, in readable form. `is_rehearsal` means that nothing is changed. `is_again` means that
+    an earlier attempt, such as one by a crashed executor, may have executed the request. `is_rerun` means that a job
+    that the target starts must carry the mark that docs/monitor/RERUNS.md specifies, and `mark` is its usual form.
+    """
 
     def __init__(
         self, options: ActionOptions, spec: Spec, order: Order, is_rehearsal: bool = False, is_again: bool = False
@@ -81,19 +85,19 @@ class Means:
         return http
 
     def text(self, text: str) -> str:
-        """With the values in it."""
+        """Return the text with its placeholders replaced."""
         return fill(text, self.values)
 
     def part(self, text: str) -> str:
-        """For an address: the values cannot leave their place in it."""
+        """Return a part of a URL with its placeholders replaced by percent-encoded values."""
         return fill_address(text, self.values)
 
     def tree(self, tree: Any) -> Any:
-        """A document with the values in it."""
+        """Return a document with the placeholders in its strings replaced."""
         return fill_tree(tree, self.values)
 
     def bearer(self, secret: Secret | None) -> dict[str, str]:
-        """The header that carries a token, none without one."""
+        """Return the Authorization header for a token, or no headers if there is no token."""
         text = secret_text(secret).removeprefix("Bearer ")  # Argo's guide puts the scheme into ARGO_TOKEN.
         return {"Authorization": f"Bearer {text}"} if text else {}
 

@@ -1,4 +1,4 @@
-"""Local programs: any command, and dbt. No shell reads their arguments.
+"""The targets that run local programs without a shell: any command, and dbt.
 
 Source: `dbt retry`, which builds whatever the project's `run_results.json` lists as unsuccessful.
 """
@@ -40,7 +40,7 @@ class _Results(msgspec.Struct):
 
 
 def local_command(target: LocalCommand, means: Means) -> str:
-    """Run it; the end of what it printed."""
+    """Run the command, and return the end of its output."""
     words = [target.run[0], *means.tree(target.run[1:])]
     return means.run(words, target.folder, target.env).text
 
@@ -70,7 +70,10 @@ def dbt(target: Dbt, means: Means) -> str:
 
 
 def _require_failure(folder: Path, means: Means) -> None:
-    """A retry of nothing, or of another command, would succeed and so satisfy a job that it has not repaired."""
+    """Raise `Refused` unless the last dbt command is the job's and has failures.
+
+    A retry of nothing, or of another command, would succeed and so satisfy a job that it has not repaired.
+    """
     try:
         last = msgspec.json.decode((folder / "run_results.json").read_bytes(), type=_Results)
     except (OSError, msgspec.DecodeError):

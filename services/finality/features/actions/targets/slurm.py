@@ -105,7 +105,7 @@ def _requeue(ident: str, commands: _Commands, means: Means) -> str:
 
 
 def _was_submitted(comment: str, commands: _Commands, means: Means) -> bool:
-    """Raises `InDoubt` if Slurm cannot tell."""
+    """Whether the script was already submitted. Raises `InDoubt` if Slurm's records are inconclusive."""
     if commands.has("squeue"):
         queue = commands.look("squeue", "--noheader", "--all", "--states=all", "--format=%j %k")
         if not queue.code and {comment, means.mark} & set(queue.text.split()):

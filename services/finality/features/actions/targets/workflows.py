@@ -1,5 +1,6 @@
-"""Workflows that are retried as a whole: Argo, and runs of GitHub Actions. Each is asked first how it stands, so one
-that already runs again is left alone.
+"""The targets that retry a whole workflow: Argo and GitHub Actions.
+
+The status is checked first, so that a workflow that is already running again is left alone.
 
 Source: Argo Workflows API, `RetryWorkflow`; GitHub REST API, "Re-run failed jobs from a workflow run": 201, within 30
 days, 50 times.

@@ -30,7 +30,10 @@ class NoProbe(Exception):
 
 
 class WriteProbe:
-    """The kernel removes the program when this process ends. is_full: the last read found no room for more counts."""
+    """The loaded eBPF program. The kernel removes it when this process exits.
+
+    `is_full` means that the last read found the map of counts full.
+    """
 
     def __init__(self, tracefs: Path) -> None:
         self._descriptors: list[int] = []
