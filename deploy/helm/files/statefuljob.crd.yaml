@@ -47,11 +47,12 @@ spec:
           metadata:
             type: object
           spec:
-            description: What is owed, by when, and what is done about it.
+            description: The requirements, their deadline, and the actions to take when a job misses them.
             type: object
             properties:
               selector:
-                description: Which jobs. What is left out selects all; of several contracts the most specific one is taken.
+                description: Selects jobs. An omitted field matches all jobs. If several contracts match, the most specific
+                  one applies.
                 type: object
                 properties:
                   source:
@@ -87,7 +88,7 @@ spec:
                 default:
                   labels: {}
               targetState:
-                description: The terminal state that is owed. A list of acceptable phases needs fold version 4.
+                description: The required terminal state. A list of acceptable phases needs fold version 4.
                 type: object
                 properties:
                   phase:
@@ -107,7 +108,8 @@ spec:
                   phase: SUCCEEDED
                   metrics: {}
               limits:
-                description: 'runTime: of the last attempt. latency: from creation to end. retries: attempts - 1.'
+                description: Upper limits. runTime covers the last attempt, latency runs from creation to end, and retries
+                  is attempts - 1.
                 type: object
                 properties:
                   runTime:
@@ -252,8 +254,10 @@ spec:
                 default: eventual
                 type: string
               ordering:
-                description: 'contiguous: a jump in the source''s revisions is held, up to holdMax events and holdFor of log
-                  time.'
+                description: 'With contiguous, events after a gap in the source''s revisions wait, up to holdMax events and
+                  holdFor of
+
+                  log time.'
                 type: object
                 properties:
                   revisions:
@@ -277,7 +281,7 @@ spec:
               predicates:
                 type: array
                 items:
-                  description: A free condition.
+                  description: A named CEL condition that the job must meet.
                   type: object
                   properties:
                     name:
@@ -303,7 +307,7 @@ spec:
                 maxItems: 64
                 default: []
               cascade:
-                description: Children end with their root, in one step. Needs a source that is partitioned by root.
+                description: Child jobs end together with their root job. This needs a source that is partitioned by root.
                 type: object
                 properties:
                   parent:
@@ -319,7 +323,8 @@ spec:
                 default: pinned
                 type: string
               jobLease:
-                description: ttl >= 1.5 x longestStep, keepAlive <= ttl / 3.
+                description: The durations of a job lease. ttl must be at least 1.5 x longestStep, and keepAlive at most ttl
+                  / 3.
                 type: object
                 properties:
                   ttl:
@@ -345,11 +350,11 @@ spec:
                 - keepAlive
                 - longestStep
               livenessProbe:
-                description: How to see that the job's worker is alive.
+                description: Checks that the job's worker is alive.
                 type: object
                 properties:
                   httpGet:
-                    description: A probe by HTTP.
+                    description: An HTTP probe.
                     type: object
                     properties:
                       url:
@@ -376,8 +381,8 @@ spec:
               compensations:
                 type: array
                 items:
-                  description: 'What is ordered when the outcome would be `on`. budget: how often. breaker: failures in a
-                    row that stop it.'
+                  description: The action to request if the outcome would be `on`, up to `budget` times. `breaker` failures
+                    in a row stop it.
                   type: object
                   properties:
                     'on':

@@ -1,1 +1,3 @@
-"""Decides, never waits: pure functions and frozen values, no I/O, no clock, no chance, no environment."""
+"""Finality's pure logic: deterministic functions and immutable values that use no I/O, clock, randomness or
+environment.
+"""

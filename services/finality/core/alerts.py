@@ -1,21 +1,21 @@
-"""Alerts: conditions that a person must know of, as records that a pager can take.
+"""Defines system alerts and their encoding as records of the alerts topic.
 
-An alert is a *level*, not an event: it is open while its condition holds, and over afterwards. Each has a key, so that
-telling it again changes nothing, and a pager can resolve what it raised. The latest record of a key says how it stands;
-that is why the topic that holds them is compacted.
+An alert is level-triggered: it is open while its condition holds, and resolved afterwards. Each alert has a key, so
+publishing it again is idempotent and a pager can resolve the incident that it opened. The latest record of a key is the
+alert's current state, which is why the topic is compacted.
 
 | name | is open while | causes |
 | --- | --- | --- |
-| QUARANTINED | a replica computed something else than the quorum | INPUT, FOLD |
-| STALLED | entries wait and nothing is certified or published | VOTERS, SPLIT, REDIS, LEADER, LOG |
-| CLOCK | a machine's clock is far from what a quorum of voters says | FAST, SLOW |
+| QUARANTINED | a replica's result differs from the quorum's | INPUT, FOLD |
+| STALLED | entries are pending and nothing is certified or published | VOTERS, SPLIT, REDIS, LEADER, LOG |
+| CLOCK | a machine's clock is far from the time of a quorum of voters | FAST, SLOW |
 | RETENTION | a reader still needs records that have used up half of their retention | READER |
-| DIFFERS | a learner says something else than the quorum | class of the first difference |
+| DIFFERS | a learner's result differs from the quorum's | class of the first difference |
 | COLLECTOR_BEHIND | a collector is more than its `max_lag` behind | ERROR, RATE_LIMIT, BACKLOG |
 
-A `Failure` is a system alert about one process. It travels in that process's report instead of the topic.
+A `Failure` is a system alert about one process. It is sent in that process's report instead of the topic.
 
-Nothing is decided by an alert, and none is ever read by a fold.
+Alerts are only informational: no decision depends on one, and the fold never reads them.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ __all__ = [
     "encode_alert",
 ]
 
-# These are true only while somebody looks; the others stay true of a stopped replica.
+# These alerts are valid only while the process that raised them is running. The others stay valid after it stops.
 PASSING = ("STALLED", "CLOCK", "RETENTION", "COLLECTOR_BEHIND")
 COMPONENT_FAILED = "COMPONENT_FAILED"
 TASK_FAILED = "TASK_FAILED"
@@ -61,7 +61,10 @@ MONITOR_NAMES = (
 
 
 class Failure(msgspec.Struct, frozen=True):
-    """A failed part of a process. name: one of `FAILURE_NAMES`. subject: the part. since: ms UTC."""
+    """A failed part of a process.
+
+    `name` is one of `FAILURE_NAMES`, `subject` names the part, and `since` is in ms UTC.
+    """
 
     name: str
     subject: str
@@ -70,7 +73,11 @@ class Failure(msgspec.Struct, frozen=True):
 
 
 class Alert(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One condition. text: a line for people: what, where, what to do. index, position: where it began, 0 = nowhere."""
+    """One alert condition.
+
+    `text` is a line that explains what happened, where, and what to do. `index` and `position` are the log index and
+    the input position at which the condition started, or 0 if they do not apply.
+    """
 
     name: str
     site: str
@@ -83,12 +90,12 @@ class Alert(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def key(self) -> str:
-        """Names the condition, whatever its details are."""
+        """The record key that identifies the condition, regardless of its details."""
         return f"{self.site}/{self.partition}/{self.name}/{self.replica}"
 
 
 class Told(msgspec.Struct, frozen=True, omit_defaults=True):
-    """An alert as it was told. at: wall clock, ns UTC, as text."""
+    """A published alert with its state. `at` is the wall clock time in ns UTC, as a decimal string."""
 
     alert: Alert
     at: str
@@ -99,12 +106,12 @@ _decoder = msgspec.json.Decoder(Told)
 
 
 def encode_alert(told: Told) -> bytes:
-    """Its bytes as a record's value."""
+    """Encode an alert as a record value."""
     return encode(told)
 
 
 def decode_alert(value: bytes | None) -> Told | None:
-    """The alert in a record's value, None when it is none."""
+    """Decode a record value, or return None if it is not a valid alert."""
     try:
         return _decoder.decode(value or b"")
     except msgspec.DecodeError:

@@ -1,28 +1,29 @@
-"""Predicates: CEL expressions over one job's evidence. The only file that knows the CEL library.
+"""Compiles and evaluates predicates: CEL expressions over one job's evidence. No other module imports the CEL library.
 
-**Environment.** Texts `phase`, `reason`, `word`, `name`; numbers `attempts`, `retries`, `run_time_ms`, `latency_ms`,
-`parts`; `fenced` (bool); the maps `labels` (texts) and `metrics` (numbers). Any other name is a metric: `rows_out > 0`
-is `metrics.rows_out > 0`.
+**Variables.** The strings `phase`, `reason`, `word` and `name`; the numbers `attempts`, `retries`, `run_time_ms`,
+`latency_ms` and `parts`; the boolean `fenced`; and the maps `labels` (strings) and `metrics` (numbers). Any other name
+is a metric, so `rows_out > 0` means `metrics.rows_out > 0`.
 
-**Numbers are doubles**, whole-number literals included, so `rows_out > 0` type-checks. An expression that does not
-type-check so is taken as written (`size(labels) > 2`: size gives an int). For exact decimal bounds there is
-`targetState.metrics`.
+**Numbers are doubles**, including integer literals, so that `rows_out > 0` type-checks. An expression that does not
+type-check this way is compiled as written (in `size(labels) > 2`, size returns an int). Use `targetState.metrics` for
+exact decimal bounds.
 
-**Every replica must compute the same.** The library's maps are iterated in an order that differs between processes, its
-zones come from the machine, and iteration has a budget. So comprehensions, map literals, times and zones are not part
-of the language here; what is left has a cost bounded by the expression's length. Functions: `has`, `size`, `matches`
-with a literal pattern, `contains`, `startsWith`, `endsWith`.
+**Every replica must compute the same result.** The library's map iteration order differs between processes, its time
+zones come from the machine, and its iteration has a budget. Comprehensions, map literals, times and time zones are
+therefore not allowed, and the cost of what remains is bounded by the expression's length. The available functions are
+`has`, `size`, `matches` with a literal pattern, `contains`, `startsWith` and `endsWith`.
 
-**Never satisfied by accident.** A predicate must be of type bool when it is admitted. What it mentions and is missing
-makes it MISSING, without evaluation; contradictory evidence makes it CONFLICT; `has(metrics.x)` is the one way to allow
-for a metric that may be missing. Anything that the evaluation gives but the booleans is ERROR. Division is only by a
-literal other than zero, since doubles know infinity and NaN.
+**A predicate is never satisfied by accident.** It must have the type bool when it is admitted. If a value that it
+mentions is missing, the result is MISSING without evaluation, and contradictory evidence gives CONFLICT.
+`has(metrics.x)` is the only way to allow a missing metric. Any result other than a boolean is ERROR. The divisor must
+be a non-zero literal, because doubles would otherwise yield infinity or NaN.
 
 **Patterns are compiled once.** The library's `matches` compiles its pattern at every evaluation, which can take a tenth
 of a second. An expression is therefore checked as written, and then evaluated with a cached pattern of the same engine,
 RE2. `tests/property/test_cel_patterns.py` compares the two, including their Unicode tables.
 
-Measured with cel-expr-python 0.1.3 (Google's C++ runtime); its pin and that of RE2 are part of the fold version.
+This behaviour was measured with cel-expr-python 0.1.3 (Google's C++ runtime). Its pinned version and that of RE2 are
+part of the fold version.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ _CACHED = "matchesCompiled"  # replaces `matches` in the expression that is eval
 
 _TEXTS = ("name", "phase", "reason", "word")
 _NUMBERS = ("attempts", "latency_ms", "parts", "retries", "run_time_ms")
-_CONTESTED = frozenset({"phase", "reason", "word"})  # what two different endings leave open
+_CONTESTED = frozenset({"phase", "reason", "word"})  # variables that are ambiguous when a job has conflicting endings
 _FIXED = frozenset({*_TEXTS, *_NUMBERS, "fenced", "labels", "metrics"})
 _FUNCTIONS = frozenset({"has", "size", "matches", "contains", "startsWith", "endsWith"})
 _WORDS = frozenset({"true", "false", "in", "null"})
@@ -62,9 +63,10 @@ _TOKEN = re.compile(
 
 
 class Facts(NamedTuple):
-    """What a predicate may look at. A name that is not in a map is missing.
+    """The values that a predicate can read. A name that is absent from its map counts as missing.
 
-    conflict: two different endings stand side by side. contested: metrics with contradictory values.
+    `conflict` is true if the job has two contradictory endings. `contested` lists the metrics with contradictory
+    values.
     """
 
     texts: Mapping[str, str]
@@ -83,7 +85,9 @@ class _Token(NamedTuple):
 
 
 class Predicate:
-    """A compiled predicate. `doubts`: (reason, suggestion) of what is allowed and probably not meant."""
+    """A compiled predicate. `doubts` holds (reason, suggestion) warnings about parts that are valid but probably
+    mistakes.
+    """
 
     __slots__ = ("_all", "_expression", "_mentions", "_numbers", "_required", "_top", "doubts", "source")
 
@@ -99,11 +103,11 @@ class Predicate:
 
     @property
     def needs_labels(self) -> bool:
-        """True when it looks at labels or the name."""
+        """Whether the predicate reads the job's labels or name."""
         return not self._mentions.isdisjoint({"labels", "name"})
 
     def judge(self, facts: Facts) -> str:
-        """`true`, `false`, MISSING, CONFLICT or ERROR."""
+        """Evaluate the predicate, and return `true`, `false`, MISSING, CONFLICT or ERROR."""
         mentions = self._mentions
         if facts.conflict and not mentions.isdisjoint(_CONTESTED):
             return "CONFLICT"
@@ -127,13 +131,13 @@ class Predicate:
                     return "true"
                 if answer is False:
                     return "false"
-        except Exception:  # whatever the library raises (budget, conversion): the same code in the hashed entry
+        except Exception:  # Every library error (budget, conversion) must give the same code in the hashed entry.
             return "ERROR"
         return "ERROR"
 
 
 class _Scan:
-    """What an expression mentions, found in its tokens. Raises ValueError (`reason; suggestion`)."""
+    """Finds the variables and patterns in an expression's tokens. Raises ValueError (`reason; suggestion`)."""
 
     def __init__(self, source: str) -> None:
         self.tokens = _tokens(source)
@@ -191,7 +195,7 @@ class _Scan:
             self.patterns.append(self._text(at + 2))
 
     def _selection(self, at: int) -> str:
-        """The metric that `metrics` at a token selects."""
+        """Return the name of the metric that the `metrics` token at index `at` selects."""
         if self._text(at + 1) == "." and self._kind(at + 2) == "word" and self._text(at + 3) != "(":
             return self._text(at + 2)
         literal = self._text(at + 2)
@@ -202,7 +206,7 @@ class _Scan:
         raise ValueError("uses metrics as a whole; write metrics.NAME or metrics['NAME']")
 
     def doubts(self) -> tuple[tuple[str, str], ...]:
-        """Metrics whose names are nearly those of something else."""
+        """Return warnings about metric names that look like misspelled built-in variables."""
         found = []
         for name in sorted(self.top):
             close = get_close_matches(name[:64], sorted(_FIXED), 1, 0.8)
@@ -211,8 +215,9 @@ class _Scan:
         return tuple(found)
 
     def doubled(self) -> tuple[str, list[int]]:
-        """The expression on one line with its whole-number literals as doubles, and for each of its characters the
-        character of the source."""
+        """Return the expression on one line with integer literals as doubles, and each character's position in the
+        source.
+        """
         text, origin = "", []
         for token in self.tokens:
             piece = f"{token.text}.0 " if token.kind == "number" and token.text.isdecimal() else f"{token.text} "
@@ -243,7 +248,7 @@ def _tokens(source: str) -> list[_Token]:
 
 
 def _fused(match: re.Match[str], source: str) -> bool:
-    """True where the library would read on: triple quotes and b''."""
+    """Whether CEL would read a longer token here, as it does for triple quotes and b''."""
     following = source[match.end() : match.end() + 1]
     if match.lastgroup == "text":
         return match[0][-2:] in ('""', "''") and following == match[0][-1]
@@ -271,7 +276,7 @@ def _with_patterns(variables: Mapping[str, Any], *extensions: Any) -> Any:
 
 
 def compile_predicate(source: str) -> Predicate:
-    """A predicate from its text. Raises ValueError, `reason; suggestion` on one line."""
+    """Compile a predicate. Raises ValueError with a one-line message of the form `reason; suggestion`."""
     if len(source) > MAX_SOURCE:
         raise ValueError(f"is {len(source)} characters long; use at most {MAX_SOURCE}")
     if not source.strip():
@@ -301,8 +306,10 @@ def compile_predicate(source: str) -> Predicate:
 
 
 def compile_value(source: str, names_in: Callable[[list[str]], list[str]]) -> Callable[[Any], tuple[Any, str]]:
-    """An expression of a Source document, as a function from variables to its value and its error. names_in: checks the
-    tokens and returns the variables. Raises ValueError."""
+    """Compile an expression of a Source document into a function that maps variables to (value, error).
+
+    `names_in` validates the tokens and returns the variable names. Raises ValueError.
+    """
     from cel_expr_python.ext import ext_strings
 
     variables = dict.fromkeys(names_in([token.text for token in _tokens(source)]), cel.Type.DYN)
@@ -381,7 +388,7 @@ def _check_pattern(pattern: str) -> None:
 
 
 def _one_line(error: Exception, origin: list[int] | None = None) -> str:
-    """The first complaint of the library, without its picture of the expression. Its columns count from 1."""
+    """Format the library's first error as one line, without its source excerpt. The library counts columns from 1."""
     text = str(error)
     first = text.split("ERROR: <input>:")[-1 if text.count("ERROR: <input>:") < 2 else 1]
     reason = first.split("\n")[0].strip().replace("; ", ", ")

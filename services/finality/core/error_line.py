@@ -201,7 +201,7 @@ def _continues_error(ranks: list[_Rank]) -> bool:
 
 
 def _lower_survived_errors(lines: list[str], ranks: list[_Rank]) -> None:
-    """A script has also survived a command's system error if its last words name another problem."""
+    """Lower the rank of a command's system error if the script's last lines report another problem."""
     plain = [number for number, rank in enumerate(ranks) if rank in (_Rank.ORDINARY, _Rank.TROUBLE)]
     last_trouble = plain[-1] if plain and ranks[plain[-1]] == _Rank.TROUBLE else 0
     later = 0

@@ -1,10 +1,10 @@
-"""Everything that can go wrong, and what to do about it.
+"""Defines Finality's exception classes and how services and commands react to each.
 
-One root class. Each error carries a *disposition* (what the running service does) and an *exit code* (what the process
-tells its caller). Foreign exceptions never cross a room's border: `kafka/` and `redis/` translate theirs by one table
-each. An error that nobody classified is never retried.
+All errors share one root class. Each has a *disposition* (what a running service does) and an *exit code*. Exceptions
+of third-party libraries never leave their package: `kafka/` and `redis/` each translate theirs with one table. An
+unclassified error is never retried.
 
-Messages are one line for people: what, where, what to do.
+A message is one line that explains what happened, where, and what to do.
 """
 
 from __future__ import annotations
@@ -29,34 +29,34 @@ __all__ = [
 ]
 
 
-_DETAIL = 220  # characters; a message holds a place and a code beside it, and has 300
+_DETAIL = 220  # characters; a whole message has 300, including a location and a code
 
 
 class Disposition(str, Enum):  # noqa: UP042  # The single file of `finality exec` also runs on Python 3.9.
-    """What a service does when it meets the error."""
+    """How a service reacts to an error."""
 
     __str__ = str.__str__
 
-    RETRY = "retry"  # the same call again, later
-    DROP_BATCH = "drop_batch"  # forget what was in flight, go on from what was read back
-    REJECT = "reject"  # this record is dead-lettered, its neighbours go on
-    FENCE = "fence"  # another process owns this; step down
-    HALT = "halt"  # stop, page, never restart automatically
+    RETRY = "retry"  # Repeat the same call later.
+    DROP_BATCH = "drop_batch"  # Discard the in-flight records, and resume from what was read back.
+    REJECT = "reject"  # Dead-letter this record, and continue with the others.
+    FENCE = "fence"  # Another process owns the work, so step down.
+    HALT = "halt"  # Stop and alert. Never restart automatically.
 
 
 class FinalityError(Exception):
-    """Root of all errors. `exit_code`: see the command table (0 done … 5 fenced)."""
+    """The base class of all errors. `exit_code` is one of the documented exit codes, from 0 (success) to 5 (fenced)."""
 
     disposition = Disposition.HALT
     exit_code = 1
 
 
 class Failed(FinalityError):
-    """The command did its work and the answer is no (exit 1)."""
+    """The command ran to completion, and its result is negative (exit 1)."""
 
 
 class UsageError(FinalityError):
-    """Wrong usage, settings or document (exit 2)."""
+    """The arguments, the settings or a document are invalid (exit 2)."""
 
     exit_code = 2
 
@@ -96,21 +96,21 @@ class OutOfContact(DependencyError):
 
 
 class Retry(DependencyError):
-    """A dependency failed in a way that the same call may survive later."""
+    """A dependency had a transient failure, so the same call may succeed later."""
 
 
 class Fenced(FinalityError):
-    """Another process took over (exit 5)."""
+    """Another process has taken ownership of this work (exit 5)."""
 
     disposition = Disposition.FENCE
     exit_code = 5
 
 
 class Rejected(FinalityError):
-    """One record cannot be mapped or folded. `code` is hashed and public; all else is for people only.
+    """One record cannot be mapped or folded. `code` is hashed and public, and the other fields only explain it.
 
-    field, found, wanted: which field is wrong, what stood there, what belongs there; "" = not known. detail: one line,
-    made of these three where it is not given, and cut where it would not fit into a message.
+    `field` names the invalid field, `found` is its value, and `wanted` describes a valid one. Each is "" if unknown.
+    `detail` is one line, built from those three by default and truncated to fit into a message.
     """
 
     disposition = Disposition.REJECT
@@ -127,17 +127,20 @@ class Rejected(FinalityError):
 
     @property
     def told(self) -> dict[str, str]:
-        """What is known beside the code, by name."""
+        """The non-empty explanatory fields, by name."""
         rows = {"detail": self.detail, "field": self.field, "found": self.found, "wanted": self.wanted}
         return {name: text for name, text in rows.items() if text}
 
     def __reduce__(self) -> tuple[type[Rejected], tuple[str, str, str, str, str]]:
-        """To cross into another process; the message alone would not make one again."""
+        """Support pickling to another process. The default would rebuild the error from its message alone."""
         return type(self), (self.code, self.detail, self.field, self.found, self.wanted)
 
 
 class IntegrityFault(FinalityError):
-    """Data contradicts what was proved before (exit 4). `name` is stable: LOG_SHRUNK, CHAIN_DIFFERS, …"""
+    """Data contradicts what was verified earlier (exit 4).
+
+    `name` is a stable code such as LOG_SHRUNK or CHAIN_DIFFERS.
+    """
 
     exit_code = 4
 
@@ -147,5 +150,5 @@ class IntegrityFault(FinalityError):
         self.detail = detail
 
     def __reduce__(self) -> tuple[type[IntegrityFault], tuple[str, str]]:
-        """As for `Rejected`."""
+        """Support pickling, as `Rejected` does."""
         return type(self), (self.name, self.detail)

@@ -1,10 +1,11 @@
-"""The canonical event: what any source says about one job, in one shape.
+"""Defines the canonical event: the common format for any source's report about one job.
 
-Sources translate foreign records to these; the fold reads nothing else about jobs. All fields but `job` may be missing:
-an event states what it knows and invents nothing. Fields are declared in the order of their names, so the encoder's
-bytes are canonical.
+Source adapters translate their records into events, and the fold reads nothing else about jobs. Every field except
+`job` is optional, because an event contains only what the source reported. Fields are declared in alphabetical order,
+so that the encoder's output is canonical.
 
-Times are nanoseconds since the Unix epoch, UTC, as decimal text ("" = unknown), because JSON numbers end at 2^53.
+Times are nanoseconds since the Unix epoch (UTC) as decimal strings, because JSON numbers are exact only up to 2^53. An
+empty string means unknown.
 """
 
 from __future__ import annotations
@@ -64,9 +65,9 @@ _REASON = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_")
 
 
 class Phase(StrEnum):
-    """Where a job stands. The first six are open, the others ended."""
+    """The status of a job. The first six phases are open, and the others are terminal."""
 
-    UNKNOWN = "UNKNOWN"  # a word of the source that nobody knows; never an ending
+    UNKNOWN = "UNKNOWN"  # an unrecognized source status; never terminal
     PENDING = "PENDING"
     RUNNING = "RUNNING"
     PAUSED = "PAUSED"
@@ -76,16 +77,16 @@ class Phase(StrEnum):
     FAILED = "FAILED"
     CANCELLED = "CANCELLED"
     SKIPPED = "SKIPPED"
-    INCONCLUSIVE = "INCONCLUSIVE"  # ended, and the source itself does not say how
-    CONTINUED = "CONTINUED"  # ended, and another run carries on
+    INCONCLUSIVE = "INCONCLUSIVE"  # The job ended, but the source does not report how.
+    CONTINUED = "CONTINUED"  # The job ended, and another run continues its work.
 
 
 PHASES = tuple(phase.value for phase in Phase)
 OPEN = frozenset(PHASES[:6])
 ENDED = frozenset(PHASES[6:])
 
-# Among events of one attempt and one time the later step of a life wins; all endings share a rank, so that two
-# different endings at one time are a conflict and not a race.
+# Among events with the same attempt and time, the later lifecycle phase wins. All terminal phases share one rank, so
+# that two different endings at the same time are a conflict and not a race.
 _RANKS = {
     "": 0,
     "UNKNOWN": 1,
@@ -99,12 +100,12 @@ _RANKS = {
 
 
 def phase_rank(phase: str) -> int:
-    """Rank of a phase at one attempt and time (KeyError for a word that is no phase)."""
+    """Return the rank that orders phases with the same attempt and time. Raises KeyError for an invalid phase."""
     return _RANKS[phase]
 
 
 class Precision(StrEnum):
-    """How exact the occurred time is."""
+    """The resolution of an event's timestamp."""
 
     NONE = "none"
     SECONDS = "s"
@@ -114,14 +115,14 @@ class Precision(StrEnum):
 
 
 class Answer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """An executor's answer to a command: `command` is the idempotency key."""
+    """An executor's response to an action request. `command` is the request's idempotency key."""
 
     command: str
     ok: bool
 
 
 class Lease(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A step of a job lease: op is grant, keep or release."""
+    """An operation on a job lease. `op` is grant, keep or release."""
 
     holder: str
     op: str
@@ -130,24 +131,27 @@ class Lease(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class Event(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, gc=False):
     """One observation of one job.
 
-    job: job key. at: occurred time; precision: how exact it is. phase: see `Phase`, "" = says nothing of it.
-    attempt: number of the attempt from 1, 0 = the source numbers none (then told apart by `start`).
-    revision: decimal number by which the source orders its own states of this job, "" = none; revision_epoch: raised by
-    a source that starts to count again. created, start, end: explicit times of the job's creation and of this attempt.
-    slot: when the run should have begun, by a schedule; known from fold version 2 on.
-    reason: a code in capitals; word: the source's own word for the state. metrics: decimal texts.
-    conditions: stage conditions and whether they hold. snapshot: the event is a full state from a poll.
-    name, labels: for selectors. parent, root: job keys. deleted: the job was removed at its source.
-    parts: ids of sub-results that are done. holder: who did this work, where job leases are used.
+    - `job` is the job key. `at` is when the event occurred, and `precision` is the resolution of that time.
+    - `phase` is a `Phase`, or "" if the event does not report one.
+    - `attempt` counts from 1. It is 0 if the source does not number attempts, which are then distinguished by `start`.
+    - `revision` is a decimal number by which the source orders its states of this job, or "". A source raises
+      `revision_epoch` when it restarts that numbering.
+    - `created` is the job's creation time. `start` and `end` are the times of this attempt.
+    - `slot` is the scheduled start time (fold version 2 and later).
+    - `reason` is an upper-case code, `word` is the source's own status, and `metrics` holds decimal strings.
+    - `conditions` maps stage conditions to whether they hold. `snapshot` marks a full state from a poll.
+    - `name` and `labels` are for selectors. `parent` and `root` are job keys.
+    - `deleted` means that the job was removed at its source.
+    - `parts` lists the IDs of finished sub-results. `holder` is the worker, if job leases are used.
 
-    From fold version 3 on: series is what recurs, such as the DAG or the CronJob; message is the source's own error
-    text; url leads to the run in its own system. An event with ends_children says nothing about `job` itself, only
-    that its children that were still open at `at` will not report again. Ingest sends it to every partition.
-    It does the same with an event that has `repairs`, a request ID. Such an event says nothing about `job` either, and
-    counts for the job that made the request.
+    From fold version 3 on, `series` names what recurs, such as the DAG or the CronJob, `message` is the source's own
+    error text, and `url` links to the run in its own system. An event with `ends_children` is not about `job` itself.
+    It means that the children that were still open at `at` will not report again, and ingest sends it to every
+    partition. Ingest does the same with an event that has `repairs`, a request ID. Such an event is not about `job`
+    either, and applies to the job that made the request.
 
-    From fold version 4 on: stored is when Finality first stored the event. Ingest sets it, unless the event's own time
-    says the same. history marks an imported event. A metric may be `UNREADABLE`.
+    From fold version 4 on, `stored` is when Finality first stored the event. Ingest sets it unless the event's own time
+    is equivalent. `history` marks an imported event, and a metric may be `UNREADABLE`.
     """
 
     answers: Answer | None = None
@@ -207,7 +211,7 @@ _encoder = msgspec.json.Encoder(order="deterministic")  # sorts dictionaries; th
 
 
 def decode_event(value: bytes) -> Event:
-    """Event from its JSON bytes. Raises msgspec.DecodeError or ValidationError."""
+    """Decode an event from JSON. Raises msgspec.DecodeError or ValidationError."""
     return _decoder.decode(value)
 
 
@@ -223,14 +227,14 @@ def has_version_4_field(value: bytes) -> bool:
 
 
 def encode_event(event: Event) -> bytes:
-    """Canonical bytes of an event."""
+    """Encode an event as canonical JSON."""
     return _encoder.encode(event)
 
 
 def check_event(event: Event, key_is_known: bool = False) -> None:
-    """Raise `Rejected` (BAD_EVENT and what) for an event whose fields are not what they must be.
+    """Raise `Rejected` with the code BAD_EVENT if a field is invalid.
 
-    key_is_known: the job's key was checked before.
+    Pass `key_is_known` to skip the check of a job key that is already validated.
     """
     if not key_is_known and not is_job_key(event.job):
         raise Rejected("BAD_EVENT", "job is no job key")
@@ -250,7 +254,7 @@ def check_event(event: Event, key_is_known: bool = False) -> None:
 
 
 def fault_of(event: Event) -> str:
-    """What is wrong with the usual fields of an event, but for its job; "" = nothing."""
+    """Describe the first invalid field among an event's common fields, or return "". It does not check the job key."""
     at, start, end, created, revision = event.at, event.start, event.end, event.created, event.revision
     if event.phase and event.phase not in _RANKS:
         return "phase is none of the known ones"
@@ -277,7 +281,7 @@ def fault_of(event: Event) -> str:
 
 
 def is_time(value: str) -> bool:
-    """True for a whole number within ±(2^63-1) in its one decimal form."""
+    """Whether the string is an integer within ±(2^63-1) in canonical decimal form."""
     if value.isdigit() and value.isascii() and (len(value) < 19 or (len(value) == 19 and value < "9")):
         return value[0] != "0" or value == "0"
     digits = value[1:] if value[:1] == "-" else value

@@ -1,7 +1,8 @@
-"""Numbers by which a running service shows how it does: what a worker says, and what each number means.
+"""Defines the Prometheus metrics that services expose, with their types, help texts and labels.
 
-A worker has `figures()`, which another thread calls while the loop goes on: it only reads, and what it reads may be a
-step old. Names follow Prometheus: base units, `_total` for what only grows. No label holds the name of a job.
+A worker has a `figures()` method, which another thread calls while the worker's loop is running. That method only
+reads, and its values may be one step old. Names follow Prometheus conventions: base units, and `_total` for counters.
+No label contains a job's name.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ __all__ = ["FIGURES", "Figure", "Meaning", "Spread", "by_label"]
 
 
 class Figure(NamedTuple):
-    """One number. labels: values in the order of its meaning's labels."""
+    """One metric sample. `labels` holds the label values in the order that the metric's `Meaning` declares."""
 
     name: str
     value: float | Spread
@@ -22,7 +23,7 @@ class Figure(NamedTuple):
 
 
 class Meaning(NamedTuple):
-    """What a number is. gauge: how it stands; counter: since the process began; histogram: how it is spread."""
+    """The definition of a metric: its Prometheus type, help text and label names."""
 
     kind: Literal["gauge", "counter", "histogram"]
     text: str
@@ -30,7 +31,7 @@ class Meaning(NamedTuple):
 
 
 class Spread:
-    """How often a duration lay under each bound. bounds: in seconds. counts: one more than bounds, not summed up."""
+    """A histogram of durations. `bounds` are in seconds. `counts` has one more bucket, and is not cumulative."""
 
     __slots__ = ("bounds", "counts", "sum")
 
@@ -45,13 +46,13 @@ class Spread:
         self.sum += seconds
 
     def add_since(self, timestamp: int, wall_ns: int) -> None:
-        """Count the time since a record was appended (ms, -1 = unknown: not counted)."""
+        """Record the time since a record was appended. `timestamp` is in ms, and -1 (unknown) is ignored."""
         if timestamp > 0:
             self.add(max(wall_ns / 1e9 - timestamp / 1e3, 0.0))
 
 
 def by_label(name: str, counts: Mapping[str, int]) -> list[Figure]:
-    """A figure for each key. The mapping is copied in one go: its owner may add a key at any time."""
+    """Return one sample for each key. The mapping is copied atomically, because its owner may add a key at any time."""
     return [Figure(name, count, (key,)) for key, count in sorted(dict(counts).items())]
 
 

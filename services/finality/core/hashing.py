@@ -1,11 +1,11 @@
-"""Canonical bytes and hashes.
+"""Provides canonical JSON encoding and the hashes of entries, input records and state.
 
-Hashed documents are JSON of a restricted domain: ASCII keys, strings without lone surrogates, booleans, null, integers
-within ±(2^53-1), lists and objects. Fractions and 64-bit numbers are strings. In that domain msgspec's sorted encoder
-equals RFC 8785 byte for byte (tested against an independent encoder), and it is a hundred times faster.
+Hashed documents use a subset of JSON: ASCII keys, strings without lone surrogates, booleans, null, integers within
+±(2^53-1), lists and objects. Fractions and 64-bit numbers are strings. For that subset, msgspec's sorted encoder
+matches RFC 8785 byte for byte (tested against an independent encoder) and is a hundred times faster.
 
-Every hash is SHA-256 over a tag, fixed-width fields, and at most one variable part at the end, so that no two kinds of
-thing can share an input.
+Every hash is SHA-256 over a tag, fixed-width fields, and at most one variable-length part at the end, so that two kinds
+of object can never have the same hash input.
 
 Source: RFC 8785 (JSON Canonicalization Scheme); FIPS 180-4; FIPS 202.
 """
@@ -56,7 +56,7 @@ _HEADER = struct.Struct(">Ii")
 
 
 def check_domain(value: Any, path: str = "$") -> None:
-    """Raise ValueError naming the place where `value` leaves the canonical domain (tests and hostile input only)."""
+    """Raise ValueError with the path of any part that has no canonical form. Only for tests and untrusted input."""
     if value is None or isinstance(value, bool):
         return
     if isinstance(value, int):
@@ -82,12 +82,12 @@ def entry_hash(entry: bytes) -> bytes:
 
 
 def stream_id(genesis: bytes, partition: int) -> bytes:
-    """Identity of one partition's history: hash of the genesis record's value and the partition number."""
+    """Return the ID of one partition's history: the hash of the genesis record's value and the partition number."""
     return sha256(_STREAM_TAG + struct.pack(">I", partition) + genesis).digest()
 
 
 def chain_zero(stream: bytes) -> bytes:
-    """Chain value before the first entry."""
+    """Return the initial value of a stream's hash chain, before its first entry."""
     return sha256(_CHAIN_TAG + stream).digest()
 
 
@@ -100,7 +100,7 @@ def chain_next(
     fold_version: int,
     entry: bytes,
 ) -> bytes:
-    """Chain value at `index`: binds the stream, the place, what came before, and the entry's bytes."""
+    """Return the chain hash at `index`. It covers the stream, the entry's position, the previous hash and the entry."""
     leaf = sha256(_ENTRY_TAG + entry).digest()
     return sha256(_CHAIN.pack(_CHAIN_TAG, stream, index, previous, position, ordinal, fold_version, leaf)).digest()
 
@@ -112,9 +112,10 @@ def input_next(
     value: bytes | None,
     headers: Sequence[tuple[str, bytes | None]],
 ) -> bytes:
-    """Rolling hash over accepted input records. `headers` are the carried ones (without the copy header), in order.
+    """Extend the rolling hash of accepted input records by one record.
 
-    A missing key or value has length -1, so that it differs from an empty one.
+    `headers` are the record's headers in order, without the copy header. A missing key or value has length -1, so that
+    it differs from an empty one.
     """
     packed = b""
     for name, content in headers:
@@ -130,15 +131,15 @@ def input_next(
 
 
 def content_hash(content: bytes) -> bytes:
-    """Sixteen bytes that stand for the content of an event (to tell a duplicate from a conflict)."""
+    """Return a 16-byte hash of an event's content, which distinguishes a duplicate from a conflict."""
     return sha256(_CONTENT_TAG + content).digest()[:16]
 
 
 def item_sum(item: bytes) -> int:
-    """The 2048-bit number that one state item adds to the digest (modulo 2^2048).
+    """Return the 2048-bit number that one state item adds to the state digest (modulo 2^2048).
 
-    A sum needs no order, so a changed item costs one subtraction and one addition.
+    A sum is independent of order, so changing an item costs one subtraction and one addition.
     """
-    shake = _ITEM.copy()  # quicker than a new one by a fifth
+    shake = _ITEM.copy()  # Copying is 20% faster than creating a new hasher.
     shake.update(item)
     return _big_endian(shake.digest(_DIGEST_BYTES))

@@ -1,6 +1,7 @@
-"""What the loops need from outside, in our words. Drivers in `kafka/` and `redis/`, models in `lab/`.
+"""Declares the interfaces through which workers use Kafka, clocks, logging and other external systems.
 
-Calls that may wait take a bound in seconds; nothing here blocks longer. Errors are those of `core.errors`.
+`kafka/` and `redis/` have the real implementations, and `lab/` has in-memory ones. A call that can block takes a
+timeout in seconds and never blocks for longer. Implementations raise the errors of `core.errors`.
 """
 
 from __future__ import annotations
@@ -53,38 +54,44 @@ class End(NamedTuple):
 
 
 class RecordReader(Protocol):
-    """Reads fixed partitions of one topic, each offset once, in order, from where it was told to begin.
+    """Reads fixed partitions of one topic in order from given start offsets, and returns each offset once.
 
-    A record that vanished below the position is `IntegrityFault` (LOG_SHRUNK, RETENTION_OVERTOOK, TOPIC_RECREATED).
+    If records that it relies on have disappeared, it raises `IntegrityFault` (LOG_SHRUNK, RETENTION_OVERTOOK or
+    TOPIC_RECREATED).
     """
 
     def poll(self, limit: int, timeout_s: float) -> list[Record]:
-        """Up to `limit` records; an empty list when none came within `timeout_s`."""
+        """Return up to `limit` records, or an empty list if none arrive within `timeout_s`."""
 
     def position(self, partition: int) -> int:
-        """The next offset that `poll` would hand out."""
+        """Return the offset of the next record that `poll` will return."""
 
     def end(self, partition: int) -> End | None:
-        """The newest end offset known, None before the first answer. Refreshed beside `poll`, never blocking."""
+        """Return the latest known end offset, or None before the first fetch.
+
+        It refreshes in the background and never blocks.
+        """
 
     def hurry(self) -> None:
-        """Refresh the ends soon, not in a second: somebody waits for the answer."""
+        """Refresh the end offsets soon instead of at the next one-second interval, because a caller is waiting for
+        them.
+        """
 
     def seek(self, partition: int, offset: int) -> None:
-        """Go on from `offset`; what was fetched and not handed out is dropped."""
+        """Continue reading at `offset`, and discard any prefetched records."""
 
     def close(self) -> None:
-        """Free the connection. Never raises."""
+        """Close the connection. Never raises."""
 
 
 def unread_of(reader: RecordReader, partition: int) -> int | None:
-    """Records that a reader has not handed out; None before an end is known."""
+    """Return the reader's lag in records, or None while the end offset is unknown."""
     end = reader.end(partition)
     return None if end is None else max(end.offset - reader.position(partition), 0)
 
 
 class SourcePartition(NamedTuple):
-    """A partition of a source topic. topic_id: Kafka's id, 22 characters."""
+    """A partition of a source topic. `topic_id` is Kafka's 22-character topic ID."""
 
     topic: str
     topic_id: str
@@ -92,7 +99,7 @@ class SourcePartition(NamedTuple):
 
 
 class RawRecord(msgspec.Struct, frozen=True, gc=False):
-    """A record of a source topic, with where it lay. is_unreadable: nobody can unpack it; only its place is known."""
+    """A source record with its partition. If `is_unreadable`, it cannot be unpacked and only its position is known."""
 
     place: SourcePartition
     record: Record
@@ -102,24 +109,27 @@ class RawRecord(msgspec.Struct, frozen=True, gc=False):
 class GroupReader(Protocol):
     """Reads source topics as a member of a consumer group, so that several ingest processes share them.
 
-    Partitions come and go; a partition that comes opens a *session* at its resume offset (the committed one, or the
-    first). No rebalance callback runs while a batch is being worked on, and `commit` is only a hint for later sessions.
+    Each newly assigned partition opens a *session* at its resume offset: the committed offset, or else the first one.
+    No rebalance callback runs while a batch is being processed, and `commit` is only a hint for later sessions.
     """
 
     def poll(self, limit: int, timeout_s: float) -> list[RawRecord]:
-        """Up to `limit` records, only of partitions that this process holds now."""
+        """Return up to `limit` records from the partitions that are currently assigned to this process."""
 
     def opened(self) -> list[tuple[SourcePartition, int]]:
-        """Sessions opened since the last call: partition and resume offset, below which all was acknowledged."""
+        """Return (partition, resume offset) for each session opened since the last call.
+
+        All earlier records are acknowledged.
+        """
 
     def closed(self) -> list[SourcePartition]:
-        """Partitions that went away since the last call."""
+        """Return the partitions that were revoked or lost since the last call."""
 
     def unread(self) -> dict[SourcePartition, int]:
-        """Records that were not handed out, of partitions whose end is known. For other threads, too."""
+        """Return the lag in records of each partition whose end offset is known. Any thread may call this."""
 
     def commit(self, offsets: Sequence[tuple[SourcePartition, int]]) -> None:
-        """Store resume offsets (next offset to read). Raises `Retry` when the group moved on: nothing is lost."""
+        """Commit the next offsets to read. Raises `Retry` if the group has rebalanced, which loses no records."""
 
     def close(self) -> None:
         """Leave the group. Never raises."""
@@ -129,15 +139,18 @@ class SourceWatch(Protocol):
     """Tells ingest when a source topic was deleted and created again, which a consumer does not notice by itself."""
 
     def topic_ids(self) -> Mapping[str, str]:
-        """The latest known id of each topic that is being read, by name. Never waits."""
+        """Return the latest known ID of each topic that is being read, by topic name. Never blocks."""
 
     def rejoin(self) -> None:
         """Close all sessions. New ones open at the committed offsets, under the topics' current ids."""
 
 
 class Delivery(msgspec.Struct, frozen=True, gc=False):
-    """The report on one append. error: "" when the broker acknowledged it, which proves nothing by itself. lasting:
-    the same record would be refused again."""
+    """The delivery report of one append.
+
+    `error` is "" if the broker acknowledged the record, although that alone does not prove that it is stored. `lasting`
+    marks a permanent error: the same record would be rejected again.
+    """
 
     ticket: int
     partition: int
@@ -147,99 +160,112 @@ class Delivery(msgspec.Struct, frozen=True, gc=False):
 
 
 class Appender(Protocol):
-    """An idempotent producer to one topic (`acks=all`), asynchronous: `append` never waits."""
+    """An asynchronous idempotent producer for one topic (`acks=all`). `append` never blocks."""
 
     def append(
         self, partition: int, key: bytes | None, value: bytes | None, headers: Headers, timestamp: int = 0
     ) -> int:
-        """Hand one record over; the ticket comes back in a `Delivery`. timestamp: ms since the epoch, 0 = now.
+        """Queue a record, and return a ticket that identifies its `Delivery`.
 
-        Raises `Retry` when the queue is full, `Rejected` for a record that the topic cannot hold.
+        `timestamp` is in ms since the epoch, and 0 means now. Raises `Retry` if the queue is full, and `Rejected` if
+        the topic cannot store the record.
         """
 
     def poll(self) -> list[Delivery]:
-        """Reports that arrived since the last call."""
+        """Return the delivery reports that arrived since the last call."""
 
     def flush(self, timeout_s: float) -> int:
-        """Wait for reports, at most `timeout_s`; the number of appends still without one."""
+        """Wait up to `timeout_s` for delivery reports, and return the number of appends that still have none."""
 
     def reset(self) -> None:
-        """Purge and drop the producer; the next append uses a fresh one. Reports of the old one never come."""
+        """Purge and discard the producer, including its pending delivery reports. The next append creates a new one."""
 
     def close(self) -> None:
-        """Free the connection without waiting for appends in flight. Never raises."""
+        """Close the connection without waiting for in-flight appends. Never raises."""
 
 
 class SinkReport(NamedTuple):
-    """The target holds every record up to `place`. afresh: the sink began (again), and forgot what was under way."""
+    """Confirms that the target contains every record up to position `place`.
+
+    `afresh` means that the sink has opened or reopened, and has discarded its in-flight records.
+    """
 
     place: int
     afresh: bool
 
 
 class Sink(Protocol):
-    """Writes to one partition of a derived topic, in order. It opens by itself, and after any doubt begins again.
+    """Writes records in order to one partition of a derived topic.
 
-    Whenever it begins it reads the target and reports what that holds; only what the target lacks is handed over again.
+    It opens automatically, and reopens whenever the result of a write is uncertain. On opening, it reads the target and
+    reports how far that is written, so that the caller resubmits only the missing records.
     """
 
     def poll(self) -> list[SinkReport]:
-        """What happened since the last call. Raises the named fault that stopped the sink."""
+        """Return the progress reports since the last call. Raises the fault that stopped the sink, if any."""
 
     def submit(self, records: Iterable[Out]) -> None:
-        """Write these, in order; a report says when the target holds them. Only while `ready`. They may be taken later,
-        on another thread: nothing that they are made of may change."""
+        """Queue records for writing in order. Call this only while `ready`; a report confirms when they are stored.
+
+        Another thread may consume the iterable later, so the data behind it must not change.
+        """
 
     @property
     def ready(self) -> bool:
-        """Open, and willing to take more."""
+        """Whether the sink is open and can accept more records."""
 
     def close(self) -> None:
         """Stop without waiting. Never raises."""
 
 
 class Alerts(Protocol):
-    """Tells people what they must know. It is told levels and finds out by itself what has changed."""
+    """Publishes system alerts. The caller passes all open alerts, and the implementation detects what has changed."""
 
     def show(self, opened: Sequence[Alert], sure: Collection[int]) -> None:
-        """All that is open now. sure: partitions where the caller knows that nothing else is. Never waits or raises."""
+        """Set the alerts that are open now.
+
+        `sure` lists the partitions for which the list is complete. Never blocks or raises.
+        """
 
     def close(self) -> None:
-        """The caller ends, and withdraws what only a watcher can tell. Waits a second at most, never raises."""
+        """Resolve the alerts that are valid only while the caller is running.
+
+        Blocks for at most a second, and never raises.
+        """
 
 
 class NoAlerts:
-    """Tells nobody."""
+    """An `Alerts` implementation that discards all alerts."""
 
     def show(self, opened: Sequence[Alert], sure: Collection[int]) -> None:
-        """Nothing."""
+        """Do nothing."""
 
     def close(self) -> None:
-        """Nothing."""
+        """Do nothing."""
 
 
 class Clock(Protocol):
-    """Time, from outside."""
+    """A source of time, which tests can replace."""
 
     def wall_ns(self) -> int:
-        """Wall clock, ns since the epoch, UTC."""
+        """Return the wall clock time in ns since the epoch (UTC)."""
 
     def monotonic_ns(self) -> int:
-        """A clock that never goes back, in ns."""
+        """Return the monotonic time in ns."""
 
 
 Level = Literal["debug", "info", "warning", "error"]
 
 
 class Log(Protocol):
-    """What a service says of itself, while commands answer. Never waits for long, never raises.
+    """The operational log of a service, as opposed to a command's output. It never blocks for long, and never raises.
 
-    event, state: constant names, for programs. text: one line for people. values: what the line is made of; no secrets,
-    and of what users wrote only job keys and names that they configured.
+    `event` and `state` are constant names for programs, and `text` is one line for people. `values` holds the line's
+    structured fields. They contain no secrets, and no user data except job keys and configured names.
     """
 
     def event(self, event: str, text: str, level: Level = "info", **values: object) -> None:
-        """Something happened, once."""
+        """Log a one-time event."""
 
     def begins(
         self,
@@ -250,15 +276,18 @@ class Log(Protocol):
         level: Level = "warning",
         **values: object,
     ) -> None:
-        """A state that hinders the service is there. To be called as often as it is noted: it is said once, and rarely
-        again. about: which of several. calm_s: over when it was not noted for so long; None: when `ends` says so."""
+        """Report a condition that is blocking the service. Call this each time that the condition is observed.
+
+        The log prints it once, and then only occasional reminders. `about` distinguishes several instances of one
+        state. The condition clears after `calm_s` seconds without a report or, if that is None, when `ends` is called.
+        """
 
     def ends(self, state: str, text: str = "", about: str = "", **values: object) -> None:
-        """It is over, if it ever began. text: said in any case."""
+        """Clear a condition if it is active. A non-empty `text` is logged either way."""
 
 
 class LineLog:
-    """A `Log` made of a function that takes lines, which was enough in earlier releases."""
+    """Adapts a function that prints lines, which earlier releases accepted, to the `Log` interface."""
 
     def __init__(self, say: Callable[[str], None]) -> None:
         self._say = say
@@ -277,7 +306,7 @@ class LineLog:
         level: Level = "warning",
         **values: object,
     ) -> None:
-        """See `Log.begins`; never said again."""
+        """Like `Log.begins`, but without reminders."""
         if (state, about) not in self._states:
             self._states.add((state, about))
             self._say(text)
@@ -290,15 +319,15 @@ class LineLog:
 
 
 def log_of(log: Log | Callable[[str], None]) -> Log:
-    """What was given, as a `Log`."""
+    """Return a `Log` unchanged, or wrap a line-printing function in one."""
     return LineLog(log) if callable(log) else log
 
 
 class LagWatch(Protocol):
-    """Whether ingest has fallen so far behind its sources that log time must be held."""
+    """Detects when ingest is so far behind its sources that log time must be paused."""
 
     def held(self) -> str:
-        """Why log time is held, "" while it may run. Never waits."""
+        """Return the reason why log time is paused, or "" if it may advance. Never blocks."""
 
 
 class ScopedLagWatch(LagWatch, Protocol):
@@ -316,15 +345,15 @@ class IntakeGaps(NamedTuple):
 
 
 class NoLagWatch:
-    """Nothing is behind: for log time that events tell, and for tests without sources."""
+    """A `LagWatch` that never reports lag. It is used when events set log time, and in tests without sources."""
 
     def held(self) -> str:
-        """Never."""
+        """Return "", because log time is never paused."""
         return ""
 
 
 class ActiveSite(NamedTuple):
-    """Who leads in an epoch: a site, with the generation of its topics."""
+    """The site that is active in an epoch, and the generation of its topics."""
 
     epoch: int
     site: str
@@ -332,48 +361,51 @@ class ActiveSite(NamedTuple):
 
 
 class OtherSites(Protocol):
-    """What the control topics of the other sites say of who leads."""
+    """Reports which site is active according to the other sites' control topics."""
 
     def newest(self) -> ActiveSite | None:
-        """Of the greatest epoch known there. None: nobody could be asked yet. Never waits."""
+        """Return the active site of the highest epoch known there, or None if no site has responded yet.
+
+        Never blocks.
+        """
 
 
 class NoOtherSites:
-    """There is one site, or none that could take over."""
+    """An `OtherSites` implementation for a deployment in which no other site can become active."""
 
     def newest(self) -> ActiveSite | None:
-        """Nothing."""
+        """Return None."""
         return None
 
 
 class StepHook(Protocol):
-    """Named steps of a loop, for tests that kill or pause it there. The product passes `NoStepHook`.
+    """Named points in a worker's loop, at which tests kill or pause it. Production code passes `NoStepHook`.
 
-    | step | the loop stands |
+    | step | where the loop is |
     | --- | --- |
-    | `leader.append`, `block.append` | before the record is handed to the log's producer |
-    | `leader.appended`, `block.appended` | after that; it may or may not be on its way |
-    | `leader.acknowledged`, `block.acknowledged` | the broker has it, it was not read back |
-    | `leader.landed`, `block.landed` | it was read back and accepted, nothing followed from it yet |
+    | `leader.append`, `block.append` | before the record is passed to the log's producer |
+    | `leader.appended`, `block.appended` | after that; the record may or may not have been sent |
+    | `leader.acknowledged`, `block.acknowledged` | the broker has the record, but it has not been read back |
+    | `leader.landed`, `block.landed` | the record was read back and accepted, but has had no effect yet |
     | `ballots.exchange`, `ballots.exchanged` | before and after a round trip to the vote store (partition -1) |
-    | `tick.append`, `command.append` | before a tick or command is handed to the input's producer |
-    | `copy.submit`, `copy.submitted` | before and after records are handed to the other site's producer |
-    | `copy.landed` | some were read back there |
-    | `state.submit`, `state.submitted` | before and after a flush is handed to its sink, whose thread writes it |
+    | `tick.append`, `command.append` | before a tick or command is passed to the input's producer |
+    | `copy.submit`, `copy.submitted` | before and after records are passed to the other site's producer |
+    | `copy.landed` | some of those records were read back at the other site |
+    | `state.submit`, `state.submitted` | before and after a flush is passed to its sink, whose thread writes it |
     | `state.committed` | the flush is committed |
-    | `ingest.append` | before an event is handed to the input's producer |
-    | `order.begun`, `order.answered`, `order.told` | an order is noted as begun; was answered; the log was told (-1) |
-    | `ingest.flush` | a batch was handed over, not all of it is acknowledged (partition -1) |
-    | `ingest.commit`, `ingest.committed` | all of it is; before and after the offsets are stored (partition -1) |
-    | `plain.submit`, `plain.committed` | before a batch goes to a plain topic's sink; after its transaction |
+    | `ingest.append` | before an event is passed to the input's producer |
+    | `order.begun`, `order.answered`, `order.told` | an action has started; has a response; has been reported (-1) |
+    | `ingest.flush` | a batch was queued, but is not fully acknowledged (partition -1) |
+    | `ingest.commit`, `ingest.committed` | before and after an acknowledged batch's offset commit (partition -1) |
+    | `plain.submit`, `plain.committed` | before a batch goes to an output topic's sink; after its transaction |
     """
 
     def at(self, step: str, partition: int) -> None:
-        """The loop stands at `step` of `partition`, -1 where no single partition is meant."""
+        """Called when the loop reaches `step`. `partition` is -1 if the step concerns no single partition."""
 
 
 class NoStepHook:
-    """A probe that does nothing."""
+    """A `StepHook` that does nothing."""
 
     def at(self, step: str, partition: int) -> None:
-        """Nothing."""
+        """Do nothing."""

@@ -1,6 +1,6 @@
-"""Job keys: `tenant/source/instance/kind/id`, each part percent-encoded, at most 512 bytes together.
+"""Builds and parses job keys: `tenant/source/instance/kind/id`, percent-encoded and at most 512 bytes in total.
 
-The kind belongs to the identity: a workflow run and a job of that run may carry the same number.
+The kind is part of the identity, because a workflow run and one of its jobs can have the same number.
 """
 
 from __future__ import annotations
@@ -98,6 +98,6 @@ def is_job_key(key: str) -> bool:
 
 
 def partition_of(key: bytes, partitions: int) -> int:
-    """Input partition of a partition key (partitioner `sha256-8`, fixed by genesis)."""
+    """Return the input partition for a partition key. The partitioner is `sha256-8`, which the genesis record fixes."""
     number: int = struct.unpack(">Q", sha256(key).digest()[:8])[0]
     return number % partitions

@@ -1,6 +1,6 @@
-"""Every name that Finality gives to something outside, made from the namespace in one place.
+"""Derives the names of all Kafka topics, consumer groups, transactional IDs and Redis keys from the namespace.
 
-A drill runs in a namespace of its own; nothing it makes can collide with the real one.
+A drill runs in its own namespace, so its resources cannot collide with the real ones.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ _NAMESPACE = re.compile(r"[a-z0-9][a-z0-9.-]{0,62}")
 
 
 def is_namespace(text: str) -> bool:
-    """True for a name that Kafka and Redis take as a prefix."""
+    """Whether the text is valid as a prefix of Kafka and Redis names."""
     return _NAMESPACE.fullmatch(text) is not None
 
 
@@ -30,7 +30,7 @@ class Names(NamedTuple):
 
     @classmethod
     def of(cls, namespace: str, generation: int = 1) -> Names:
-        """Checked constructor. Raises `UsageError` for a namespace that Kafka or Redis would not take."""
+        """Validate the namespace and return its names. Raises `UsageError` if Kafka or Redis would reject it."""
         if not is_namespace(namespace):
             raise UsageError(
                 f"namespace {namespace!r}: use up to 63 of a-z, 0-9, '.', '-', beginning with a letter or digit"
@@ -38,10 +38,10 @@ class Names(NamedTuple):
         return cls(namespace, generation)
 
     def newest(self, there: Mapping[str, int], partitions: int) -> Names:
-        """The names of the greatest generation that counts: its `input` has all partitions. there: the number of
-        partitions by topic, as the cluster lists them.
+        """Return the names of the highest generation whose `input` topic has all its partitions.
 
-        `input` is made last, so a generation that is only half made does not count, nor does what lies in it.
+        `there` maps each topic in the cluster to its partition count. The `input` topic is created last, so a partly
+        created generation and its records are ignored.
         """
         pattern = re.compile(re.escape(f"{self.namespace}.input.g") + r"([1-9][0-9]{0,8})")
         matches = [
@@ -50,7 +50,7 @@ class Names(NamedTuple):
         return self._replace(generation=max((int(match[1]) for match in matches), default=1))
 
     def topic(self, kind: str) -> str:
-        """Topic of this generation: input, log, state, deltas, commands, dead-letters, outcomes."""
+        """Return this generation's topic of one kind: input, log, state, deltas, commands, dead-letters or outcomes."""
         suffix = f".g{self.generation}" if self.generation > 1 else ""
         return f"{self.namespace}.{kind}{suffix}"
 
@@ -61,12 +61,12 @@ class Names(NamedTuple):
 
     @property
     def alerts(self) -> str:
-        """The topic of alerts; it has no generations either."""
+        """The topic of system alerts. It has no generations."""
         return f"{self.namespace}.alerts"
 
     @property
     def notes(self) -> str:
-        """The topic of tokens, silences and the state of alerts; likewise."""
+        """The topic of tokens, silences and alert state. It has no generations."""
         return f"{self.namespace}.notes"
 
     @property
@@ -113,7 +113,9 @@ class Names(NamedTuple):
         return f"{self.namespace}.ingest.topics-{epoch}"
 
     def transactional_id(self, link: str, topic: str, partition: int) -> str:
-        """One id per (namespace, generation, link, target topic, partition), shared by all processes."""
+        """Return the transactional ID that all processes share for this generation, link, target topic and
+        partition.
+        """
         return f"{self.namespace}.g{self.generation}.{link}.{topic}.{partition}"
 
     def redis(self, site: str, partition: int, what: str) -> str:

@@ -1,16 +1,17 @@
-"""Notes: what a site must remember beside its log, such as access tokens, silences and the state of alerts.
+"""Holds notes: replicated key-value state that a site keeps outside its log, such as tokens, silences and alert state.
 
-A note has a key, `KIND/ID`, and its latest word counts. They lie in a compacted topic at each site, and no site leads:
-every record carries the time at which it was said, and the latest one wins wherever it was written, or copied to. So
-whoever reads several sites' topics, in any order, comes to the same notes, and knows what each topic lacks; it writes
-that there. After a takeover the surviving site has all that was said while any two of them could be read.
+A note has a key of the form `KIND/ID`, and the last write wins. Each site stores the notes in a compacted topic, and no
+site is the primary: every record carries its write time, and the latest one wins wherever it was written or copied. A
+reader of several sites' topics therefore reaches the same state in any order, knows which records each topic is
+missing, and writes them there. After a failover, the surviving site has every note that was written while two sites
+were readable.
 
-What is taken back leaves a note that says nothing, which other sites' older copies cannot overrule. It ends after 400
-days, as others may end on a day of their own; what has ended is replaced by an empty record, and compaction removes it.
-A site that was away for longer than that must not bring its old notes back: make its topic anew.
+Deleting a note writes a deletion marker, which older copies at other sites cannot override. The marker expires after
+400 days, and other notes may have their own expiry. An expired note is replaced by a Kafka tombstone, which compaction
+removes. If a site was unavailable for more than 400 days, recreate its topic so that it does not restore deleted notes.
 
-Kinds that nobody here knows are copied like all others. A version of a document that is not asked for is left alone.
-Features read and write notes through the collections that they declare; see `note_collections.py`.
+Notes of unknown kinds are replicated like all others. A document with another version than the requested one is
+ignored. Features read and write notes through the collections that they declare; see `note_collections.py`.
 """
 
 from __future__ import annotations
@@ -26,14 +27,17 @@ __all__ = ["FORGOTTEN_NS", "Followed", "Note", "Notes", "note_key"]
 
 FORGOTTEN_NS = 400 * 86_400 * 10**9
 _Nanoseconds = Annotated[str, msgspec.Meta(pattern=r"^[0-9]{1,19}$")]
-_DROPPED_NS = 86_400 * 10**9  # after its end, a note leaves memory
-_SAID = ""  # the place of what was said here
+_DROPPED_NS = 86_400 * 10**9  # how long an expired note stays in memory
+_SAID = ""  # the `place` of notes that this process wrote
 _T = TypeVar("_T")
 
 
 class Note(msgspec.Struct, frozen=True):
-    """The value of a record. at: when it was said, ns UTC; ends: from when on it says nothing, 0 = never. v: version of
-    the document. says: the document of its kind; None: it was taken back."""
+    """The value of a note's record.
+
+    `at` is the write time and `ends` the expiry, both in ns UTC (0 means never). `v` is the document's version, and
+    `says` is the document, or None if the note was deleted.
+    """
 
     at: _Nanoseconds
     says: dict[str, Any] | None
@@ -41,7 +45,7 @@ class Note(msgspec.Struct, frozen=True):
     v: int = 1
 
     def has_ended(self, now: int) -> bool:
-        """Nobody needs it any more."""
+        """Whether the note has expired."""
         return 0 < int(self.ends) <= now
 
 
@@ -49,18 +53,19 @@ _decoder = msgspec.json.Decoder(Note)
 
 
 def note_key(kind: str, ident: str) -> bytes:
-    """A record's key."""
+    """Return the record key of a note."""
     return f"{kind}/{ident}".encode()
 
 
 class Notes:
-    """All notes, from the records of several places (a place is one site's topic). changes: grows with each word."""
+    """All notes, merged from several sites' topics. Each topic is called a `place`. `changes` grows with each write."""
 
     def __init__(self) -> None:
         self.changes = 0
         self._tables: dict[bytes, NoteTable] = {}
         self._last: dict[str, dict[bytes, bytes | None]] = {}
-        self._unchecked: dict[str, dict[bytes, None]] = {}  # the keys that each place may lack, oldest change first
+        # the keys that each place may be missing, oldest change first
+        self._unchecked: dict[str, dict[bytes, None]] = {}
         self._checked_at: dict[str, int] = {}
 
     def table(self, kind: str) -> NoteTable:
@@ -68,7 +73,10 @@ class Notes:
         return self._table(kind.encode())
 
     def read(self, place: str, key: bytes | None, value: bytes | None) -> None:
-        """The next record of a place. What is no note counts as if the place had none under that key."""
+        """Merge the next record of a site's topic.
+
+        An invalid record counts as if the topic had no note under that key.
+        """
         if key is None:
             return
         if value is None:
@@ -99,18 +107,18 @@ class Notes:
         return {key: entry.value for table in tables for key, entry in table.entries.copy().items()}
 
     def changes_of(self, kind: str) -> int:
-        """Grows with each word on a note of this kind."""
+        """Return a counter that grows with each write to a note of this kind."""
         return self.table(kind).changes
 
     def lost(self, place: str, key: bytes) -> None:
-        """Nobody knows whether the last record of this key has reached the place."""
+        """Record that the topic may not contain the latest record of this key, so that it is written again."""
         self._last.get(place, {}).pop(key, None)
         self._recheck(place, key)
 
     def lacking(self, place: str, now: int) -> dict[bytes, bytes | None]:
-        """The records that would bring a place up to date; None: an empty one, for what has ended.
+        """Return the records that would bring a site's topic up to date. None is a tombstone for an expired note.
 
-        After the first call for a place, it compares only the keys that were lacking, have changed or have expired.
+        After the first call for a topic, it compares only the keys that were missing, have changed or have expired.
         """
         keys, since = self._unchecked.get(place, {}), self._checked_at.get(place)
         for table in self._tables.copy().values():
@@ -125,9 +133,10 @@ class Notes:
         return found
 
     def drop_ended(self, now: int, home: str | None = None) -> list[bytes]:
-        """Free the memory of notes that ended over a day ago, and return their keys.
+        """Free the memory of notes that expired over a day ago, and return their keys.
 
-        home: the place that the caller keeps up to date. A note stays until its empty record has been written there.
+        `home` is the topic that the caller keeps up to date. A note stays in memory until its tombstone is written
+        there.
         """
         there = self._last.get(home, {}) if home is not None else {}
         tables = self._tables.copy().values()
@@ -141,23 +150,26 @@ class Notes:
         return ended
 
     def say(self, key: bytes, says: dict[str, Any] | None, now: int, ends: int = 0, version: int = 1) -> None:
-        """Overrule all that was said under this key; from now on every place lacks it. None takes the note back."""
+        """Write a note in memory, overriding all earlier values.
+
+        None deletes it. It is then pending for every site's topic.
+        """
         known = self._entry(key)
         at = max(now, known.at + 1 if known else 0)  # another machine's clock may be ahead
         note = Note(str(at), says, str(at + FORGOTTEN_NS if says is None else ends), version)
         self.read(_SAID, key, bytes(memoryview(encode(note))))  # The copy drops the encoder's spare capacity.
 
     def one(self, kind: str, ident: str, form: type[_T], now: int) -> _T | None:
-        """What the note of a kind with this id says now; see `all`."""
+        """Return the current document of one note, or None. See `all`."""
         entry = self._entry(note_key(kind, ident))
         return None if entry is None or entry.has_ended(now) else entry.decode(form)
 
     def count(self, kind: str, now: int) -> int:
-        """How many notes of a kind say something now. Any thread may call this."""
+        """Count the notes of a kind that are neither deleted nor expired. Any thread may call this."""
         return self.table(kind).count(now)
 
     def all(self, kind: str, form: type[_T], now: int, version: int = 1) -> dict[str, _T]:
-        """What the notes of a kind say now, by id. Those that are not of this version and form are left out."""
+        """Return the current documents of a kind by ID, except those with another version or type."""
         current = (entry for entry in self.table(kind).entries.copy().values() if not entry.has_ended(now))
         found = ((entry.ident, entry.decode(form, version)) for entry in current)
         return {ident: document for ident, document in found if ident is not None and document is not None}
@@ -184,23 +196,23 @@ def _ident_of(key: bytes) -> str | None:
 
 
 class Followed(Protocol):
-    """Notes that somebody keeps up to date, see `FollowedNotes`."""
+    """Notes that are kept in sync with Kafka. See `FollowedNotes`."""
 
     notes: Notes
 
     @property
     def trouble(self) -> str:
-        """Why nothing can be written at present, ""."""
+        """The reason why notes cannot be written at present, or ""."""
 
     @property
     def position(self) -> int:
-        """The offset before which the own site's topic has been read. The next `follow` delivers those records."""
+        """The offset up to which this site's topic has been read. The next `follow` applies those records."""
 
     def follow(self) -> None:
-        """Take in what has come. Never waits."""
+        """Apply the records that have arrived. Never blocks."""
 
     def settle(self, timeout_s: float) -> None:
-        """Return when what was said here is kept. Raises `DependencyError`."""
+        """Block until this process's writes are stored. Raises `DependencyError`."""
 
     def close(self) -> None:
-        """Free the connections."""
+        """Close the connections."""

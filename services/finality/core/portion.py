@@ -1,4 +1,4 @@
-"""How many records a loop reads at once, so that no step takes long."""
+"""Sizes the batches that a worker loop reads, so that no step takes long."""
 
 from __future__ import annotations
 
@@ -13,9 +13,10 @@ _FIRST, _LEAST = 20, 4
 
 
 class Portion:
-    """A record may hold one event or a pack of hundreds; the last ones tell. most: records, however small.
+    """An adaptive batch size in records, based on the size of recent records. `most` is the upper limit.
 
-    The count grows only while it is used up: a few ticks say nothing of the backlog that may come next.
+    A record may contain one event or a pack of hundreds. The count grows only while batches are full, because a few
+    small ticks do not predict the size of the records that come next.
     """
 
     __slots__ = ("count", "least", "most")
@@ -26,7 +27,7 @@ class Portion:
         self.count = min(_FIRST, most)
 
     def learn(self, records: Sequence[Record]) -> None:
-        """Take note of what the last ones held."""
+        """Adjust `count` to the size of the batch that was just read."""
         if records:
             size = sum([len(record.value or b"") for record in records])
             fit = max(self.least, _BYTES * len(records) // max(size, 1))

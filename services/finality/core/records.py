@@ -1,7 +1,7 @@
-"""Records as they lie in Kafka: kinds, headers, source coordinates.
+"""Defines Kafka records and Finality's record headers: kinds, source coordinates and copy positions.
 
-A record's *kind* stands in a header, so that raw bytes which nobody could decode can be carried unchanged. A record's
-*source coordinates* say where its writer read it, and what the writer sent to this partition just before.
+A record's *kind* is in a header, so that undecodable raw bytes can be carried unchanged in the value. Its *source
+coordinates* identify where the writer read the record, and which record the writer sent to this partition before it.
 """
 
 from __future__ import annotations
@@ -55,8 +55,8 @@ KIND = "fn-kind"
 SOURCE = "fn-src"
 COPY = "fn-copy"
 CAUSE = "fn-cause"
-FAULT = "fn-fault-"  # before `detail`, `field`, `found`, `wanted`: what people are told of a rejected record
-FORCED = "fn-forced"  # on the command of a forced takeover: how the old site was stopped
+FAULT = "fn-fault-"  # prefix of the headers `detail`, `field`, `found` and `wanted`, which explain a rejected record
+FORCED = "fn-forced"  # on the command of a forced failover: how the old site was stopped
 TRACE = "traceparent"
 HISTORY = "fn-history"  # "true" on a source record that is imported as history
 ADMITTED = "fn-admitted"  # on a source record that ingest does not count against its tenant's rate limit
@@ -69,14 +69,14 @@ EVENT = b"event"
 PACK = b"pack"  # many events, see `core/log/packs.py`
 REJECTED = b"rejected"
 TICK = b"tick"
-CHECKPOINT = b"checkpoint"  # From fold version 3 on, the fold answers it with a digest.
+CHECKPOINT = b"checkpoint"  # From fold version 3 on, the fold responds to it with a digest entry.
 COMMAND = b"command"
 EVIDENCE = b"evidence"  # from the validator, see `core/log/evidence.py`
 LEADER = b"leader"
 BLOCK = b"block"
-SEED = b"seed"  # the first record of a site that begins with a verified state; it counts nowhere
+SEED = b"seed"  # the first record of a site that starts from a verified state; it has no position
 
-# Numbers of bounded length: they are hashed, and every reader must take the same ones.
+# The numbers have a bounded length, because they are hashed and every reader must accept the same ones.
 _SOURCE = re.compile(
     r"([!-~]{1,249}) ([0-9]{1,9}) (-?[0-9]{1,9}) ([0-9]{1,18})\.([0-9]{1,9})"
     r" (?:<([0-9]{1,18})\.([0-9]{1,9})|\^(-?[0-9]{1,18}))"
@@ -87,7 +87,7 @@ Headers = Sequence[tuple[str, bytes | None]]
 
 
 class Record(msgspec.Struct, frozen=True, gc=False):
-    """One record read from Kafka. timestamp: wall time of the append in ms, -1 unknown. leader_epoch: -1 unknown."""
+    """One record read from Kafka. `timestamp` is the append time in ms. It and `leader_epoch` are -1 if unknown."""
 
     partition: int
     offset: int
@@ -99,9 +99,9 @@ class Record(msgspec.Struct, frozen=True, gc=False):
 
 
 class Coordinate(NamedTuple):
-    """A place in a source partition, ordered by (offset, ordinal).
+    """The position of an event in a source partition, ordered by (offset, ordinal).
 
-    offset: Kafka offset in the source partition. ordinal: which of the events that one source record gave.
+    `offset` is the source record's Kafka offset, and `ordinal` numbers the events produced from that record.
     """
 
     offset: int
@@ -109,11 +109,11 @@ class Coordinate(NamedTuple):
 
 
 class SourceMark(NamedTuple):
-    """Content of the source header.
+    """The content of the source header.
 
-    topic: Kafka topic id (22 characters) or name of a file replay. before: coordinate of the previous record that this
-    writer sent to this input partition from this source partition; None in a session's first one, then `base` is the
-    offset below which everything was acknowledged.
+    `topic` is a Kafka topic ID (22 characters) or the name of a file replay. `before` is the coordinate of the previous
+    record that this writer sent from this source partition to this input partition. It is None for the first record of
+    a session, and `base` is then the offset below which all records were acknowledged.
     """
 
     topic: str
@@ -125,7 +125,7 @@ class SourceMark(NamedTuple):
 
 
 def encode_source(mark: SourceMark) -> bytes:
-    """Header text: `topic partition epoch offset.ordinal <offset.ordinal` or `… ^base`."""
+    """Encode a source header as `topic partition epoch offset.ordinal <offset.ordinal` or `… ^base`."""
     if mark.before is None:
         tail = f"^{mark.base}"
     else:
@@ -136,7 +136,7 @@ def encode_source(mark: SourceMark) -> bytes:
 
 
 def decode_source(header: bytes) -> SourceMark:
-    """The mark in a header. Raises `Rejected` (BAD_COORDINATES)."""
+    """Decode a source header. Raises `Rejected` (BAD_COORDINATES)."""
     topic, partition, epoch, offset, ordinal, first, second, base = _source_fields(header)
     return SourceMark(
         topic,
@@ -149,8 +149,10 @@ def decode_source(header: bytes) -> SourceMark:
 
 
 def decode_place(header: bytes) -> tuple[tuple[str, int], Coordinate, tuple[int, int] | None]:
-    """What the fold needs of a source header: (topic, partition), the coordinate, the one before it. Raises as
-    `decode_source` does."""
+    """Decode the parts of a source header that the fold needs: (topic, partition), the coordinate and its predecessor.
+
+    Raises `Rejected`, as `decode_source` does.
+    """
     topic, partition, _, offset, ordinal, first, second, _ = _source_fields(header)
     before = None if first is None else (int(first), int(second))
     return (topic, int(partition)), Coordinate(int(offset), int(ordinal)), before
@@ -164,27 +166,33 @@ def _source_fields(header: bytes) -> tuple[Any, ...]:
 
 
 class CopyMark(NamedTuple):
-    """Content of the copy header: position at every site, and the offset at the immediate source."""
+    """The content of the copy header: the position, which is the same at every site, and the offset at the
+    source site.
+    """
 
     position: int
     offset: int
 
 
 def encode_copy(mark: CopyMark) -> bytes:
-    """Header text `position offset`. In a log copy the position counts accepted log records."""
+    """Encode a copy header as `position offset`.
+
+    In a copy of the certified log, the position counts accepted records.
+    """
     return b"%d %d" % mark
 
 
 def decode_copy(header: bytes | None) -> CopyMark | None:
-    """The mark in a copy header; None when it is malformed (such a record is not accepted)."""
+    """Decode a copy header, or return None if it is malformed. Readers do not accept such a record."""
     match = _COPY.fullmatch(header or b"")
     return CopyMark(int(match[1]), int(match[2])) if match else None
 
 
 class Out(msgspec.Struct, frozen=True, gc=False):
-    """A record to be written to a derived topic. place: its index or position in the source, rising.
+    """A record to write to a derived topic.
 
-    timestamp: ms since the epoch, 0 = when it is written.
+    `place` is its index or position in the source, and increases from record to record. `timestamp` is in ms since the
+    epoch, and 0 means the time of the write.
     """
 
     place: int

@@ -78,7 +78,7 @@ def _spellings(secret: str) -> tuple[str, ...]:
 
 
 def _private_keys(data: bytes) -> Iterator[_Span]:
-    """A key that its producer has cut reaches to the start or the end of the text."""
+    """Yield the spans of PEM private keys. A truncated key extends to the start or the end of the text."""
     start, is_open = 0, False
     for line in _KEY_LINE.finditer(data):
         if line[1] == b"END":

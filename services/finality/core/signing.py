@@ -1,11 +1,11 @@
-"""Signed votes: Ed25519 over the fact that a voter attests. The one border to the library behind it.
+"""Verifies the Ed25519 signatures of votes. This module wraps the cryptography library for that purpose.
 
-Without signatures a certificate is the leader's word: it names voters, and readers believe it. Where a site's voters
-have public keys, every reader checks that each of them signed this very fact; then one faulty leader cannot make up a
-quorum. The keys are in the log (genesis and voters commands), so all readers have the same ones.
+Without signatures, readers trust the leader's list of voters in a certificate. If a site's voters have public keys,
+every reader checks that each listed voter signed exactly this fact, so one faulty leader cannot fake a quorum. The keys
+are stored in the log (in the genesis record and in voters commands), so all readers use the same ones.
 
-The fold and the refold both stand on this file, as they do on the CEL engine; it knows nothing else of ours. The
-library is an extra (`pip install 'finality[signatures]'`), and only asked for where keys are.
+The fold and the refold share this module, as they share the CEL engine, and it imports nothing else from Finality. The
+library is optional (`pip install 'finality[signatures]'`) and is imported only if keys are configured.
 """
 
 from __future__ import annotations
@@ -20,20 +20,20 @@ _TAG = b"finality/vote/1"
 
 
 def statement(stream: bytes, index: int, chain: bytes, position: int, input_chain: bytes) -> bytes:
-    """What is signed: tag, stream, index as 8 bytes, chain value, position as 8 bytes, input chain value."""
+    """Return the bytes that a voter signs: tag, stream, index (8 bytes), chain hash, position (8 bytes), input hash."""
     return _TAG + stream + pack(">Q", index) + chain + pack(">Q", position) + input_chain
 
 
 def is_key(text: str) -> bool:
-    """A public key as it stands in the log: 64 hex digits in lower case."""
+    """Whether the text is a public key in the log's format: 64 lower-case hex digits."""
     return len(text) == 64 and not text.strip("0123456789abcdef")
 
 
 @lru_cache(4_000)
 def is_signed(key: str, signature: str, message: bytes) -> bool:
-    """The signature (128 hex digits) is of this message, by the owner of this public key (64 hex digits).
+    """Whether `signature` (128 hex digits) is valid for the message and the public key (64 hex digits).
 
-    Raises `ModuleNotFoundError` where the library is not installed.
+    Raises `ModuleNotFoundError` if the cryptography library is not installed.
     """
     try:
         found = bytes.fromhex(signature)

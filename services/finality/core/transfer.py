@@ -1,12 +1,12 @@
-"""A link: what lies between a source partition and one target partition that is derived from it. Pure.
+"""Buffers records on their way from a source partition to one derived target partition (a *link*). It does no I/O.
 
-Position is in the data: each record carries its *place* in the source (an index, or a position), and the target's own
-accepted tail says where to go on. So a link keeps what it handed over until the target is known to hold it. When the
-sink begins again, for whatever reason, it says what it found there; what the target lacks is handed over once more,
-what it holds is dropped. Nothing is inferred from one target about another, and no offsets are stored.
+No offsets are stored. Each record carries its index or position in the source (`place`), and the last accepted record
+of the target determines where to resume. A link therefore keeps every submitted record until the target is known to
+contain it. Whenever the sink reopens, it reports how far the target is written. The link then resubmits the missing
+records and drops the others. The progress of one target is never inferred from another.
 
-Two sinks stand behind the same port: transactions, for readers that know nothing of us (projector), and a stream, for
-readers that run acceptance (copier).
+Two sinks implement the same interface. The projector's sink uses transactions, because its readers are ordinary Kafka
+consumers. The copier's sink uses none, because its readers apply the acceptance rules.
 """
 
 from __future__ import annotations
@@ -25,10 +25,11 @@ _place_of = attrgetter("place")
 
 
 class Transfer:
-    """See the module's head. name: of the target, for messages. batch: records handed over at once.
+    """The buffer of one link. `name` identifies the target in messages, and `batch` is the number of records per
+    submit.
 
-    tail: greatest place that the target holds, -1 before it was asked. opened: how many times the sink began. size: of
-    the values that it keeps, in bytes.
+    `tail` is the highest position in the target, or -1 before the first report. `opened` counts how often the sink has
+    opened, and `size` is the total size of the buffered values in bytes.
     """
 
     def __init__(self, name: str, sink: Sink, batch: int) -> None:
@@ -36,24 +37,24 @@ class Transfer:
         self._sink = sink
         self._batch = batch
         self._waiting: deque[Out] = deque()
-        self._under_way: deque[list[Out]] = deque()  # as they were handed over, less what has landed
-        self._sent = 0  # records in there
+        self._under_way: deque[list[Out]] = deque()  # submitted batches, without their confirmed records
+        self._sent = 0  # the number of records in `_under_way`
         self.tail = -1
         self.opened = 0
         self.size = 0
 
     def __len__(self) -> int:
-        """Records that the target is not known to hold."""
+        """Return the number of records that are not yet confirmed in the target."""
         return len(self._waiting) + self._sent
 
     def put(self, record: Out) -> None:
-        """Take the next record, in the order of places; dropped when the target holds it."""
+        """Buffer the next record in position order, unless the target already contains it."""
         if record.place > self.tail:
             self._waiting.append(record)
             self.size += len(record.value or b"")
 
     def poll(self) -> int:
-        """Listen to the sink; how many records have reached the target since the last call. Raises named faults."""
+        """Process the sink's reports, and return the number of newly confirmed records. Raises `IntegrityFault`."""
         landed = 0
         for report in self._sink.poll():
             if report.place < self.tail:
@@ -74,11 +75,11 @@ class Transfer:
 
     @property
     def ready(self) -> bool:
-        """Something waits, and the sink takes it now."""
+        """Whether records are waiting and the sink can accept them now."""
         return bool(self._waiting) and self._sink.ready
 
     def send(self) -> None:
-        """Hand over the next batch. Only while `ready`."""
+        """Submit the next batch to the sink. Call this only while `ready`."""
         waiting = self._waiting
         batch = [waiting.popleft() for _ in range(min(self._batch, len(waiting)))]
         self._under_way.append(batch)
@@ -86,11 +87,11 @@ class Transfer:
         self._sink.submit(batch)
 
     def close(self) -> None:
-        """Stop; what is under way may land, the next link finds out."""
+        """Close the sink. In-flight records may still be written, which the next link detects when it opens."""
         self._sink.close()
 
     def _drop(self, place: int) -> int:
-        """Forget the records up to a place; how many there were."""
+        """Discard the records up to a position, and return their number."""
         gone: list[Out] = []
         while self._under_way and self._under_way[0][0].place <= place:
             batch = self._under_way.popleft()

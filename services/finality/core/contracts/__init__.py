@@ -1,1 +1,1 @@
-"""What jobs owe: the shape of a contract, its checks and expressions, and how a job is held against it."""
+"""Defines, validates and compiles contracts, and evaluates a job's evidence against them."""

@@ -60,13 +60,13 @@ def terms_of(spec: Spec, predicates: Mapping[str, Predicate], tenant: str = "") 
 
 
 def baseline_runs(term: Relative) -> tuple[int, int]:
-    """The most runs that form a baseline, and the fewest."""
+    """Return the maximum and the minimum number of runs in a baseline."""
     last = 1 if term.of == "previous" else term.last or _LAST
     return last, term.min_runs or min(last, _LEAST)
 
 
 def term_faults(spec: Spec, size: int) -> list[Fault]:
-    """What is contradictory in the terms. size: the bytes of the canonical contract."""
+    """Return the validation errors of the terms across runs. `size` is the canonical contract's size in bytes."""
     found = []
     for name, row in (spec.relative or {}).items():
         place = ("spec", "relative", name)

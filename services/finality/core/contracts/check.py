@@ -1,10 +1,10 @@
-"""Every fault of a contract, each with its place, its reason and what to write instead.
+"""Validates a contract document, and reports every error with its path, its reason and a suggested fix.
 
-`Check` walks a plain tree (what YAML or JSON gave) along the structs of `contract_model`, collects faults instead of
-stopping at the first one, and replaces each text by its canonical form. Relations between settings are looked at
-afterwards, on whatever part of the tree was sound.
+`Check` walks a parsed YAML or JSON tree along the structs of `document.py`. It collects all errors instead of stopping
+at the first, and replaces each string with its canonical form. It then checks the relations between fields in the valid
+part of the tree.
 
-Leaves out: lines (the YAML loader adds them), types of jobs and sources that exist (unknown here).
+The YAML loader adds line numbers. This module does not check whether a source or job kind exists.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ from finality.core.hashing import encode
 
 __all__ = ["MAX_FAULTS", "Check", "ContractError", "Fault", "Place"]
 
-MAX_PREDICATES = 32_768  # bytes of all predicates as JSON: they stand in every entry, which may have 65,536
-MAX_FAULTS = 200  # a document with more is not worth a longer list
+MAX_PREDICATES = 32_768  # bytes of all predicates as JSON; every entry repeats them, and is limited to 65,536
+MAX_FAULTS = 200  # Further errors are not listed.
 
 Place = tuple[str | int, ...]
 T = TypeVar("T")
@@ -54,7 +54,7 @@ _REOPENING = frozenset(
 
 
 class Fault(msgspec.Struct, frozen=True):
-    """One fault. line: from 1, 0 = unknown. A warning does not refuse the contract."""
+    """One validation error. `line` counts from 1, and 0 means unknown. A `warning` does not reject the contract."""
 
     place: Place
     reason: str
@@ -65,7 +65,7 @@ class Fault(msgspec.Struct, frozen=True):
 
     @property
     def path(self) -> str:
-        """`spec.predicates[0].cel`; the whole document is `(document)`."""
+        """The field's path, such as `spec.predicates[0].cel`, or `(document)` for the whole document."""
         text = ""
         for step in self.place:
             if isinstance(step, int):
@@ -77,14 +77,14 @@ class Fault(msgspec.Struct, frozen=True):
         return text.lstrip(".") or "(document)"
 
     def render(self) -> str:
-        """One line: `FILE:LINE: PATH: reason; suggestion`."""
+        """Format the error as `FILE:LINE: PATH: reason; suggestion`."""
         head = f"{self.where}:{self.line}: " if self.where else ""
         tail = f"; {self.suggestion}" if self.suggestion else ""
         return f"{head}{self.path}: {'warning: ' if self.warning else ''}{self.reason}{tail}"
 
 
 class ContractError(UsageError):
-    """A contract that is refused; `faults` says why, in the order of the document."""
+    """A contract was rejected. `faults` lists the errors in document order."""
 
     def __init__(self, faults: list[Fault]) -> None:
         more = f" (and {len(faults) - 1} more)" if len(faults) > 1 else ""
@@ -94,21 +94,22 @@ class ContractError(UsageError):
 
 @cache
 def _shape() -> inspect.Type:
-    """What a document may hold. Found out once: it takes longer than checking a document."""
+    """Return the type description of a document. It is cached, because building it takes longer than a check."""
     return inspect.type_info(Document)
 
 
 class _Absent:
-    """What stands for a value that was refused."""
+    """The placeholder for a rejected value."""
 
 
 ABSENT = _Absent()
 
 
 class Check:
-    """One walk over one document. faults, and predicates by source text, are filled by `document`.
+    """Validates one document. `document` fills `faults`, and `predicates` by source text.
 
-    limit_cost: reject expensive patterns, which the fold must not do. is_written: also accept `1.5h` and `PT90M`.
+    `limit_cost` rejects expensive patterns, which the fold must not do. `is_written` also accepts durations such as
+    `1.5h` and `PT90M`.
     """
 
     def __init__(self, limit_cost: bool = False, is_written: bool = False) -> None:
@@ -118,7 +119,7 @@ class Check:
         self.predicates: dict[str, Predicate] = {}
 
     def document(self, tree: Any) -> Document | None:
-        """The typed document of a tree, None when it has faults that refuse it."""
+        """Validate a tree and return the typed document, or None if it has errors other than warnings."""
         clean = self._value(_shape(), tree, ())
         if isinstance(clean, dict):
             self._relations(clean)
@@ -127,7 +128,7 @@ class Check:
         return msgspec.convert(clean, Document)
 
     def shaped(self, tree: Any, kind: type[T]) -> T | None:
-        """A tree as a document of another kind, which a struct describes; None when it has faults."""
+        """Validate a tree against another struct type and return the instance, or None if it has errors."""
         clean = self._value(inspect.type_info(kind), tree, ())
         return None if self.faults else msgspec.convert(clean, kind)
 
@@ -353,7 +354,7 @@ def _at(tree: Any, *keys: str) -> Any:
 
 
 def _shown(value: Any) -> str:
-    """A value on one line, at most 40 characters of it."""
+    """Format a value on one line, truncated to 40 characters."""
     if isinstance(value, dict):
         return "a mapping"
     if isinstance(value, list):
@@ -365,7 +366,7 @@ def _shown(value: Any) -> str:
 
 
 def _nearest(word: Any, known: Any) -> str:
-    """A word that was meant: equal but for case and underscores, else by likeness. Long words are not compared."""
+    """Suggest the closest known word, first ignoring case and underscores, then by similarity. Long words get none."""
     if not isinstance(word, str) or not 0 < len(word) <= 64:
         return ""
     folded = {name.lower(): name for name in known} | ({"dependson": "after"} if "after" in known else {})

@@ -1,13 +1,14 @@
-"""A contract, compiled: which jobs it selects, what they owe, and by when.
+"""Compiles a contract document into a `Contract`: which jobs it selects, their requirements and their deadlines.
 
-A contract's identity is the canonical JSON of its normalised document: comparators in ASCII, durations and numbers in
-canonical text, defaults written out. So two ways of writing one contract are one version, and a later change of a
-default cannot change an old one. The version is the first 12 hex digits of the SHA-256 of those bytes.
+A contract is identified by the canonical JSON of its normalised document, which has ASCII comparators, canonical
+durations and numbers, and explicit defaults. Two spellings of one contract therefore have the same version, and
+changing a default later cannot change an old contract. The version is the first 12 hex digits of the SHA-256 of those
+bytes.
 
-The built-in contract `default` (SUCCEEDED, nothing else) belongs to jobs that no other contract selects. Its version is
-"": it comes from genesis and not from a document that somebody applied.
+The built-in contract `default` requires only SUCCEEDED, and applies to jobs that no other contract selects. Its version
+is "", because it comes from the genesis record and not from an applied document.
 
-Leaves out: how YAML is read (`contract_yaml`), what a job has to show for it (`evaluate`).
+YAML parsing is done elsewhere, and `evaluate.py` compares a job's evidence with the contract.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ MAX_DOCUMENT = 262_144  # bytes
 
 
 class JobLease(NamedTuple):
-    """Times of a job lease, ns."""
+    """The durations of a job lease, in ns."""
 
     ttl: int
     keep_alive: int
@@ -62,9 +63,10 @@ class JobLease(NamedTuple):
 
 
 class Compensation(NamedTuple):
-    """What is ordered when a job would end as `on`. backoff, expires: ns. budget: how many times.
+    """The action to request when a job's outcome would be `on`.
 
-    breaker: consecutive failures that open it.
+    `backoff` and `expires` are in ns. `budget` is the maximum number of attempts, and `breaker` is the number of
+    consecutive failures that opens the circuit breaker.
     """
 
     on: Literal["VIOLATED", "EXPIRED", "UNPROVEN"]
@@ -76,7 +78,7 @@ class Compensation(NamedTuple):
 
 
 class LivenessCheck(NamedTuple):
-    """Liveness probe by HTTP. period: ns."""
+    """An HTTP liveness probe. `period` is in ns."""
 
     url: str
     period: int
@@ -84,18 +86,20 @@ class LivenessCheck(NamedTuple):
 
 
 class Contract:
-    """One version of one contract. Immutable: nobody assigns to it, and copies are the same object.
+    """One compiled version of a contract. It is treated as immutable, and copying returns the same object.
 
-    Times in ns. settle: 0 = none. hold_max, hold_for: None = the genesis parameter. expected: item to its text, sorted.
-    items: each key of `expected` as (item, group, name). owes_times_only: nothing but a phase and durations is owed.
-    expect: the schedule of its runs, from fold version 2 on.
-    series, alerts: the pattern for the series and the rules for job alerts, from fold version 3 on; None if not given.
-    terms, objective, agent: its terms across runs, objective and node agent rules, likewise.
-    profile: those of owner, description, runbook and severity that it sets.
-    has_special_rules: its jobs need rules beyond merging, judging and waiting for a slot.
-    is_simple: a job's events need nothing but to be merged and judged.
-    needs_labels: evaluation looks at the job's labels or name, so the fold must keep them.
-    verdicts: what `evaluate` says of each phase when nothing but the phase is owed, else None.
+    - All times are in ns. `settle` is 0 for none. `hold_max` and `hold_for` are None to use the genesis parameter.
+    - `expected` maps each requirement (item) to its text, sorted. `items` has each of its keys as (item, group, name).
+    - `owes_times_only` is true if the only requirements are a phase and durations.
+    - `expect` is the schedule (fold version 2 and later).
+    - `series` (the series pattern), `alerts` (job alert rules), `terms` (terms across runs), `objective` and `agent`
+      (node agent rules) need fold version 3, and are None if not specified.
+    - `profile` contains whichever of owner, description, runbook and severity are set.
+    - `has_special_rules` is true if its jobs need more than merging events, evaluating and waiting for a slot.
+    - `is_simple` is true if a job's events only need to be merged and evaluated.
+    - `needs_labels` is true if evaluation reads the job's labels or name, so that the fold must keep them.
+    - `verdicts` has the precomputed result of `evaluate` for each phase if the phase is the only requirement, and is
+      otherwise None.
     """
 
     __slots__ = (
@@ -251,8 +255,10 @@ class Contract:
 
 
 def compile_contract(document: bytes, version: int = 4) -> Contract:
-    """A contract from JSON bytes (canonical or not: the contract's own `document` is). version: of the fold; see
-    `version_faults`. Raises `ContractError`."""
+    """Compile a contract from JSON, which need not be canonical. Raises `ContractError`.
+
+    `version` is the fold version; see `version_faults`.
+    """
     if len(document) > MAX_DOCUMENT:
         raise ContractError([Fault((), f"is {len(document)} bytes long", f"use at most {MAX_DOCUMENT}")])
     contract = _compiled(bytes(document))
@@ -298,9 +304,9 @@ def version_faults(contract: Contract, version: int) -> list[Fault]:
 
 
 def contract_of_tree(tree: Any, limit_cost: bool = False) -> tuple[Contract | None, list[Fault]]:
-    """A contract from a plain tree of dicts, lists and scalars, None when a fault refuses it; faults and warnings.
+    """Compile a contract from a parsed tree. Return it, or None if it is rejected, with all errors and warnings.
 
-    limit_cost: also apply the limits of `cost.py`.
+    `limit_cost` also applies the limits of `cost.py`.
     """
     tree, renamed, doubled = with_on(tree)
     tree, clashing = plain_schedule(tree)
@@ -323,9 +329,10 @@ def _checked(tree: Any, limit_cost: bool, is_written: bool = False) -> tuple[Con
 
 
 def default_contract(tenant: str, settle: int) -> Contract:
-    """The built-in contract of a tenant: SUCCEEDED, for every job that no other selects. Never fails.
+    """Return a tenant's built-in contract, which requires SUCCEEDED of every job that no other selects. Never fails.
 
-    settle: ns, 0 = none, at most ten years. tenant: as it stands in job keys, not checked.
+    `settle` is in ns, with 0 for none, and is capped at ten years. `tenant` is spelled as in job keys and is not
+    validated.
     """
     settle = min(settle, MAX_DURATION)
     spec = Spec(settle=format_duration(settle) if settle > 0 else "none")
@@ -377,7 +384,7 @@ def _duration(text: str | None) -> int | None:
 
 
 def _expected(contract: Contract) -> dict[str, str]:
-    """Every item that the contract asks for, and what it must be."""
+    """Return each requirement of the contract with its expected value."""
     items = {"phase": " or ".join(contract.target_phases)}
     if contract.run_time is not None:
         items["runTime"] = f"<= {format_duration(contract.run_time)}"

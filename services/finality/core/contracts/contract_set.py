@@ -1,7 +1,7 @@
-"""Many contracts, of which only those that are asked for are compiled.
+"""A set of contracts that compiles each one only when it is first used.
 
-Compiling takes about a hundred times as long as reading the few fields that tell whether a contract matters to a
-question, so a command that needs some contracts of a large site reads the outlines of the others.
+Compiling a contract takes about a hundred times as long as reading the few fields that show whether it is relevant. A
+command that needs some of a large site's contracts therefore reads only the outlines of the others.
 """
 
 from __future__ import annotations

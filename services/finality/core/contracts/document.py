@@ -1,10 +1,10 @@
-"""The contract document: one msgspec struct per level, the only description of its shape.
+"""Defines the contract document, with one msgspec struct for each level. This is the only definition of its shape.
 
-The YAML loader, the check of a command's bytes, the JSON Schema and the CRD are all made from these structs. Unknown
-keys are refused everywhere. `extra={"is": …}` names the small language of a text (duration, bound, …); `contract_check`
-reads it and replaces the text by its canonical form, so that two ways of writing one contract have one version.
+The YAML loader, the validation of commands, the JSON Schema and the CRD are all derived from these structs. Unknown
+keys are rejected at every level. `extra={"is": …}` names the syntax of a string field (duration, bound, …). `check.py`
+parses the string and replaces it with its canonical form, so that two spellings of one contract have the same version.
 
-Numbers here are limits against absurd documents, not tuning: each is far above what a person writes.
+The numeric limits only guard against absurd documents, and are far above realistic values.
 """
 
 from __future__ import annotations
@@ -78,15 +78,15 @@ __all__ = [
 
 API_VERSION: Literal["finality.dev/v1alpha1"] = "finality.dev/v1alpha1"
 KIND: Literal["StatefulJob"] = "StatefulJob"
-BUILT_IN = "default"  # the contract of jobs that no other selects; nobody else's may be called so
+BUILT_IN = "default"  # the contract of jobs that no other selects; the name is reserved
 
 
 class Level(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, rename="camel"):
-    """A level of the document: camel-case keys, no others."""
+    """The base class of the document's structs. Keys are in camel case, and unknown keys are rejected."""
 
 
 class Selector(Level, frozen=True):
-    """Which jobs. What is left out selects all; of several contracts the most specific one is taken."""
+    """Selects jobs. An omitted field matches all jobs. If several contracts match, the most specific one applies."""
 
     source: Word | None = None
     kind: Word | None = None
@@ -97,14 +97,14 @@ class Selector(Level, frozen=True):
 
 
 class TargetState(Level, frozen=True):
-    """The terminal state that is owed. A list of acceptable phases needs fold version 4."""
+    """The required terminal state. A list of acceptable phases needs fold version 4."""
 
     phase: Ended | Endings = "SUCCEEDED"
     metrics: Annotated[dict[Word, BoundText], Meta(max_length=32)] = {}
 
 
 class Limits(Level, frozen=True):
-    """runTime: of the last attempt. latency: from creation to end. retries: attempts - 1."""
+    """Upper limits. runTime covers the last attempt, latency runs from creation to end, and retries is attempts - 1."""
 
     run_time: Duration | None = None
     latency: Duration | None = None
@@ -112,7 +112,9 @@ class Limits(Level, frozen=True):
 
 
 class Ordering(Level, frozen=True):
-    """contiguous: a jump in the source's revisions is held, up to holdMax events and holdFor of log time."""
+    """With contiguous, events after a gap in the source's revisions wait, up to holdMax events and holdFor of
+    log time.
+    """
 
     revisions: Literal["contiguous", "any"] = "any"
     hold_max: Annotated[int, Meta(ge=1, le=4096)] | None = None
@@ -120,20 +122,20 @@ class Ordering(Level, frozen=True):
 
 
 class PredicateText(Level, frozen=True):
-    """A free condition."""
+    """A named CEL condition that the job must meet."""
 
     name: Identifier
     cel: Expression
 
 
 class Cascade(Level, frozen=True):
-    """Children end with their root, in one step. Needs a source that is partitioned by root."""
+    """Child jobs end together with their root job. This needs a source that is partitioned by root."""
 
     parent: Literal["root"]
 
 
 class JobLeaseTimes(Level, frozen=True):
-    """ttl >= 1.5 x longestStep, keepAlive <= ttl / 3."""
+    """The durations of a job lease. ttl must be at least 1.5 x longestStep, and keepAlive at most ttl / 3."""
 
     ttl: Duration
     keep_alive: Duration
@@ -141,7 +143,7 @@ class JobLeaseTimes(Level, frozen=True):
 
 
 class HttpGet(Level, frozen=True):
-    """A probe by HTTP."""
+    """An HTTP probe."""
 
     url: Url
     period: Duration = "10s"
@@ -149,13 +151,13 @@ class HttpGet(Level, frozen=True):
 
 
 class LivenessProbe(Level, frozen=True):
-    """How to see that the job's worker is alive."""
+    """Checks that the job's worker is alive."""
 
     http_get: HttpGet
 
 
 class CompensationRule(Level, frozen=True):
-    """What is ordered when the outcome would be `on`. budget: how often. breaker: failures in a row that stop it."""
+    """The action to request if the outcome would be `on`, up to `budget` times. `breaker` failures in a row stop it."""
 
     on: Literal["VIOLATED", "EXPIRED", "UNPROVEN"]
     action: Name
@@ -257,14 +259,14 @@ class AgentRules(Level, frozen=True):
 
 
 class Metadata(Level, frozen=True):
-    """Who this is."""
+    """The contract's name and tenant."""
 
     name: Name
     tenant: Tenant = "default"
 
 
 class Spec(Level, frozen=True):
-    """What is owed, by when, and what is done about it."""
+    """The requirements, their deadline, and the actions to take when a job misses them."""
 
     selector: Selector = Selector()
     target_state: TargetState = TargetState()

@@ -1,20 +1,20 @@
-"""What a job owes against what it has shown.
+"""Evaluates a job's evidence against the requirements of its contract.
 
-For each item of `contract.expected` there is an *actual* text, and for each item that is not met a verdict:
+Each item of `contract.expected` gets an *actual* text, and each item that is not met also gets a verdict:
 
-    UNMET    known, and not what is owed
-    UNKNOWN  missing or contradictory, so nobody can say
-    ERROR    cannot be computed
+- UNMET: the value is known and does not meet the requirement.
+- UNKNOWN: the evidence is missing or contradictory.
+- ERROR: the value cannot be computed.
 
-Nothing that is missing is ever met. Actual texts: a phase; durations as `1h30m`; retries as an integer; metrics as a
-decimal with the bound's base unit (`0.8 s`); predicates `true` or `false`; the last stage reached, NONE before the
-first. Instead of a value: MISSING, CONFLICT (contradictory evidence), UNREADABLE, ERROR. A negative duration is shown
-and UNKNOWN, since two clocks disagree.
+Missing evidence never meets a requirement. An actual text is a phase, a duration such as `1h30m`, an integer for
+retries, a decimal with the bound's base unit for a metric (`0.8 s`), `true` or `false` for a predicate, or the last
+stage reached (NONE before the first). If there is no value, it is MISSING, CONFLICT (contradictory evidence),
+UNREADABLE or ERROR. A negative duration is shown but UNKNOWN, because it means that two clocks disagree.
 
-Arithmetic is on integers and scaled integers; the texts are hashed. Only predicates compute with doubles, and of those
-only the truth value is kept.
+The texts are hashed, so all arithmetic uses integers and scaled integers. Only predicates use doubles, and only their
+boolean result is kept.
 
-Leaves out: when an item is due, and what outcome follows.
+This module does not decide when an item is due or which outcome follows.
 """
 
 from __future__ import annotations
@@ -44,12 +44,15 @@ _PREDICATE = {
 
 
 class Evidence(msgspec.Struct, gc=False):
-    """What is known of a job. Times in ns, None = unknown.
+    """The known facts about a job. Times are in ns, and None means unknown.
 
-    phase: of the greatest order key. conflict: two different endings stand there. start, end: of the last attempt.
-    attempts: 0 = unknown. metrics: decimal texts, None = contradictory. stages: how many of the contract's stages are
-    reached in sequence. parts: sub-results done. fenced: a job lease ran out. findings: the actual text and the
-    verdict that the validator reported for each term across runs.
+    - `phase` comes from the event with the highest order key. `conflict` means that two different endings have that
+      key.
+    - `start` and `end` are those of the last attempt. `attempts` is 0 if unknown.
+    - `metrics` holds decimal strings, or None for contradictory values.
+    - `stages` counts the contract's stages that were reached in sequence, and `parts` counts finished sub-results.
+    - `fenced` means that a job lease expired.
+    - `findings` has the actual text and the verdict that the validator reported for each term across runs.
     """
 
     phase: str
@@ -70,9 +73,9 @@ class Evidence(msgspec.Struct, gc=False):
 
 
 def evaluate(contract: Contract, evidence: Evidence) -> tuple[dict[str, str], dict[str, str]]:
-    """(actual, delta): item to text for every item of `contract.expected`, and item to verdict for those not met.
+    """Return (actual, delta): the actual text of every item in `contract.expected`, and the verdict of each unmet item.
 
-    Both are sorted by item. They are shared between calls: nobody changes them.
+    Both are sorted by item. They may be shared between calls, so callers must not modify them.
     """
     verdicts = contract.verdicts
     if verdicts is not None:

@@ -1,8 +1,8 @@
-"""Globs over job names, with the meaning of `fnmatch.fnmatchcase` and a bounded cost.
+"""Matches job names against glob patterns, with the semantics of `fnmatch.fnmatchcase` and a bounded cost.
 
-`fnmatch` makes one regular expression of a pattern, and such an expression can try every way to share a name out among
-its stars. Here a pattern is cut at its stars into pieces of fixed length, and each piece is looked for once, leftmost
-first, so that a name of n characters costs at most n times the pattern's length.
+`fnmatch` translates a pattern into one regular expression, which can backtrack over every way to divide a name among
+the stars. This module splits a pattern at its stars into fixed-length pieces and searches for each piece once, from
+left to right. Matching a name of n characters costs at most n times the pattern's length.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ def is_exact(pattern: str) -> bool:
 
 
 class Glob:
-    """A compiled pattern. literal: how many of its characters stand for themselves; exact: all of them do."""
+    """A compiled pattern. `literal` counts its literal characters, and `exact` is true if it has no wildcards."""
 
     __slots__ = ("_first", "_last", "_middle", "_text", "exact", "literal", "pattern")
 
@@ -68,7 +68,7 @@ class Glob:
         return runs[:-1]
 
     def example(self) -> str:
-        """A short name that fits, or one that does not where only rare characters would."""
+        """Return a short matching name. It may not match if a set in the pattern accepts only unusual characters."""
         return "".join(_one(item) for piece in _pieces(self.pattern) for item in piece)
 
 
@@ -84,12 +84,12 @@ class _Piece:
         self._search = compiled.search
 
     def at(self, name: str, begin: int) -> int:
-        """Where a match that begins here ends, -1 for none."""
+        """Return the end of the match that starts at `begin`, or -1."""
         found = self._match(name, begin)
         return found.end() if found else -1
 
     def after(self, name: str, begin: int) -> int:
-        """Where the leftmost match from here on ends, -1 for none."""
+        """Return the end of the leftmost match at or after `begin`, or -1."""
         found = self._search(name, begin)
         return found.end() if found else -1
 
@@ -114,7 +114,7 @@ def _pieces(pattern: str) -> list[list[str]]:
 
 
 def _one(item: str) -> str:
-    """A character for an item of a piece."""
+    """Return a sample character that matches one item of a piece."""
     if item == "?":
         return "x"
     if len(item) == 1:
@@ -124,7 +124,7 @@ def _one(item: str) -> str:
 
 
 def _set_end(pattern: str, at: int) -> int:
-    """Behind the bracket that closes the set opened at `at`, 0 when none does (then `[` stands for itself)."""
+    """Return the index after the `]` that closes the set at `at`, or 0 if there is none and `[` is a literal."""
     begin = at + 1
     if pattern[begin : begin + 1] == "!":
         begin += 1

@@ -1,12 +1,12 @@
-"""The shape of a contract for other people's tools, made from the structs in `contract_model`.
+"""Generates the JSON Schema and the Kubernetes CRDs for contracts from the structs in `document.py`.
 
-JSON Schema (2020-12) for editors, and a CustomResourceDefinition so that the same documents can be kept in a Kubernetes
-API server. Both are checked in under `schemas/`; a test compares them with what this file makes.
+The JSON Schema (2020-12) is for editors, and the CustomResourceDefinition lets a Kubernetes API server store the same
+documents. Both are checked in under `schemas/`, and a test compares them with this module's output.
 
-A CRD's schema has to be *structural*: no references, no alternatives with null, no `additionalProperties: false` beside
-properties (the API server prunes or refuses unknown keys itself), and `metadata` is an object of Kubernetes' own, so a
-tenant is the namespace there. Relations between settings (job lease times, unique stages) are beyond both schemas;
-`finality contracts check` knows them.
+A CRD's schema must be *structural*: it has no references, no alternatives with null, and no `additionalProperties:
+false` next to properties (the API server prunes or rejects unknown keys itself). Its `metadata` belongs to Kubernetes,
+so the namespace gives the tenant. Neither schema can express relations between fields, such as job lease times or
+unique stages. `finality contracts check` validates those.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ _RUNS = {
 
 
 def contract_schemas() -> dict[str, bytes]:
-    """File name under `schemas/` to its bytes."""
+    """Return the content of each generated file, by its name under `schemas/`."""
     return {
         "contract.schema.json": (json.dumps(_json_schema(), indent=2, ensure_ascii=False) + "\n").encode(),
         "statefuljob.crd.yaml": _contract_crd(),
@@ -82,7 +82,7 @@ def _json_schema() -> dict[str, Any]:
 
 
 def _pruned(value: Any) -> Any:
-    """Without null: a key that has no value is left out, never null."""
+    """Remove null from a schema, because a document omits a key that has no value."""
     if isinstance(value, list):
         return [_pruned(item) for item in value]
     if not isinstance(value, dict):
@@ -107,7 +107,7 @@ def _contract_crd() -> bytes:
 
 
 def _source_crd() -> bytes:
-    """Many fields of a Source accept several types, which a structural schema cannot say. The webhook checks them."""
+    """Return the Source CRD. A structural schema cannot express its fields' union types, so the webhook checks them."""
     spec = {
         "description": "Which records to read, and how they become events.",
         "type": "object",
@@ -169,15 +169,15 @@ def _crd(kind: str, description: str, spec: dict[str, Any], status: dict[str, An
 
 
 class _Plain(yaml.SafeDumper):
-    """Writes equal objects out instead of referring to them."""
+    """A YAML dumper that repeats equal objects instead of writing aliases."""
 
     def ignore_aliases(self, data: Any) -> bool:
-        """True: a contract's readers refuse aliases, and ours shall not write any."""
+        """Never write aliases, because the contract loader rejects them."""
         return True
 
 
 def _structural(schema: dict[str, Any], definitions: dict[str, Any]) -> dict[str, Any]:
-    """A schema as a CRD may hold it: references written out, every node typed."""
+    """Convert a schema to the structural form of a CRD, with references inlined and a type on every node."""
     if "$ref" in schema:
         target = definitions[schema["$ref"].rsplit("/", 1)[1]]
         schema = {**target, **{key: value for key, value in schema.items() if key != "$ref"}}

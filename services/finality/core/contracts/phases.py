@@ -15,7 +15,10 @@ def accepted_phases(written: str | tuple[str, ...]) -> tuple[str, ...]:
 
 
 def phase_verdicts(targets: tuple[str, ...]) -> dict[str, Verdicts]:
-    """For each phase, no phase (""), and CONFLICT: actual and delta of a contract that asks for nothing but a phase."""
+    """Precompute (actual, delta) for a contract that requires only a phase.
+
+    The keys are the phases, "" and CONFLICT.
+    """
     table: dict[str, Verdicts] = {phase: ({"phase": phase}, {"phase": "UNMET"}) for phase in PHASES}
     table |= {target: ({"phase": target}, {}) for target in targets}
     table["CONFLICT"] = ({"phase": "CONFLICT"}, {"phase": "UNKNOWN"})

@@ -1,17 +1,19 @@
-"""Numbers with units, exactly.
+"""Parses, compares and formats numbers, bounds and durations with exact arithmetic.
 
-Bounds are written by people (`>= 1200 req/s`, `≤ 800 ms`), measurements come as plain decimal texts. Both become
-scaled integers (digits, places), so that a comparison is exact and the same everywhere: no floats, no rounding mode.
+Users write bounds such as `>= 1200 req/s` or `≤ 800 ms`, and measurements arrive as plain decimal strings. Both become
+scaled integers (digits, places), so that a comparison is exact and identical on every machine, without floats or
+rounding.
 
-A metric carries no unit of its own: it is taken in the *base unit* of the bound it is compared with, which is s for
-times, B for sizes, req/s for rates, % for percentages, and nothing for plain numbers. So `"<= 800 ms"` is met by the
-metric `0.8`, and `"<= 4 GiB"` by `4294967296`.
+A metric has no unit of its own. It is read in the *base unit* of the bound that it is compared with: s for times, B for
+sizes, req/s for rates, % for percentages, and none for plain numbers. The metric `0.8` therefore meets `"<= 800 ms"`,
+and `4294967296` meets `"<= 4 GiB"`.
 
-Texts are canonical, since they are hashed: a number has no exponent, no superfluous zero and no plus sign; a bound is
-`<comparator> <number>[ <unit>]` with the ASCII comparator; a duration is its non-zero units from d to ns (`1h30m`), or
-`0s`.
+The formatted strings are hashed, so they are canonical. A number has no exponent, redundant zero or plus sign. A bound
+is `<comparator> <number>[ <unit>]` with an ASCII comparator. A duration lists its non-zero units from d to ns
+(`1h30m`), or is `0s`.
 
-Leaves out: arithmetic on units, decimal multiples in SI (kB), other spellings of a duration (`duration_spellings.py`).
+Arithmetic on units and SI multiples such as kB are not supported. `duration_spellings.py` reads other spellings of a
+duration.
 """
 
 from __future__ import annotations
@@ -71,14 +73,14 @@ _STEP = re.compile(r"([0-9]{1,19})([a-z]+)")
 
 
 class Number(NamedTuple):
-    """digits / 10^places."""
+    """An exact decimal number with the value `digits / 10^places`."""
 
     digits: int
     places: int
 
 
 def parse_number(text: str) -> Number:
-    """A plain decimal. Raises ValueError for anything else (exponents, signs other than -, 41 characters)."""
+    """Parse a plain decimal. Raises ValueError for an exponent, a sign other than -, or more than 40 characters."""
     if len(text) > MAX_DIGITS or not _NUMBER.fullmatch(text):
         raise ValueError(f"{text[:MAX_DIGITS]!r} is not a plain decimal number of at most {MAX_DIGITS} characters")
     whole, _, fraction = text.partition(".")
@@ -98,7 +100,7 @@ def format_number(number: Number) -> str:
 
 
 class Bound(NamedTuple):
-    """A comparator, a limit in the base unit, and how both are written."""
+    """A parsed bound: a comparator, a limit in the base unit, and the canonical text."""
 
     comparator: str
     limit: Number  # in `base`
@@ -118,7 +120,7 @@ class Bound(NamedTuple):
 
 
 def parse_bound(text: str) -> Bound:
-    """A bound such as `>= 1200 req/s`. Raises ValueError saying what is wrong and how it is written."""
+    """Parse a bound such as `>= 1200 req/s`. Raises ValueError with the reason and the correct syntax."""
     stripped = text.strip(" ")
     match = _BOUND.fullmatch(stripped) if len(stripped) <= 2 * MAX_DIGITS else None
     if match is None:
@@ -141,9 +143,10 @@ def parse_bound(text: str) -> Bound:
 
 
 def parse_duration(text: str) -> int:
-    """Nanoseconds of `1h`, `1h30m`, `800ms`, `0s`: whole numbers, each unit at most once, from the largest down.
+    """Parse a duration such as `1h30m`, `800ms` or `0s` into nanoseconds.
 
-    Raises ValueError saying what is wrong and how it is written.
+    The numbers are integers, and each unit appears at most once, from largest to smallest. Raises ValueError with the
+    reason and the correct syntax.
     """
     total, at, rank = 0, 0, -1
     order = list(_DURATION_UNITS)
@@ -166,7 +169,7 @@ def parse_duration(text: str) -> int:
 
 
 def format_duration(nanoseconds: int) -> str:
-    """Canonical text of a duration; a negative one (clocks that disagree) begins with a minus sign."""
+    """Format a duration canonically. A negative one, caused by clock skew, starts with a minus sign."""
     if nanoseconds == 0:
         return "0s"
     rest = abs(nanoseconds)

@@ -1,15 +1,16 @@
-"""Contracts, and other small documents that people write, from YAML, read strictly.
+"""A strict YAML loader for contracts and other small hand-written documents.
 
-YAML readers disagree about `no`, `010`, `12:30` and dates, keep the last of two equal keys, and let a hundred bytes of
-anchors stand for a gigabyte. So this loader takes the parser's events and builds the tree itself: plain scalars are
-JSON's (true, false, null, numbers) or texts, and what two readers would read differently is refused with the advice to
-quote it. Duplicate keys, anchors, aliases, tags, more than `MAX_DEPTH` levels and more than `MAX_DOCUMENT` bytes are
-refused. Nothing is ever resolved or constructed by the library. A file may hold several contracts, one document each.
+YAML parsers disagree about `no`, `010`, `12:30` and dates, silently keep the last of two duplicate keys, and let a
+hundred bytes of anchors expand to a gigabyte. This loader therefore builds the tree itself from the parser's events,
+and the library never resolves or constructs anything. A plain scalar is a JSON literal (true, false, null or a number)
+or a string. An ambiguous one is rejected with the advice to quote it. Duplicate keys, anchors, aliases, tags, more than
+`MAX_DEPTH` levels and more than `MAX_DOCUMENT` bytes are rejected too. A file may contain several contracts, one in
+each document.
 
-All faults of the shape are reported, each with its line. A document that the parser cannot read has one fault, since
-nothing behind it means anything.
+Every validation error is reported with its line. After a syntax error only that error is reported, because the rest of
+the document cannot be interpreted.
 
-The C parser is used where PyYAML has it; the tree is the same with the pure one.
+PyYAML's C parser is used if it is available. The pure Python parser gives the same tree.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ _SYNTAX_HINT = (
     "check indentation, brackets and quotes; a string that starts with > % @ * & ! or contains ': ' needs quotes"
 )
 
-# What YAML does not allow in a document, half a character (a lone surrogate) included.
+# Characters that YAML does not allow, including lone surrogates.
 _FOREIGN = re.compile("[^\t\n\r -~\x85\xa0-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 _INTEGER = re.compile(r"-?(?:0|[1-9][0-9]{0,17})")
 _FRACTION = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?")
@@ -60,7 +61,7 @@ _INFINITE = frozenset({".inf", "-.inf", "+.inf", ".nan"})
 
 
 class _Refused(Exception):
-    """Reading stops here; the faults say why."""
+    """Aborts parsing. The reader's `faults` explain why."""
 
 
 class _Part(NamedTuple):
@@ -76,14 +77,15 @@ def fastest_parser() -> Any:
     return getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
-ReadContract = tuple[Contract | None, list[Fault]]  # None when a fault refuses it; faults and warnings by line
+# The contract, or None if it is rejected, with its errors and warnings sorted by line.
+ReadContract = tuple[Contract | None, list[Fault]]
 
 
 def load_contract(text: str, where: str, parser: Any = None, tenant_of: TenantOf = str) -> ReadContract:
-    """The one contract in a YAML text, and its faults.
+    """Load the single contract in a YAML text, and return it with its errors and warnings.
 
-    where: name of the file in the faults. parser: a PyYAML loader class, by default the fastest there is.
-    tenant_of: gives the tenant of `metadata.namespace`, by default the one of the same name.
+    `where` is the file name for error messages. `parser` is a PyYAML loader class, by default the fastest available.
+    `tenant_of` maps `metadata.namespace` to a tenant, by default the one with the same name.
     """
     found = _read(text, where, parser, tenant_of, single=True)
     return found[0] if len(found) == 1 else (None, [fault for _, faults in found for fault in faults])
@@ -92,15 +94,15 @@ def load_contract(text: str, where: str, parser: Any = None, tenant_of: TenantOf
 def load_contracts(
     text: str, where: str, parser: Any = None, skip_kind: str = "", tenant_of: TenantOf = str
 ) -> list[ReadContract]:
-    """The contracts in a YAML text of one or several documents; at least one row. Arguments as for `load_contract`.
+    """Load every contract in a YAML text, and return at least one result. See `load_contract` for the arguments.
 
-    skip_kind: documents of these kinds, separated by spaces, are left out, so there may be no row.
+    `skip_kind` is a space-separated list of document kinds to ignore. With it, the result may be empty.
     """
     return _read(text, where, parser, tenant_of, single=False, skip_kind=skip_kind)
 
 
 def load_other(text: str, where: str, kind: type[T]) -> tuple[T | None, list[Fault]]:
-    """A document that is no contract, and its faults. kind: the struct that describes it."""
+    """Load a document other than a contract as the struct `kind`, and return it with its errors."""
     reader = _Reader()
     check = Check(is_written=True)
     found: T | None = None
@@ -135,7 +137,7 @@ def _read(
             for part in parts:
                 if skip_kind and isinstance(part.tree, dict) and part.tree.get("kind") in skip_kind.split():
                     has_skipped = True
-                elif tree is not None or not (found or has_skipped):  # behind the last '---' there may be nothing
+                elif tree is not None or not (found or has_skipped):  # Ignore an empty document after '---'.
                     found.append(_compiled(part, reader, where))
             reader = _Reader(events, text)
         if not (found or has_skipped):
@@ -161,7 +163,10 @@ def _placed(faults: list[Fault], where: str, odd_space: Cause | None = None) -> 
 
 
 class _Reader:
-    """Builds a plain tree from the parser's events. faults: what was wrong; lines: where each place begins."""
+    """Builds a plain tree from the parser's events.
+
+    It collects errors in `faults`, and each path's line in `_lines`.
+    """
 
     def __init__(self, events: Any = None, text: str = "") -> None:
         self.odd_space: Cause | None = None  # the first one that is valid YAML but was probably meant as a normal space
@@ -174,7 +179,7 @@ class _Reader:
         self._has_alias = self._has_anchor = False
 
     def line_of(self, place: Place) -> int:
-        """Line of a place, or of the nearest level above it that has one."""
+        """Return the line of a path, or of its nearest ancestor that has one."""
         while place and place not in self._lines:
             place = place[:-1]
         return self._lines.get(place, 1)
@@ -205,7 +210,7 @@ class _Reader:
         return found
 
     def open(self, text: str, parser: Any, limit: int) -> Any:
-        """The parser's events, for the readers of further documents too. Raises `_Refused`."""
+        """Start parsing, and return the event stream, which the readers of later documents share. Raises `_Refused`."""
         foreign = _FOREIGN.search(text)
         if foreign:
             line = text.count("\n", 0, foreign.start()) + 1
@@ -226,20 +231,20 @@ class _Reader:
         return False
 
     def document(self) -> Any:
-        """The tree of a document that was begun. Raises `_Refused` when reading cannot go on."""
+        """Read the tree of the current document. Raises `_Refused` if parsing cannot continue."""
         tree = self._node(self._next(), ())
         if _place(self._next().end_mark) - self._begins > MAX_DOCUMENT and not is_list(tree):
             raise self.refusal(self.first_line, f"is longer than {MAX_DOCUMENT} bytes", "shorten it")
         return tree
 
     def _next(self) -> Any:
-        """The next event, None behind the last; what the parser cannot read is a fault."""
+        """Return the next parser event, or None at the end. A syntax error is recorded and raises `_Refused`."""
         try:
             return next(self._events, None)
         except yaml.YAMLError as error:
             mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
             line = mark.line + 1 if mark is not None else 1
-            if "nesting" in str(getattr(error, "problem", "")):  # the C parser's own limit, met while it looks ahead
+            if "nesting" in str(getattr(error, "problem", "")):  # The C parser hit its own depth limit.
                 raise self._too_deep(line) from None
             cause = cause_of_error(self._text, line) or Cause(line, "is not valid YAML", _SYNTAX_HINT)
             raise self.refusal(*cause) from None
@@ -248,7 +253,7 @@ class _Reader:
         line = _line(event)
         self._lines.setdefault(place, line)
         if isinstance(event, yaml.AliasEvent):
-            if not self._has_alias:  # one says it; a file that grows by aliases may have thousands
+            if not self._has_alias:  # Report only the first alias, because a file may have thousands.
                 self._fault(place, line, f"is an alias (*{str(event.anchor)[:40]})", "write the values out")
             self._has_alias = True
             return ""
@@ -293,7 +298,7 @@ class _Reader:
 
     def _scalar(self, event: Any, place: Place, line: int) -> Any:
         text = event.value
-        if not event.implicit[0]:  # quoted, or a block: a text and nothing else
+        if not event.implicit[0]:  # A quoted or block scalar is always a string.
             return text
         self._note_odd_space(event)
         if text in ("true", "false"):
@@ -329,7 +334,7 @@ class _Reader:
         return self.refusal(line, f"is nested more than {MAX_DEPTH} levels deep", "reduce the nesting")
 
     def refusal(self, line: int, reason: str, suggestion: str) -> _Refused:
-        """A fault after which reading stops; raise it."""
+        """Record a fatal error, and return the exception for the caller to raise."""
         self.faults.append(Fault((), reason, suggestion, line))
         return _Refused()
 
@@ -343,7 +348,7 @@ def _line(event: Any) -> int:
 
 
 def ambiguity_of(text: str) -> str:
-    """What a plain scalar is for some YAML readers, "" when all agree on it."""
+    """Describe how some YAML parsers read this plain scalar, or return "" if all parsers agree."""
     if text.lower() in _SWITCHES:
         return "a boolean or null"
     if text.lower() in _INFINITE:

@@ -62,7 +62,7 @@ def own_document(tree: Any, tenant_of: TenantOf) -> tuple[Any, list[Fault]]:
 
 
 def with_on(tree: Any) -> tuple[Any, dict[Place, Place], list[Fault]]:
-    """A contract in which each compensation has `on`, and the places that were renamed, as (new: written)."""
+    """Normalise each compensation's key to `on`. Return the contract, the renamed paths (new to written) and errors."""
     spec = tree.get("spec") if isinstance(tree, dict) else None
     if not isinstance(spec, dict) or not isinstance(spec.get("compensations"), list):
         return tree, {}, []

@@ -1,1 +1,3 @@
-"""From events to outcomes: the fold, its state, and the rules for one job."""
+"""Implements the fold, the deterministic state machine that turns events into outcomes, with its state and
+job rules.
+"""

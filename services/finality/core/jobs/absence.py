@@ -1,4 +1,4 @@
-"""What the fold concludes from silence while reports are delayed or may have been lost (fold version 4).
+"""Decides how the fold treats a missing report while reports are delayed or may have been lost (fold version 4).
 
 docs/internals/FOLD-ABSENCE.md has the rules.
 """
@@ -24,7 +24,7 @@ __all__ = [
 ]
 
 RECHECK = 5 * 10**9
-SCHEDULE_WAIT = 10 * 10**9  # In this time, the validator answers or a tick says that it is down.
+SCHEDULE_WAIT = 10 * 10**9  # Within this time, the validator responds or a tick reports that it is down.
 _UNDATED_MARGIN = 60 * 10**9
 _FIELDS = {DEADLINE: "deadline", SETTLE: "settle", HOLD: "hold", LEASE: "lease", COMMAND: "command_timer"}
 
@@ -38,7 +38,10 @@ def take_tick(state: State, tick: Tick) -> None:
 
 
 def is_behind(state: State, job: Job) -> bool:
-    """Whether a report that the job waits for may be unread. Evidence can rest on any source of its tenant."""
+    """Whether a report that the job waits for may be unread.
+
+    Evidence across runs can depend on any source of its tenant.
+    """
     if job.flags & AWAITING and VALIDATOR in state.behind:
         return True
     tenant, source, _ = job.key.split("/", 2)
@@ -47,13 +50,13 @@ def is_behind(state: State, job: Job) -> bool:
 
 
 def settle_time(job: Job) -> int:
-    """For how long an ended job settles. That is 0 if it is concluded at once."""
+    """Return the settle time of an ended job in ns, or 0 if its outcome is decided immediately."""
     settle = job.contract.settle
     return SCHEDULE_WAIT if settle < SCHEDULE_WAIT and _lacks_schedule(job) else settle
 
 
 def postpone(state: State, job: Job, kind: int, due: int) -> bool:
-    """Let a due timer that waits for a report run a little longer if that report is delayed. Returns whether."""
+    """Extend a due timer by `RECHECK` if the report that it waits for is delayed. Return whether it was extended."""
     owner = job if kind in (DEADLINE, SETTLE) else job.extra
     if getattr(owner, _FIELDS[kind], 0) != due:
         return False
@@ -67,7 +70,7 @@ def postpone(state: State, job: Job, kind: int, due: int) -> bool:
 
 
 def note_gap(state: State, job: Job) -> None:
-    """Record whether a job that has run out of time, or lacks its start, was open during a gap."""
+    """Record whether a job that has timed out, or has no start time, was open during a gap."""
     if state.gap[1] and (job.phase not in ENDED or lacks_start(job)):
         job.flags = job.flags | OPEN_IN_GAP if _began_before_gap_ended(state, job) else job.flags & ~OPEN_IN_GAP
 
@@ -80,7 +83,7 @@ def may_have_lost_report(state: State, job: Job) -> bool:
 
 
 def _is_validator_unheard(state: State) -> bool:
-    """The validator's events pass through ingest, like those of any source."""
+    """Whether the validator's events may be delayed. They pass through ingest, like those of any source."""
     return VALIDATOR in state.behind or EVERY_SOURCE in state.behind
 
 

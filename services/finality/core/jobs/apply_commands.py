@@ -1,10 +1,10 @@
-"""Commands: contracts, voters, fold version, epoch, namespace, as records of the input log.
+"""Applies the commands in the input log, which change contracts, voters, the fold version, the epoch or the namespace.
 
-They were numbered by the control topic. The fold takes exactly the next (epoch, number); repeats change nothing, and a
-number out of turn is not taken, so that two leaders who inject the same commands do no harm. An epoch command carries
-number 0 and is valid whenever its epoch is above the known one and names another (site, generation).
+The control topic numbers the commands. The fold applies only the command with the next (epoch, number) and ignores
+duplicates and out-of-order ones, so two leaders can safely inject the same commands. An epoch command has the number 0.
+It is valid if its epoch is higher than the current one and it names a different (site, generation).
 
-Every command that is taken leaves a control entry, with a code where it changed nothing.
+Every applied command produces a control entry, which has an error code if the command changed nothing.
 """
 
 from __future__ import annotations
@@ -26,12 +26,15 @@ from finality.core.names import is_namespace
 
 __all__ = ["MAX_DEPTH", "CommandRecord", "Control", "decode_command", "is_gap"]
 
-_MARKS = 100  # source marks of one entry; the longest take 60 kB
+_MARKS = 100  # source positions in one entry; at most 60 kB
 
 
 class Control:
-    """Folds commands into the state. dispute: quarantines a job, or releases it; an error code or "". close:
-    closes jobs, and returns how many. rerun: requests an action for a finished job; an error code or ""."""
+    """Applies commands to the fold's state.
+
+    `dispute` quarantines or releases a job, and `rerun` requests an action for a finished job. Both return an error
+    code or "". `close` closes jobs and returns their number.
+    """
 
     def __init__(
         self,
@@ -48,7 +51,7 @@ class Control:
         self._rerun = rerun
 
     def fold(self, value: bytes) -> None:
-        """Take a command record if it is the next one."""
+        """Apply a command record if it is the next in sequence."""
         change = read_epoch_command(value)
         if change is not None:
             self._fold_epoch(change)
@@ -101,7 +104,7 @@ class Control:
             if command.fold not in FOLD_VERSIONS:
                 entry.error = "FOLD_VERSION_UNKNOWN"
             elif command.fold < state.fold_version:
-                entry.error = "FOLD_VERSION_PASSED"  # there may be records that the lower one does not read
+                entry.error = "FOLD_VERSION_PASSED"  # The log may have records that the lower version cannot read.
             else:
                 if state.fold_version < 3 <= command.fold:
                     switch_to_log_time(state)

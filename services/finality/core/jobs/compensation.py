@@ -1,15 +1,15 @@
-"""Compensation: commands that may still bring a job to its contract, decided in the fold.
+"""Decides in the fold when to request a compensating action, such as a rerun, for a job that would miss its contract.
 
-A job that would be final with an outcome that a compensation names waits instead: a command goes out with an
-idempotency key, a budget and an expiry. New evidence of the job supersedes the wait. An answer "failed", or no new
-evidence until the expiry, counts as a failure: the next command follows after backoff × 2^(n-1). When the budget is
-used, the job is final.
+If a compensation matches the outcome that a job would get, the job stays open and the fold emits an action request (a
+*command*) with an idempotency key, a budget and an expiry. New evidence for the job ends the wait. A "failed" response,
+or no new evidence before the expiry, counts as a failure, and the next request follows after backoff × 2^(n-1). When
+the budget is exhausted, the outcome becomes final.
 
-A circuit breaker for each (contract, action) opens after as many failures in a row as the contract says, for one
-expiry; while it is open no command of that action is given, and the next compensation of the contract is tried
-(degrade). After that one command is let through: its failure opens the breaker again.
+Each (contract, action) has a circuit breaker, which opens for one expiry period after the number of consecutive
+failures that the contract specifies. While it is open, that action is not requested and the contract's next
+compensation is tried. Afterwards one request is let through, and its failure reopens the breaker.
 
-From fold version 3 on, a run that ended long before it was imported gets no command.
+From fold version 3 on, no action is requested for a run that ended long before it was imported.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ from finality.core.jobs.timers import COMMAND
 
 __all__ = ["answered", "awaited_ending", "command_id", "imported_before", "order", "request", "superseded", "timed_out"]
 
-_WAITING = "-"  # the backoff before the next command runs
-_READY = "+"  # the backoff is over
+_WAITING = "-"  # The backoff before the next request is running.
+_READY = "+"  # The backoff has elapsed.
 _HOUR = 3_600 * 10**9
 
 
 def order(state: State, job: Job, contract: Contract, outcome: str, emit: Callable[[Entry, Job | None], None]) -> bool:
-    """Give a command, or begin the wait before it. False when nothing is left to try."""
+    """Request an action, or start the backoff before one. Return False if no compensation is left to try."""
     if job.flags & RERUN or _is_imported(state, job, contract) or may_have_lost_report(state, job):
         return False
     extra = job.more()
@@ -86,7 +86,10 @@ def awaited_ending(state: State, job: Job) -> tuple[str, int] | None:
 
 
 def answered(state: State, job: Job, contract: Contract, answer: Answer) -> None:
-    """An executor answered. "ok" closes the breaker and goes on waiting for evidence; "failed" ends the wait."""
+    """Handle an executor's response.
+
+    Success closes the breaker and keeps waiting for evidence. Failure ends the wait.
+    """
     extra = job.more()
     if len(extra.command) <= 1 or answer.command != extra.command:
         return
@@ -101,7 +104,7 @@ def answered(state: State, job: Job, contract: Contract, answer: Answer) -> None
 
 
 def timed_out(state: State, job: Job, contract: Contract) -> None:
-    """The timer of a command, or of the wait before one, is due; afterwards `conclude` looks at the job again."""
+    """Handle the expiry of a request or the end of a backoff. The caller then re-evaluates the job with `conclude`."""
     extra = job.more()
     extra.command_timer = 0
     if extra.command == _WAITING:
@@ -112,7 +115,7 @@ def timed_out(state: State, job: Job, contract: Contract) -> None:
 
 
 def superseded(state: State, job: Job) -> None:
-    """New evidence of the job arrived: nothing is waited for any more."""
+    """Cancel the wait for an action, because new evidence for the job has arrived."""
     extra = job.more()
     extra.command = ""
     extra.command_timer = 0
@@ -138,13 +141,13 @@ def imported_before(state: State) -> int:
 
 
 def command_id(job: Job, action: str, attempt: str) -> str:
-    """Idempotency key: the same command at both sites and after every refold."""
+    """Return a request's idempotency key, which is the same at every site and in every replay."""
     text = "\0".join([job.key, job.contract.name, job.contract.version, action, attempt])
     return sha256(b"finality/command/1\0" + text.encode()).hexdigest()[:32]
 
 
 def _of_command(job: Job, contract: Contract) -> Compensation | None:
-    """The rule whose command is waited for, None when a newer version of the contract no longer has it."""
+    """Return the compensation of the pending request, or None if a newer contract version has removed it."""
     extra = job.more()
     for compensation in contract.compensations:
         given = extra.budgets.get(compensation.action, 0)

@@ -1,10 +1,10 @@
-"""Entries: what the fold has to say, one canonical JSON document each.
+"""Defines the entries that the fold emits. Each is encoded as one canonical JSON document with sorted fields.
 
-Entries of one input record stand in the order of `RANKS`, and by due time and job within a rank, so that every replica
-numbers them alike. They carry codes, never a library's text. The encoder sorts the fields by name.
+The entries of one input record are ordered by `RANKS`, and within a rank by due time and job, so that every replica
+numbers them identically. They contain error codes, never a library's message.
 
-From fold version 3 on, deltas, outcomes and amendments also describe their job; see `describing/`. The
-fields from `basis` on exist only under a contract with terms across runs; see `across_runs/`.
+From fold version 3 on, deltas, outcomes and amendments also describe their job; see `describing/`. The fields from
+`basis` on exist only under a contract with terms across runs; see `across_runs/`.
 """
 
 from __future__ import annotations
@@ -40,7 +40,10 @@ class Made(msgspec.Struct, gc=False):
 
 
 class RejectedEntry(msgspec.Struct, omit_defaults=True, tag="rejected", tag_field="kind"):
-    """A record that could not be folded. sha256, length: of its value, which stays in the input log at `position`."""
+    """A record that could not be folded.
+
+    `sha256` and `length` describe its value, which is in the input at `position`.
+    """
 
     code: str
     length: int
@@ -50,10 +53,15 @@ class RejectedEntry(msgspec.Struct, omit_defaults=True, tag="rejected", tag_fiel
 
 
 class ControlEntry(msgspec.Struct, omit_defaults=True, tag="control", tag_field="kind"):
-    """A command that was folded. error: a code when it changed nothing. name, version: of a contract. sources: source
-    marks at an epoch change, so that the new site's ingest knows where to go on; many of them stand in several entries,
-    all but the last with the op `sources`. topic, partition, since, upto: of a closed gap, offsets
-    since <= x < upto. tenant, upto: of a limit on open jobs. closed: how many jobs a `close` command closed here."""
+    """The result of a command.
+
+    - `error` is a code if the command changed nothing. `name` and `version` identify a contract.
+    - `sources` lists the source positions at an epoch change, so that the new site's ingest knows where to resume. A
+      long list is split over several entries, and all but the last have the op `sources`.
+    - `topic`, `partition`, `since` and `upto` describe a closed gap, which covers the offsets since <= x < upto.
+    - `tenant` and `upto` describe a limit on open jobs.
+    - `closed` is the number of jobs that a `close` command closed in this partition.
+    """
 
     epoch: int
     number: int
@@ -76,7 +84,7 @@ class ControlEntry(msgspec.Struct, omit_defaults=True, tag="control", tag_field=
 
 
 class DeltaEntry(msgspec.Struct, omit_defaults=True, tag="delta", tag_field="kind", gc=False):
-    """What a job still lacks. cls: pending (not due yet) or due. delta: item to UNMET, UNKNOWN or ERROR."""
+    """A job's unmet requirements. `cls` is pending or due, and `delta` maps each item to UNMET, UNKNOWN or ERROR."""
 
     actual: dict[str, str]
     cls: str = msgspec.field(name="class")
@@ -108,9 +116,10 @@ class DeltaEntry(msgspec.Struct, omit_defaults=True, tag="delta", tag_field="kin
 
 
 class CommandEntry(msgspec.Struct, omit_defaults=True, tag="command", tag_field="kind"):
-    """An order to an executor. id: idempotency key. attempt: which of the budget. expires: log time, ns.
+    """An action request for an executor.
 
-    The fields from `labels` on exist from fold version 3. requested_by: the operator, if no compensation asked for it.
+    `id` is the idempotency key, `attempt` counts up to `budget`, and `expires_after` is in ns of log time. The fields
+    from `labels` on exist from fold version 3. `requested_by` is the operator, unless a compensation made the request.
     """
 
     action: str
@@ -130,9 +139,10 @@ class CommandEntry(msgspec.Struct, omit_defaults=True, tag="command", tag_field=
 
 
 class OutcomeEntry(msgspec.Struct, omit_defaults=True, gc=False):
-    """How a job ended (kind outcome), or how that must be corrected (kind amendment, `amends` names the entry).
+    """A job's outcome, or an amendment that corrects the outcome entry with the index `amends`.
 
-    class of an amendment: outcome (the outcome or its reasons changed) or evidence (only times or counts became known).
+    An amendment's class is `outcome` if the outcome or its reasons changed, and `evidence` if only times or counts
+    became known.
     """
 
     actual: dict[str, str]
@@ -183,7 +193,7 @@ class OutcomeEntry(msgspec.Struct, omit_defaults=True, gc=False):
 
 
 class DigestEntry(msgspec.Struct, tag="digest", tag_field="kind"):
-    """Digest over every item of the fold's state after `position`. items: how many."""
+    """A digest of the fold's whole state after input record `position`. `items` is the number of state items."""
 
     digest: str
     items: int
@@ -191,7 +201,10 @@ class DigestEntry(msgspec.Struct, tag="digest", tag_field="kind"):
 
 
 class BeyondMemoryEntry(msgspec.Struct, omit_defaults=True, tag="beyond-memory", tag_field="kind"):
-    """An event of a job that is not known and may have been finished and forgotten: never a new job."""
+    """Reports an event for an unknown job that may have finished and been evicted.
+
+    Such an event never opens a new job.
+    """
 
     horizon: str
     job: str

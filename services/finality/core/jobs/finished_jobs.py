@@ -1,12 +1,12 @@
-"""Finished jobs in memory: a mapping from key to state item, in the order in which they were added.
+"""Stores finished jobs compactly in memory, as an insertion-ordered mapping from job key to state item.
 
-There may be ten million, and hardly any is asked for again. So only the latest lie in a dictionary; older ones stand on
-pages of 128, which are packed. That takes a fifth of the room.
+There can be ten million finished jobs, and few are ever read again. Only the latest are kept in a dictionary. Older
+ones are stored in compressed pages of 128 jobs, which need a fifth of the memory.
 
-Late evidence comes mostly soon after the end, or for many jobs in the order in which they ended: for these a few pages
-stay open once they were used. Any other takes as long as folding some events.
+Late evidence usually arrives soon after a job ended, or for many jobs in the order in which they ended, so a few
+recently used pages are cached uncompressed. Any other lookup costs about as much as folding a few events.
 
-Whether a job is there is asked for each new one: an index of hashes says no without looking at any page.
+Every new job needs a membership test, so an index of hashes rules out absent keys without reading a page.
 """
 
 from __future__ import annotations
@@ -19,24 +19,27 @@ from finality.core.jobs.packing import Packing
 __all__ = ["FinishedJobs"]
 
 _Page = dict[str, bytes]
-_FULL = 128  # jobs of a page
-_LATEST = 1_024  # jobs that are never packed
-_MOST = 16_384  # jobs that are not packed yet: more than end between two digests, mostly
-_OPEN = 32  # pages
+_FULL = 128  # jobs per page
+_LATEST = 1_024  # the latest jobs, which are never compressed
+_MOST = 16_384  # maximum of uncompressed jobs; usually more than finish between two digests
+_OPEN = 32  # cached pages
 
 _pages: Packing[_Page] = Packing(dict[str, bytes])
 
 
 class FinishedJobs(MutableMapping[str, bytes]):
-    """See the module's head. It may change while it is gone through: what is there all the time comes once."""
+    """A compressed mapping of finished jobs.
+
+    It may be modified during iteration. A key that is present throughout is yielded exactly once.
+    """
 
     __slots__ = ("_first", "_index", "_latest", "_next", "_older", "_open", "_packed")
 
     def __init__(self) -> None:
         self._latest: _Page = {}
-        self._index = KeyIndex()  # of all others
-        self._packed: dict[int, bytes] = {}  # pages by number, but for those that changed since they were opened
-        self._open: dict[int, _Page] = {}  # the one that was used last at the end
+        self._index = KeyIndex()  # covers all jobs that are not in `_latest`
+        self._packed: dict[int, bytes] = {}  # by page number, except pages that changed while cached
+        self._open: dict[int, _Page] = {}  # cached pages, least recently used first
         self._first = 1  # no page has a smaller number
         self._next = 1  # number of the next page
         self._older = 0  # jobs on pages
@@ -65,19 +68,19 @@ class FinishedJobs(MutableMapping[str, bytes]):
             self._packed.pop(number, None)
 
     def put(self, key: str, item: bytes) -> None:
-        """Set a job that is new, or not packed yet: saves looking for it elsewhere."""
+        """Store a job that is new or not yet compressed. This skips the search through the pages."""
         self._latest[key] = item
         if len(self._latest) > _MOST:
             self.pack()
 
     def put_all(self, jobs: _Page) -> None:
-        """As `put`, for several jobs in their order."""
+        """Like `put`, for several jobs in order."""
         self._latest |= jobs
         if len(self._latest) > _MOST:
             self.pack()
 
     def pack(self) -> None:
-        """Put all but the latest jobs on pages. It costs less soon after they were used."""
+        """Compress all but the latest jobs into pages. This is cheapest soon after they were used."""
         jobs = list(self._latest.items())
         whole = max(len(jobs) - _LATEST, 0) // _FULL * _FULL
         for at in range(0, whole, _FULL):
@@ -112,18 +115,18 @@ class FinishedJobs(MutableMapping[str, bytes]):
         yield from list(self._latest)
 
     def _holds(self, number: int) -> bool:
-        """The page is there: some of its jobs were not removed."""
+        """Whether the page exists, which it does until all of its jobs are removed."""
         return number in self._packed or number in self._open
 
     def _find(self, key: object) -> int | None:
-        """The page on which a job stands, open now; None when there is none."""
+        """Return the number of the page that contains a job and cache that page, or return None."""
         for number in self._index.pages(key):
             if self._holds(number) and key in self._page(number):
                 return number
         return None
 
     def _page(self, number: int) -> _Page:
-        """Open a page; the one that was not used for the longest time is closed when there are too many."""
+        """Return a page uncompressed and cache it. If the cache is full, evict the least recently used page."""
         page = self._open.pop(number, None)
         if page is None:
             page = _pages.unpack(self._packed[number])

@@ -1,13 +1,14 @@
-"""The fold: accepted input records in, entries out. A pure function of the prefix it has read.
+"""The fold: a deterministic state machine that turns accepted input records into entries.
 
-`Fold.step` takes one accepted record and returns what it has to say about it. Nothing else has an influence: no clock,
-no settings, no batch boundary. Parameters come from genesis, contracts and voters from commands, time from ticks (or,
-in events mode, from the events themselves).
+`Fold.step` processes one accepted record and returns its entries. The result depends only on the records read so far,
+and never on a clock, a setting or a batch boundary. Parameters come from the genesis record, contracts and voters from
+commands, and time from ticks (or, in events mode, from the events).
 
-A job is *open* until its outcome is final. Ended evidence starts the settle rule; when that is over, the outcome is an
-entry, and the job becomes a *tombstone* that still takes late evidence: what contradicts the outcome is an amendment.
+A job is *open* until its outcome is final. A terminal event starts the settle time. When that has elapsed, the fold
+emits the outcome, and the job becomes a *tombstone* that still accepts late evidence. Evidence that contradicts the
+outcome produces an amendment.
 
-The state is a set of keyed items (`state.py`); everything in this file beside them (heaps, indices) is derived.
+The state is a set of keyed items (`state.py`). Everything else, such as heaps and indexes, is derived from them.
 """
 
 from __future__ import annotations
@@ -88,13 +89,14 @@ _HOUR = 3_600_000_000_000
 class Fold:
     """The fold of one input partition.
 
-    counts: what was ignored, by reason; for metrics only, never hashed. fast: set if the accelerator is in use.
+    `counts` counts ignored records by reason. It is only for metrics and is never hashed. `fast` is set if the
+    accelerator is in use.
     """
 
     def __init__(self, genesis: Genesis, state: State | None = None) -> None:
         self.state = state if state is not None else state_class(genesis)(genesis)
         self.counts: Counter[str] = Counter()
-        self.digest: DigestEntry | None = None  # the last one
+        self.digest: DigestEntry | None = None  # the latest digest entry
         self._out: list[tuple[int, Entry | Settled, Job | None]] = []
         self.reconciler = JobRules(self.state, self._emit, self.counts)
         rules = self.reconciler
@@ -142,9 +144,9 @@ class Fold:
         return [*made, *self._collect(len(made))] if self._out else made
 
     def let_end(self, until: int = 0) -> list[Made]:
-        """End a dry run. A job that waits for a revision, a settle time or an action goes on as if the wait were over.
+        """Finish a dry run by firing each job's pending wait for a revision, a settle time or an action.
 
-        Deadlines pass only up to `until`, the end of the recording, because a job may have ended after that.
+        Deadlines fire only up to `until`, the end of the recording, because a job may have ended after that.
         """
         self.state.behind = ()
         if until > self.state.log_time:
@@ -162,8 +164,11 @@ class Fold:
         return self._collect()
 
     def _fold_pack(self, position: int, value: bytes | None, headers: Headers) -> list[Made]:
-        """Fold the events of a pack one by one. It ends with a digest as a record does, and when its entries passed a
-        multiple of the same number: else there would be hundreds of times as many events between two digests."""
+        """Fold the events of a pack in order.
+
+        A digest follows if the position is a multiple of `digest_every`, as for any record, and also if the entry index
+        passed such a multiple. Otherwise, hundreds of times as many events could fall between two digests.
+        """
         first, every = self.state.index, self._digest_every
         made: list[Made] = []
         try:
@@ -192,7 +197,7 @@ class Fold:
                 entry.arrived, entry.sender = str(known[number][0] * 10**6), known[number][1].decode(errors="replace")
 
     def _new_in(self, pack: Pack) -> Sequence[int]:
-        """The numbers of a pack's events that are neither duplicates nor behind a gap."""
+        """Return the indexes of a pack's events that are neither duplicates nor after a gap."""
         source, before, places = (pack.first.topic, pack.first.partition), pack.first.before, pack.places
         known = self.state.marks.get(source)
         is_next = places[0] > known and (before is None or before <= known) if known is not None else before is None
@@ -208,7 +213,9 @@ class Fold:
         return found
 
     def _is_new(self, headers: Headers) -> bool:
-        """False for a repeat of a source record, and for one behind a gap in what its writer sent here."""
+        """Return False if the record is a duplicate, has invalid coordinates, or follows a gap in its writer's
+        sequence.
+        """
         for name, content in headers:
             if name == SOURCE:
                 try:
@@ -220,7 +227,10 @@ class Fold:
         return True
 
     def _follows(self, place: tuple[str, int], at: Coordinate, before: tuple[int, int] | None) -> bool:
-        """Whether a coordinate is the next one of its source partition; its mark then moves there."""
+        """Whether a coordinate is the next one of its source partition.
+
+        If so, advance the partition's position to it.
+        """
         known = self.state.marks.get(place)
         if known is not None and at <= known:
             self.counts["source_repeat"] += 1
@@ -296,7 +306,7 @@ class Fold:
         return self.reconciler.open(event, at)
 
     def _fold_tick(self, value: bytes) -> bool:
-        """True when the tick opens a new hour of log time."""
+        """Apply a tick, and return True if it starts a new hour of log time."""
         tick = read_tick(value, self.state.fold_version)
         if tick is None:
             self.counts["bad_tick"] += 1
@@ -311,7 +321,7 @@ class Fold:
         return new_hour
 
     def _advance(self, log_time: int) -> None:
-        """Log time moved: start what waited for it, then fire what is due."""
+        """Advance log time, start the timers that were waiting for the next tick, and fire those that are due."""
         state = self.state
         previous, state.log_time = state.log_time, log_time
         timers = state.timers
@@ -328,16 +338,16 @@ class Fold:
         self._emit(RejectedEntry(code, len(value), position, sha256(value).hexdigest(), job), None)
 
     def _digest(self, position: int) -> None:
-        """Announce a digest; it is computed in `_collect`, when the record's other entries have their indices."""
+        """Queue a digest entry. `_collect` computes it after the record's other entries have their indexes."""
         self._emit(DigestEntry("", 0, position), None)
 
     def _emit(self, entry: Entry, job: Job | None) -> None:
-        """Collect an entry; `job`: the one that an outcome or amendment is about."""
+        """Queue an entry. `job` is the subject of an outcome or amendment."""
         rank = RANKS[entry.kind] if type(entry) is OutcomeEntry else _RANK_OF[type(entry)]
         self._out.append((rank, entry, job))
 
     def _collect(self, first: int = 0) -> list[Made]:
-        """What was said, in its order. first: the ordinal of the first entry."""
+        """Sort, number and encode the queued entries. `first` is the ordinal of the first one."""
         out = self._out
         self._out = []
         if len(out) > 1:
@@ -386,7 +396,7 @@ def _rank(row: tuple[int, object, Job | None]) -> int:
 
 
 def _cause(headers: Sequence[tuple[str, bytes | None]]) -> str:
-    """The code in a rejected record's cause header, cleaned: capitals, digits and underscores, 64 at most."""
+    """Return the code in a rejected record's cause header if it is valid: up to 64 capitals, digits and underscores."""
     for name, content in headers:
         if name == CAUSE and content:
             code = content[:64].decode("ascii", "replace")

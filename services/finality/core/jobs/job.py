@@ -1,20 +1,22 @@
-"""One job's evidence: a join of everything that events said of it.
+"""Merges a job's events into its evidence.
 
-Merging is commutative, associative and idempotent: any order and any duplication of the same events gives the same
-evidence. That is what makes late records harmless. The phase is that of the greatest *order key*; earlier evidence is
-merged, never dropped, and never moves the phase.
+Merging is commutative, associative and idempotent, so the same events give the same evidence in any order and with any
+duplicates. This makes late records harmless. The event with the highest *order key* determines the phase. Earlier
+events are still merged, but never change the phase.
 
-Order key of an event: (1, revision epoch, revision) where the source numbers its states; else (0, attempt, occurred
-time and phase rank); (-1, …) for a word that nobody knows, so that it never outranks a known phase. From fold version 2
-on, an ending outranks every open state of the same attempt whatever the dates say, for clocks differ and some endings
-have no time; the removal of an object stands between the two.
+If the source numbers its states, an event's order key is (1, revision epoch, revision). Otherwise it is (0, attempt,
+event time and phase rank). An unrecognized status gets (-1, …), so that it never outranks a known phase. From fold
+version 2 on, an ending outranks every open state of the same attempt regardless of timestamps, because clocks differ
+and some endings have no time. The deletion of the source object ranks between the two.
 
-Same order key and same content is a duplicate. Same key and other content is a conflict, whichever came last: up to
-`MAX_RIVALS` contents are kept (the greatest of each phase before others), the greatest of all stands for the phase.
+Events with the same order key are duplicates if their content is equal, and otherwise a conflict, regardless of arrival
+order. The job keeps up to `MAX_RIVALS` conflicting contents, preferring the greatest of each phase, and the greatest of
+all determines the phase.
 
-Bounds (each leaves a mark): attempts 256, metrics 64, stage conditions 64, parts 4,096, rivals 8.
+A job holds at most 256 attempts, 64 metrics, 64 stage conditions, 4,096 parts and 8 conflicting contents. Reaching a
+limit leaves a mark on the job.
 
-Leaves out: contracts and time. `fold.py` decides.
+Contracts and timers are handled by `fold.py`.
 """
 
 from __future__ import annotations
@@ -55,17 +57,17 @@ Content = tuple[int, str, str, str]  # phase rank, phase, reason, word
 Metric = tuple[OrderKey, str, bool]  # order key, value, contradictory at that key
 
 NOTHING: OrderKey = (-2, 0, 0)
-_TIER = 2**68  # more than any two places by time are apart
-ENDED_PLACE = 2 * _TIER  # added to the place of an ending, from fold version 2 on
+_TIER = 2**68  # greater than the difference between any two time-based order values
+ENDED_PLACE = 2 * _TIER  # added to the order value of an ending, from fold version 2 on
 
 # Flags of a job.
 EXPIRED = 1  # its deadline passed while it was open
 CASCADED = 2  # its root ended while it was open
-PASSED_GAP = 4  # held events were let go over a missing revision
+PASSED_GAP = 4  # held events were merged although a revision is missing
 LEASE_LOST = 8  # a holder's job lease ran out
 DELETED = 16  # removed at its source
-MANY = 32  # a bound was met
-QUARANTINED = 64  # its evidence is in dispute: nothing is concluded from it until it is released
+MANY = 32  # a size limit was reached
+QUARANTINED = 64  # its evidence is disputed, so no outcome is decided until it is released
 CLOSED = 128  # an operator closed it
 STALE = 256  # it was closed because it had been silent for too long
 RERUN = 512  # an action request started it, so it counts as an attempt of another job
@@ -78,7 +80,7 @@ OPEN_IN_GAP = 32768  # it ran out of time after a period in which its ending cou
 
 
 class Extra:
-    """What most jobs do not have."""
+    """The fields that most jobs do not need. They are allocated on demand to save memory."""
 
     __slots__ = (
         "breaker",
@@ -117,11 +119,11 @@ class Extra:
         self.revisions: tuple[int, int] = (0, -1)  # (epoch, greatest applied revision)
         self.holder = ""
         self.lease = 0  # timer
-        self.budgets: dict[str, int] = {}  # action -> commands given
-        self.command = ""  # id of the command that is waited for; "-" = waiting before the next one
+        self.budgets: dict[str, int] = {}  # action -> number of requests made
+        self.command = ""  # ID of the pending action request; "-" during the backoff before the next one
         self.command_timer = 0
-        self.breaker = ""  # action whose breaker held a command back
-        self.slot = NO_TIME  # when it should have begun
+        self.breaker = ""  # the action whose open circuit breaker blocked a request
+        self.slot = NO_TIME  # the scheduled start time
         self.findings: Findings | None = None  # the validator's evidence for terms across runs
         self.values: Values = {}  # Under fold version 4, `metrics` is derived from these.
         self.label_values: Values = {}
@@ -129,9 +131,10 @@ class Extra:
 
 
 class Job(msgspec.Struct, eq=False, gc=False):
-    """An open or finished job. Times in ns, NO_TIME = unknown. final: index of its outcome entry, 0 = open.
+    """An open or finished job.
 
-    A struct that the cycle collector leaves alone: there may be millions, and nothing in one leads back to it.
+    Times are in ns, and NO_TIME means unknown. `final` is the index of its outcome entry, or 0 while it is open. The
+    struct is excluded from garbage collection, because there may be millions and none has a reference cycle.
     """
 
     key: str
@@ -145,7 +148,7 @@ class Job(msgspec.Struct, eq=False, gc=False):
     numbered: dict[int, int] | None = None  # attempt -> earliest start, NO_TIME unknown
     end: int = NO_TIME
     created: int = NO_TIME
-    latest: int = NO_TIME  # greatest occurred time seen
+    latest: int = NO_TIME  # the latest event time seen
     deadline: int = 0
     settle: int = 0
     signature: str = ""
@@ -162,11 +165,12 @@ class Job(msgspec.Struct, eq=False, gc=False):
     def merge(
         self, event: Event, at: int, phase_counts: bool = True, version: int = 1, order: OrderKey | None = None
     ) -> bool:
-        """Join an event into the evidence; `at`: its occurred time as a number. True when the greatest order key moved.
+        """Merge an event into the evidence, and return True if the event or conflict that determines the phase changed.
 
-        phase_counts: False keeps what was done and ignores what is claimed of the phase (a fenced holder). version: of
-        the fold; it decides the order of events without a revision, and whether the event describes the job.
-        order: replaces the order key of the event, for the events of a rerun.
+        `at` is the event's time as a number. With `phase_counts=False`, the event's results are kept but its phase is
+        ignored, as for a fenced lease holder. `version` is the fold version, which determines the order of events
+        without a revision and whether the event describes the job. `order` overrides the order key for the events of a
+        rerun.
         """
         created = int(event.created) if event.created else at if event.phase in OPEN or not self.is_v4 else NO_TIME
         if created != NO_TIME and (self.created == NO_TIME or created < self.created):
@@ -232,7 +236,7 @@ class Job(msgspec.Struct, eq=False, gc=False):
         self.word = intern(content[3]) if len(content[3]) < 64 else content[3]
 
     def merge_attempt(self, attempt: int, start: int) -> None:
-        """An attempt began then; 0 = it has no number."""
+        """Record the start time of an attempt. `attempt` is 0 if it is unnumbered."""
         if not attempt:
             if start in self.starts:
                 return
@@ -282,7 +286,7 @@ class Job(msgspec.Struct, eq=False, gc=False):
                 del extra.parts[MAX_PARTS:]
 
     def more(self) -> Extra:
-        """The rare fields, made when first needed."""
+        """Return the job's rarely used fields, and allocate them on first use."""
         if self.extra is None:
             self.extra = Extra()
         return self.extra
@@ -301,7 +305,7 @@ class Job(msgspec.Struct, eq=False, gc=False):
 
     @property
     def begun(self) -> int:
-        """From when on a deadline counts: a restart, else the slot, else the creation; NO_TIME when unknown."""
+        """The time from which the deadline counts: a restart, else the slot, else the creation. NO_TIME if unknown."""
         extra = self.extra
         if extra is not None and extra.restart is not None:
             return self.start if extra.restart == NO_TIME else extra.restart
@@ -322,13 +326,15 @@ class Job(msgspec.Struct, eq=False, gc=False):
 
     @property
     def conflict(self) -> bool:
-        """Two different endings at the greatest order key."""
+        """Whether two different endings share the highest order key."""
         return len({content[1] for content in self.rivals if content[1] in ENDED}) > 1
 
 
 def _loudest(contents: set[Content]) -> list[Content]:
-    """At most `MAX_RIVALS` contents, in order. The greatest of each phase comes first, so that many words of one ending
-    cannot push another ending out of sight."""
+    """Keep at most `MAX_RIVALS` contents, sorted.
+
+    The greatest content of each phase is preferred, so that many variants of one ending cannot displace another ending.
+    """
     kept = sorted(contents)
     if len(kept) > MAX_RIVALS:
         first = set({content[1]: content for content in kept}.values())
@@ -337,7 +343,7 @@ def _loudest(contents: set[Content]) -> list[Content]:
 
 
 def order_key(event: Event, at: int, version: int = 1) -> OrderKey:
-    """The order key of an event; see the module's head."""
+    """Return the order key of an event, as the module docstring defines it."""
     if event.phase == "UNKNOWN":
         return (-1, event.attempt, at)
     if event.revision:

@@ -1,4 +1,4 @@
-"""A job as a state item: a list in a fixed order, as it is hashed and stored."""
+"""Converts a job to and from its state item, the fixed-order list in which it is hashed and stored."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ __all__ = ["export_extra", "export_job", "import_job", "text"]
 
 
 def text(time: int) -> str:
-    """A time as hashed documents carry it: decimal ns, "" = unknown."""
+    """Format a time for hashed documents: decimal ns, or "" if unknown."""
     return "" if time == NO_TIME else f"{time}"
 
 
@@ -65,8 +65,10 @@ _NO_EXTRA = Extra()
 
 
 def export_extra(extra: Extra, numbered: Mapping[int, int] | None = None) -> list[Any]:
-    """The rare part of a state item, which begins with the numbered attempts. Without a slot it is that of fold version
-    1."""
+    """Export the rarely used part of a job, starting with its numbered attempts.
+
+    Without a slot, the layout is that of fold version 1.
+    """
     return [
         [[attempt, text(start)] for attempt, start in sorted((numbered or {}).items())],
         _export_values(extra.values)
@@ -118,7 +120,7 @@ def _newer_part(extra: Extra) -> list[Any]:
 
 
 def import_job(key: str, row: list[Any], contract: Contract) -> Job:
-    """The job in a state item; `contract`: the one that row[1] and row[2] name."""
+    """Rebuild a job from its state item. `contract` is the one that row[1] and row[2] identify."""
     job = Job(key, contract)
     job.final = row[0]
     job.order = (row[3][0], row[3][1], int(row[3][2]))

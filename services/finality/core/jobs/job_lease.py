@@ -1,7 +1,7 @@
-"""Job leases: a job's work permit, granted, kept and released by input records, ended by log time.
+"""Implements job leases. Input records grant, renew and release a lease, and it expires in log time.
 
-Work that needs a lease is refused without one. An expired lease fences its holder: what such a holder claims of the
-phase does not count, and is dead-lettered with its cause; what it has done (metrics, parts, conditions) is kept.
+Work that needs a lease is rejected without one. An expired lease fences its holder: the phase that such a holder
+reports is ignored and dead-lettered with its cause, but its results (metrics, parts, conditions) are kept.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ __all__ = ["fold_lease", "lose"]
 
 
 def fold_lease(state: State, job: Job, terms: JobLease, event: Event) -> tuple[str, bool]:
-    """Fold a step of a job lease: (rejection code or "", whether the event's phase counts)."""
+    """Apply an event's lease operation. Return a rejection code or "", and whether the event's phase counts."""
     extra = job.more()
     step = event.lease
     if step is not None:
@@ -34,7 +34,7 @@ def fold_lease(state: State, job: Job, terms: JobLease, event: Event) -> tuple[s
 
 
 def lose(job: Job) -> None:
-    """The lease ran out."""
+    """Expire a job's lease, and mark the job as LEASE_LOST."""
     extra = job.more()
     extra.lease = 0
     extra.holder = ""

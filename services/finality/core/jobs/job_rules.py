@@ -1,9 +1,9 @@
-"""Reconciling one job: evidence against contract, what is published of it, and when it is final.
+"""Reconciles one job: compares its evidence with its contract, publishes deltas, and decides when its outcome is final.
 
-Level, not edge: after every change of a job the same function looks at all of it again. Running it twice changes
-nothing the second time, because deltas are published only when their signature changes.
+The logic is level-triggered: after every change, one function re-evaluates the whole job. That function is idempotent,
+because a delta is published only when its signature changes.
 
-The life of a job, as a table (`LIFE`) from which the documents draw it:
+This table is the job lifecycle. It is parsed into `LIFE`, from which the documentation's diagram is drawn.
 
 | from | when | to |
 | --- | --- | --- |
@@ -74,7 +74,7 @@ MAX_CASCADE = 1000
 
 
 class JobRules:
-    """Decides about jobs. `emit` collects entries; `counts` is for metrics."""
+    """Applies the job lifecycle rules to the state. `emit` collects entries, and `counts` is for metrics."""
 
     def __init__(self, state: State, emit: Callable[[Entry, Job | None], None], counts: Counter[str]) -> None:
         self.state = state
@@ -87,7 +87,7 @@ class JobRules:
     # -- evidence -----------------------------------------------------------------------------
 
     def open(self, event: Event, at: int) -> str:
-        """The first event of a job. Returns a rejection code or ""."""
+        """Open a job with its first event. Return a rejection code or ""."""
         state = self.state
         job = open_job(state, event)
         contract = job.contract
@@ -97,7 +97,7 @@ class JobRules:
         return code
 
     def observe(self, job: Job, event: Event, at: int, order: OrderKey | None = None) -> str:
-        """A further event of an open job. Returns a rejection code or ""."""
+        """Merge another event into an open job. Return a rejection code or ""."""
         self.state.touch(job)
         job.silent_since = 0
         if job.is_v4:
@@ -108,7 +108,7 @@ class JobRules:
         return self._take(job, contract, event, at, order)
 
     def observe_late(self, event: Event, at: int, order: OrderKey | None = None) -> str:
-        """An event of a finished job: merge it, and amend what was said if that changed."""
+        """Merge a late event into a finished job, and emit an amendment if its published outcome entry would change."""
         state = self.state
         job = state.finishing(event.job)
         pending = job is not None
@@ -171,7 +171,7 @@ class JobRules:
     # -- decisions ----------------------------------------------------------------------------
 
     def settle(self, job: Job, contract: Contract, moved: bool) -> None:
-        """Look at all of a job again. moved: its greatest order key changed, so a settle window begins anew."""
+        """Re-evaluate a whole job. `moved` means that its highest order key changed, which restarts the settle time."""
         self.children.note(job)
         if contract.terms is not None or job.flags & AWAITING:
             waiting.drop_stale(job, moved)
@@ -213,8 +213,10 @@ class JobRules:
             self._publish_delta(job, contract)
 
     def conclude(self, job: Job, contract: Contract, flag: int) -> None:
-        """The job would be final now: order a compensation if one is left, else finish. Only a deadline brings a job
-        here that has not ended, perhaps by way of compensations that did not help."""
+        """Request a compensation if one is left, and otherwise finalize the job.
+
+        A job that has not ended gets here only through its deadline, possibly after compensations that did not help.
+        """
         absence.note_gap(self.state, job)
         if job.phase not in ENDED:
             flag = EXPIRED
@@ -260,17 +262,18 @@ class JobRules:
         if job.key not in state.children or not state.has_ended(job.key):
             return
         self._ended_roots.append(job.key)
-        if len(self._ended_roots) == 1:  # the outermost: a family may be as deep as it is long, so nothing recurs
+        # Only the outermost call cascades. A family can be very deep, so this must not recurse.
+        if len(self._ended_roots) == 1:
             for root in self._ended_roots:
                 self.cascade(root)
             self._ended_roots.clear()
 
     def outcome(self, job: Job, contract: Contract, kind: str, flag: int = 0) -> OutcomeEntry:
-        """What would be said if the job were final now. flag: beside its own."""
+        """Build the entry that the job would get if it were final now. `flag` is added to the job's own flags."""
         return outcome_entry(self.state, job, contract, kind, flag)
 
     def _publish_delta(self, job: Job, contract: Contract) -> None:
-        """Publish what is missing, if that differs from what was published last."""
+        """Emit the job's unmet requirements if they differ from the last published delta."""
         due = job.phase in ENDED or 0 < job.deadline <= self.state.log_time or bool(job.flags & BEYOND_LIMIT)
         plain = contract.owes_times_only and not due and job.extra is None and not job.flags and not job.rivals
         late = limits.overdue_for(self.state, job) if due and job.phase not in ENDED else 0
@@ -299,7 +302,10 @@ class JobRules:
         self.emit(entry, job)
 
     def lack_of_phase(self, job: Job, contract: Contract) -> Lack:
-        """While nothing has ended, a contract on phase and times lacks the same in every plain job of a phase."""
+        """Return the cached delta of an open job without special state, under a contract on phase and times.
+
+        It depends only on the contract and the phase.
+        """
         known = self._waiting.setdefault(contract, {})
         lack = known.get(job.phase)
         if lack is None:
@@ -309,8 +315,10 @@ class JobRules:
     # -- families -----------------------------------------------------------------------------
 
     def cascade(self, root: str) -> None:
-        """Finish the open children of a root that ended, in the order of their keys, at most 1,000 in one step; the
-        rest follows with the next moment of log time."""
+        """Finish the open children of an ended root in key order.
+
+        One step finishes at most 1,000 children, and the rest follow when log time next advances.
+        """
         state = self.state
         children = sorted([key for key in state.children.get(root, ()) if not state.is_quarantined(key)])
         state.cascades.pop(root, None)
@@ -325,7 +333,7 @@ class JobRules:
     # -- time ---------------------------------------------------------------------------------
 
     def arm(self, previous: int = 0) -> None:
-        """A tick was folded: start every duration that waited for it. `previous` is the log time before it."""
+        """Start the timers that were waiting for this tick. `previous` is the log time before the tick."""
         state = self.state
         timers, now = state.timers, state.log_time
         keys, timers.waiting = timers.waiting, set()
@@ -351,7 +359,7 @@ class JobRules:
                     extra.command_timer = timers.arm(now, key, COMMAND, extra.command_timer)
 
     def fire(self, due: int, key: str, kind: int) -> None:
-        """A timer is due; it counts if the job still waits for exactly this moment."""
+        """Fire a due timer, unless it is stale because the job's timer field now has another value."""
         state = self.state
         if kind == CASCADE:
             if state.cascades.get(key) == due:

@@ -1,9 +1,9 @@
-"""On which page a key may stand: some twenty bytes a key, where a dictionary takes two hundred.
+"""A compact hash index from job keys to page numbers. It needs about 20 bytes per key, where a dictionary needs 200.
 
-Of a key only its hash is kept, so a page that is named may turn out not to have it (once in some ten thousand times);
-one that has it is always named. The hash says in which of 512 tables the key's row is, and where in it the search
-begins. Each table grows by itself, so that no moment is much longer than others. Nothing is removed: rows of pages that
-are gone fall away when their table is made anew.
+Only a key's hash is stored, so about one lookup in ten thousand returns a page that does not contain the key. A page
+that does contain it is always returned. The hash selects one of 512 open-addressing tables and the first slot to probe.
+Each table is resized on its own, which avoids long pauses. Nothing is deleted: the rows of removed pages are dropped
+when their table is rebuilt.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 
 __all__ = ["KeyIndex"]
 
-_TABLES = 512  # chosen by the highest bits of a hash; its 32 lowest stand in the row, below the page's number
+_TABLES = 512  # A hash's top bits select the table. A row holds its low 32 bits below the page number.
 _WHICH = _TABLES - 1
 _HIGHEST = 64 - 9
 _LOW = 2**32 - 1
@@ -22,7 +22,7 @@ _NONE = array("Q", [0])
 
 
 class KeyIndex:
-    """See the module's head. Pages are numbers from 1 to 2^32 - 1, and never become smaller."""
+    """Maps keys to the pages that may contain them. Page numbers range from 1 to 2^32 - 1, and never decrease."""
 
     __slots__ = ("_free", "_tables")
 
@@ -31,7 +31,7 @@ class KeyIndex:
         self._free = [0] * _TABLES  # how many more rows each table takes
 
     def pages(self, key: object) -> Sequence[int]:
-        """The pages on which a key may stand, mostly none or one."""
+        """Return the pages that may contain a key, usually none or one."""
         code = hash(key)
         table = self._tables[code >> _HIGHEST & _WHICH]
         last = len(table) - 1
@@ -49,7 +49,7 @@ class KeyIndex:
         return found
 
     def add(self, keys: Iterable[str], page: int, first: int) -> None:
-        """Keys stand on a new page. first: there is none with a smaller number any more."""
+        """Index the keys of a new page. `first` is the lowest page number that still exists."""
         tables, free = self._tables, self._free
         high = page << 32
         for code in map(hash, keys):
@@ -65,7 +65,7 @@ class KeyIndex:
             table[at] = high | code & _LOW
 
     def _renew(self, number: int, first: int) -> None:
-        """A table is half full: make it anew without the rows of pages that are gone, a third full at most."""
+        """Rebuild a half-full table without the rows of removed pages, so that it is at most a third full."""
         rows = [row for row in self._tables[number] if row >> 32 >= first]
         size = _SMALLEST
         while size < 3 * len(rows):

@@ -1,4 +1,4 @@
-"""The marks that fold version 4 adds to entries, and the rule that tells imported history from news."""
+"""Defines the marks that fold version 4 adds to entries, and the rule that recognizes an imported historical run."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""From a job's evidence to its outcome: pure functions of the two, so that order never matters.
+"""Computes a job's outcome from its evidence and contract. The functions are pure, so event order never matters.
 
-An outcome is SATISFIED, VIOLATED, EXPIRED, CANCELLED or UNPROVEN. Unknown is never satisfied: an item that cannot be
-computed makes the outcome UNPROVEN, unless another item is certainly unmet.
+An outcome is SATISFIED, VIOLATED, EXPIRED, CANCELLED or UNPROVEN. An unknown value never satisfies a requirement: it
+makes the outcome UNPROVEN, unless another requirement is known to be unmet.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ OUTCOMES = ("SATISFIED", "VIOLATED", "EXPIRED", "CANCELLED", "UNPROVEN")
 
 
 def evidence_of(job: Job, contract: Contract) -> Evidence:
-    """What a contract is evaluated against."""
+    """Build the `Evidence` against which a job's contract is evaluated."""
     start, end, created = job.start, job.end, job.created
     if job.is_v4 and (contract.latency or contract.predicates):
         bound = job.earliest
@@ -83,7 +83,7 @@ def evidence_of(job: Job, contract: Contract) -> Evidence:
 
 
 def judge(job: Job, contract: Contract) -> tuple[dict[str, str], dict[str, str]]:
-    """Actual and delta of a job: see `evaluate`."""
+    """Return a job's actual values and its delta. See `evaluate`."""
     verdicts = contract.verdicts
     if verdicts is not None:
         return verdicts["CONFLICT" if job.rivals and job.conflict else job.phase]
@@ -91,7 +91,7 @@ def judge(job: Job, contract: Contract) -> tuple[dict[str, str], dict[str, str]]
 
 
 def reached_stages(job: Job, contract: Contract) -> tuple[str, ...]:
-    """The stages reached without a hole: a job moves through every stage whose condition holds, in one step."""
+    """Return the contract's stages in order, up to the first one whose condition has not held."""
     held = job.extra.conditions if job.extra else ()
     reached = []
     for stage in contract.stages:
@@ -102,7 +102,7 @@ def reached_stages(job: Job, contract: Contract) -> tuple[str, ...]:
 
 
 def marks_of(job: Job) -> tuple[str, ...]:
-    """What a reader should know beside the outcome, as codes in a fixed order."""
+    """Return the job's marks: codes in a fixed order that qualify its outcome."""
     flags = job.flags
     if not flags and not job.rivals and job.extra is None:
         return ()
@@ -207,7 +207,7 @@ def finish_of(job: Job) -> int | None:
 
 
 def _in_time(job: Job, contract: Contract) -> bool:
-    """Late evidence of an ending that itself was in time; unknown times are not in time."""
+    """Whether a late-reported ending happened before the deadline. Unknown times count as too late."""
     if contract.finish_by:
         return NO_TIME < job.end <= (finish_of(job) or NO_TIME)
     if contract.deadline is None or NO_TIME in (job.end, job.begun):

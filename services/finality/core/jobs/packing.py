@@ -1,7 +1,7 @@
-"""Rows that are kept in memory by the million, a hundred at a time as one small piece of bytes.
+"""Compresses batches of about a hundred rows, so that millions of rows fit in memory.
 
-Rows of a kind say nearly the same, so that together they take a sixth of their room. What is packed never leaves the
-process: how may change with any release, and does where Python was built without Zstandard.
+Rows of one kind are very similar, and compress to a sixth of their size. The compressed bytes never leave the process,
+so their format may change in any release. It also differs if Python was built without Zstandard.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ Rows = TypeVar("Rows")
 _compress: Callable[[bytes, int], bytes] = packer.compress
 _decompress: Callable[[bytes], bytes] = packer.decompress
 _encode = msgspec.msgpack.Encoder().encode
-_LEVEL = 1  # the quickest; for such rows it packs as well as slower ones
+_LEVEL = 1  # the fastest level; it compresses such rows as well as slower ones
 
 
 class Packing(Generic[Rows]):
@@ -36,9 +36,9 @@ class Packing(Generic[Rows]):
         self._decode = msgspec.msgpack.Decoder(rows).decode
 
     def pack(self, rows: Rows) -> bytes:
-        """Rows as bytes."""
+        """Encode and compress rows."""
         return _compress(_encode(rows), _LEVEL)
 
     def unpack(self, packed: bytes) -> Rows:
-        """The same rows, as new objects."""
+        """Decompress and decode rows into new objects."""
         return self._decode(_decompress(packed))

@@ -1,10 +1,10 @@
-"""Quarantine of a job: its evidence is in dispute, so nothing is concluded from it until a command releases it.
+"""Quarantines a job whose evidence is disputed, so that no outcome is decided until a command releases it.
 
-While it lasts events are folded and merged as ever, and the job's delta says so by a mark; but no window runs out to an
-outcome, no deadline and no ended root ends the job, nothing of it is compensated. What was ordered before is waited for
-no longer. After the release the job is looked at as if its last event came now: what is due happens then.
+During the quarantine, events are merged as usual and the job's delta carries a mark. No settle time, deadline or ended
+root finishes the job, and no action is requested for it. The fold also stops waiting for earlier action requests. On
+release, the job is re-evaluated as if its last event had just arrived, and whatever is due happens then.
 
-A job that is final stays final: its outcome was published, and late evidence amends it as ever.
+A final job cannot be quarantined. Its outcome is already published, and late evidence amends it as usual.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ __all__ = ["dispute"]
 
 
 def dispute(reconciler: JobRules, key: str, begins: bool) -> str:
-    """Quarantine an open job, or release it; a repeat does nothing. JOB_IS_FINAL or NO_SUCH_JOB when there is none."""
+    """Quarantine or release an open job, idempotently. Return "", or the error code JOB_IS_FINAL or NO_SUCH_JOB."""
     state = reconciler.state
     job = state.jobs.get(key)
     if job is None:

@@ -1,8 +1,8 @@
-"""The revision gap of one job: what is held behind a gap, and what passes it.
+"""Holds back a job's events while an earlier revision is missing.
 
-Where a contract says that a source's revisions are contiguous, an event that jumps ahead is *held* until the missing
-ones came, or until the hold's bound (a number, a time) is met: then all held events are merged in order, and the job
-carries the mark GAP. Since merging is a join, holding only delays; it never changes what the evidence is in the end.
+If a contract declares a source's revisions contiguous, an event that skips a revision is *held* until the missing ones
+arrive or the hold reaches its count or time limit. At the limit, all held events are merged in order and the job gets
+the mark GAP. Merging is independent of order, so holding only delays events and never changes the final evidence.
 """
 
 from __future__ import annotations
@@ -19,7 +19,10 @@ __all__ = ["applied", "hold", "merge_held", "pass_gap"]
 
 
 def hold(state: State, job: Job, contract: Contract, event: Event) -> bool | None:
-    """None: the event passes. True: it is held. False: it is held, and the bound of the number is met."""
+    """Hold an event if it follows a gap.
+
+    Return None if it is not held, True if it is, and False if the hold is now full.
+    """
     extra = job.more()
     epoch, revision = int(event.revision_epoch or 0), int(event.revision)
     known_epoch, greatest = extra.revisions
@@ -39,13 +42,13 @@ def hold(state: State, job: Job, contract: Contract, event: Event) -> bool | Non
 
 
 def applied(job: Job, event: Event, version: int = 1) -> bool:
-    """A revision was merged: merge the held ones that now follow. True when the phase moved."""
+    """Record a merged revision, and merge the held events that now follow it. Return True if the phase changed."""
     extra = job.more()
     moved = False
     epoch, revision = int(event.revision_epoch or 0), int(event.revision)
     known_epoch, greatest = extra.revisions
     if epoch > known_epoch or greatest < 0:
-        if extra.held:  # the source began to count again: what it left out will not come
+        if extra.held:  # The source restarted its numbering, so the missing revisions will not arrive.
             moved = pass_gap(job, version)
         extra.revisions = (epoch, revision)
     elif epoch == known_epoch:
@@ -58,7 +61,7 @@ def applied(job: Job, event: Event, version: int = 1) -> bool:
 
 
 def pass_gap(job: Job, version: int = 1) -> bool:
-    """The bound of a gap is met: merge all held events in order, and mark it. True when the phase moved."""
+    """Give up on a gap: merge all held events in order, and mark the job. Return True if the phase changed."""
     job.flags |= PASSED_GAP
     moved = merge_held(job, version)
     job.more().hold = 0

@@ -1,5 +1,4 @@
-"""Millions of rows in order, in little memory: they are sorted some ten thousand at a time, and each such run lies
-packed until all are merged."""
+"""Sorts millions of rows in little memory, by compressing sorted runs of some ten thousand rows and merging them."""
 
 from __future__ import annotations
 
@@ -11,14 +10,14 @@ from finality.core.jobs.packing import Packing
 
 __all__ = ["MANY", "SortedRuns"]
 
-MANY = 50_000  # rows that are worth a run of their own
+MANY = 50_000  # the number of rows at which a caller should start a new run
 _PIECE = 128  # rows that are packed together
 
 Row = TypeVar("Row")
 
 
 class SortedRuns(Generic[Row]):
-    """See the module's head. Rows are tuples; no two are equal up to the first field that has no order."""
+    """Compressed sorted runs of tuples. Any two rows must differ before their first field that cannot be ordered."""
 
     def __init__(self, rows: type[list[Row]]) -> None:
         self._packing = Packing(rows)
@@ -28,16 +27,16 @@ class SortedRuns(Generic[Row]):
         return len(self._runs)
 
     def add(self, rows: Iterable[Row]) -> None:
-        """Add a run."""
+        """Sort rows, and store them as a compressed run."""
         ordered = sorted(rows)  # type: ignore[type-var]
         self._runs.append([self._packing.pack(ordered[at : at + _PIECE]) for at in range(0, len(ordered), _PIECE)])
 
     def merged(self, runs: int, more: Iterable[Row]) -> Iterator[Row]:
-        """All rows of the first so many runs, and more that are sorted, in order."""
+        """Merge the first `runs` runs with the sorted rows in `more`."""
         return merge(more, *[self._read(run) for run in self._runs[:runs]])  # type: ignore[type-var]
 
     def drained(self) -> Iterator[Row]:
-        """All rows in order, once: what was read is let go."""
+        """Merge all runs, and free their memory as they are read. This empties the collection."""
         runs, self._runs = self._runs, []
         return merge(*[self._drain(run) for run in runs])  # type: ignore[type-var]
 

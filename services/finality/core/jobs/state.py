@@ -1,13 +1,13 @@
-"""The fold's whole state as keyed items, and the digest over them.
+"""Holds the fold's whole state as keyed items, and computes the digest over them.
 
 The items are listed in docs/internals/FOLD-ENCODING.md, and those that fold version 3 adds in
 docs/internals/FOLD-VERSIONS.md.
 
-An item is `key NUL canonical JSON`. The digest is the sum, modulo 2^2048, of SHAKE-128 over every item: it needs no
-order, and a changed item costs one subtraction and one addition. Items are hashed only at digest positions; until then
-the old bytes of a changed item are kept, once.
+An item is `key NUL canonical JSON`. The digest is the sum, modulo 2^2048, of every item's SHAKE-128 hash. It is
+independent of order, and a changed item costs one subtraction and one addition. Items are hashed only when a digest is
+due. Until then, the state keeps the bytes that each changed item had at the last digest.
 
-Everything else in here (timers, children, latest contracts) is derived from the items and rebuilt on import.
+Everything else (timers, children, latest contracts) is derived from the items and rebuilt on import.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ _first = msgspec.json.Decoder(_First)
 
 
 class State:
-    """State of one partition's fold. position: last folded input record. index: last entry made."""
+    """The state of one partition's fold. `position` is the last folded input record, and `index` the last entry."""
 
     def __init__(self, genesis: Genesis) -> None:
         parameters = genesis.parameters
@@ -72,7 +72,7 @@ class State:
         self.sites: tuple[Voters, ...] = genesis.sites
         self.namespace = ""
         self.jobs: dict[str, Job] = {}
-        self.tombstones = FinishedJobs()  # in order of finality
+        self.tombstones = FinishedJobs()  # finished jobs, in the order of their outcomes
         self.contracts: dict[tuple[str, str, str], Contract] = {}
         self.latest: dict[str, dict[str, Contract]] = {}  # tenant -> name -> newest version
         self.rollouts: dict[str, tuple[str, int, str]] = {}  # tenant/name -> new version, percentage and plan
@@ -93,27 +93,28 @@ class State:
         self._defaults: dict[str, Contract] = {}
         self._finals: dict[str, Job] = {}
         self._old: dict[str, bytes | None] = {}  # item key -> its bytes at the last digest
-        self._moved: set[object] = set()  # source marks and times whose items stand in `_old`
+        self._moved: set[object] = set()  # source positions and times whose items are already in `_old`
         self._sum = 0
         self._count = 0
-        self.header = b""  # the header item as the last digest saw it
-        self.changed: Changes | None = None  # since when somebody asked for it, as the last digest saw it
+        self.header = b""  # the header item at the last digest
+        # If a caller enables tracking, the items that changed, as of the last digest.
+        self.changed: Changes | None = None
 
     @property
     def real_time(self) -> int:
-        """Log time as the partition has it, even while one job runs ahead."""
+        """The partition's log time, even while `log_time` is set ahead for one job."""
         return self.log_time - self.ahead
 
     # -- jobs ---------------------------------------------------------------------------------
 
     def touch(self, job: Job) -> None:
-        """A job is about to change."""
+        """Save a job's current bytes for the digest. Call this before changing the job."""
         key = "j/" + job.key
         if key not in self._old:
             self._old[key] = key.encode() + b"\0" + encode(export_job(job))
 
     def add(self, job: Job) -> None:
-        """A new open job."""
+        """Add a new open job."""
         self.jobs[job.key] = job
         self._old.setdefault("j/" + job.key, None)
         if self.tenants.limits:
@@ -133,20 +134,23 @@ class State:
         return job is not None and bool(job.flags & QUARANTINED)
 
     def finish(self, job: Job) -> None:
-        """An open job's outcome is in this step's entries; it becomes a tombstone when those have their indices."""
+        """Remove an open job whose outcome this step emitted.
+
+        `bury` makes it a tombstone once the entry has its index.
+        """
         self._finals[job.key] = job
         if self.jobs.pop(job.key, None) is not None and self.tenants.limits:
             self.tenants.count(job.key, -1)
 
     def bury_at_once(self, job: Job) -> None:
-        """As `finish` and `bury`, for a job that knows the index of its outcome."""
+        """Combine `finish` and `bury` for a job whose outcome index is already known."""
         del self.jobs[job.key]
         if self.tenants.limits:
             self.tenants.count(job.key, -1)
         self.tombstones.put(job.key, encode(export_job(job)))
 
     def finishing(self, key: str) -> Job | None:
-        """A job that finished within the step at hand."""
+        """Return a job that finished in the current step, or None."""
         return self._finals.get(key)
 
     def has_ended(self, root: str) -> bool:
@@ -162,12 +166,15 @@ class State:
             self._finals.clear()
 
     def revive(self, key: str) -> Job | None:
-        """The finished job under a tombstone, as a copy; None when there is none."""
+        """Decode a copy of a finished job from its tombstone, or return None if there is none."""
         packed = self.tombstones.get(key)
         return self._unpack(key, packed) if packed is not None else None
 
     def rebury(self, job: Job) -> None:
-        """A finished job took late evidence; its place in the order of finality stays."""
+        """Update the tombstone of a finished job after late evidence.
+
+        It keeps its position in the order of outcomes.
+        """
         self._old.setdefault("j/" + job.key, self._stone_bytes(job.key))
         self.tombstones[job.key] = encode(export_job(job))
 
@@ -185,26 +192,26 @@ class State:
     # -- everything else ----------------------------------------------------------------------
 
     def set_mark(self, place: tuple[str, int], at: Coordinate) -> None:
-        """A source's record was folded."""
+        """Record the last folded coordinate of a source partition."""
         if place not in self._moved:
             self._moved.add(place)
             self.touch_item(f"m/{place[0]}/{place[1]}")
         self.marks[place] = at
 
     def set_source_time(self, source: str, time: int) -> None:
-        """A source's event-time mark moved."""
+        """Advance a source's event-time watermark."""
         if source not in self._moved:
             self._moved.add(source)
             self.touch_item("s/" + source)
         self.source_times[source] = time
 
     def set_breaker(self, key: str, failures: int, until: int) -> None:
-        """A circuit breaker counted or opened."""
+        """Set a circuit breaker's failure count and the time until which it is open."""
         self.touch_item(key)
         self.breakers[key] = (failures, until)
 
     def add_contract(self, contract: Contract) -> None:
-        """A contract's version becomes the newest of its name."""
+        """Make a contract version the latest one of its name."""
         names = self.latest.setdefault(contract.tenant, TenantContracts())
         before = names.get(contract.name)
         if before is not None:
@@ -214,10 +221,10 @@ class State:
         self.contracts[contract.tenant, contract.name, contract.version] = contract
 
     def drop_contract(self, tenant: str, name: str) -> None:
-        """No new job is selected by this contract; those that are pinned to it keep it."""
+        """Stop a contract from selecting new jobs. Jobs that are pinned to it keep it."""
         names = self.latest.get(tenant, {})
         if name in names:
-            self.touch_item(_contract_key(names[name]))  # while its item still says that it is the newest
+            self.touch_item(_contract_key(names[name]))  # Save the item while it is still marked as the latest.
             del names[name]
 
     def _unpack(self, key: str, packed: bytes) -> Job:
@@ -238,7 +245,7 @@ class State:
     # -- items and digest ---------------------------------------------------------------------
 
     def touch_item(self, key: str) -> None:
-        """An item is about to change."""
+        """Save an item's current bytes for the digest. Call this before changing the item."""
         if key not in self._old:
             self._old[key] = self._item(key)
 
@@ -286,15 +293,15 @@ class State:
         return sum(map(item_sum, added)) - sum(map(item_sum, removed)), len(added) - len(removed)
 
     def at_digest(self, key: str) -> bytes | None:
-        """An item as the last digest saw it, None when there was none."""
+        """Return an item's bytes at the last digest, or None if it did not exist."""
         return self._old[key] if key in self._old else self._item(key)
 
     def touched(self) -> Iterable[tuple[str, bytes | None]]:
-        """Items that may have changed since the last digest, as that saw them."""
+        """Return the items that may have changed since the last digest, with their bytes at that digest."""
         return self._old.items()
 
     def items(self) -> Iterator[bytes]:
-        """Every item, for an export; tombstones in order of finality."""
+        """Yield every item for an export, with tombstones in the order of their outcomes."""
         yield export_header(self)
         for key in self.keys():
             item = self._item(key)
@@ -302,8 +309,11 @@ class State:
                 yield item
 
     def keys(self) -> Iterator[str]:
-        """Keys of all items but the header. Goes on while the state changes; each kind's keys are those that are there
-        when their turn comes."""
+        """Yield the keys of all items except the header.
+
+        The state may change during iteration. The keys of each kind are those that exist when the iteration reaches
+        that kind.
+        """
         yield from [f"c/{'/'.join(place)}" for place in self.contracts]
         yield from [f"m/{topic}/{partition}" for topic, partition in self.marks]
         yield from ["s/" + source for source in self.source_times.keys() | self.horizons.keys()]
@@ -322,9 +332,9 @@ class State:
 
     @classmethod
     def restore(cls, genesis: Genesis, items: Iterable[bytes], index: int, *, is_ordered: bool = False) -> State:
-        """State from exported items and the index of the last entry. Raises ValueError for bytes that are no item.
+        """Rebuild the state from exported items and the last entry's index. Raises ValueError for an invalid item.
 
-        is_ordered: the finished jobs come in the order of their outcomes.
+        `is_ordered` means that the finished jobs come in the order of their outcomes.
         """
         state = cls(genesis)
         state.index = index
@@ -333,8 +343,8 @@ class State:
 
     def _load(self, items: Iterable[bytes], is_ordered: bool) -> None:
         runs = SortedRuns(list[_Finished])
-        finished: list[_Finished] = []  # of the next run
-        jobs: list[tuple[str, bytes]] = []  # open ones, decoded when all contracts are known
+        finished: list[_Finished] = []  # rows for the next sorted run
+        jobs: list[tuple[str, bytes]] = []  # open jobs, decoded once all contracts are loaded
         for item in items:
             key, _, body = item.partition(b"\0")
             if key != b"h":

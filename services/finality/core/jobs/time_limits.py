@@ -91,7 +91,7 @@ def follow_schedule(state: State, job: Job, event: Event, before: int | None) ->
 
 
 def overdue_for(state: State, job: Job) -> int:
-    """For how long of log time an open job is overdue, at least 1; else 0. Fold version 1 does not tell."""
+    """Return how long an open job is overdue in log time (at least 1), or 0. Fold version 1 always returns 0."""
     if state.fold_version == 1 or not 0 < job.deadline <= state.log_time:
         return 0
     due, limit = job.deadline, job.contract.deadline
@@ -108,7 +108,7 @@ def is_next_attempt(job: Job, event: _Timed) -> bool:
 
 
 def before_merge(state: State, job: Job, event: Event, is_rerun: bool) -> None:
-    """Note what depends on the state in which an event finds its job."""
+    """Update the flags and the deadline timer that depend on the job's state before an event is merged."""
     deadline, is_open = job.contract.deadline, job.key in state.jobs
     if event.history and job.stored:
         job.flags |= IMPORTED

@@ -1,10 +1,10 @@
-"""Durations on log time.
+"""Implements the fold's timers, which run on log time.
 
-A timer is one integer beside the thing that it ends: 0 not running; negative: waiting to be started, for that many ns;
-positive: due at that log time. With ticks a duration starts at the first tick folded after the event that started it,
-so that a stale log time never shortens it; in events mode it starts at the event.
+A timer is one integer field of a job. Zero means stopped, a negative value is a duration in ns that has not started
+yet, and a positive value is the log time at which the timer is due. With ticks, a timer starts at the first tick after
+the event that set it, so that a stale log time never shortens it. In events mode, it starts at the event.
 
-Due timers fire in the order (due, job key, kind). Stale heap rows are recognised because the job's own field moved on.
+Due timers fire in the order (due, job key, kind). A heap row is stale if the job's field no longer has the same value.
 """
 
 from __future__ import annotations
@@ -18,8 +18,7 @@ KINDS = ("deadline", "settle", "hold", "lease", "command", "cascade")
 
 
 class Timers:
-    """The heap of due timers and the jobs whose timers wait for a tick. Holds no state of its own: both can be rebuilt
-    from the jobs."""
+    """The heap of running timers, and the jobs whose timers wait for a tick. Both can be rebuilt from the jobs."""
 
     __slots__ = ("_heap", "ticks", "waiting")
 
@@ -29,7 +28,7 @@ class Timers:
         self._heap: list[tuple[int, str, int]] = []
 
     def start(self, log_time: int, key: str, kind: int, duration: int) -> int:
-        """Start a duration (ns > 0); the value for the job's field."""
+        """Start a timer with a positive duration in ns, and return the value for the job's field."""
         if self.ticks:
             self.waiting.add(key)
             return -duration
@@ -38,30 +37,30 @@ class Timers:
         return due
 
     def until(self, key: str, kind: int, due: int) -> int:
-        """Run until a moment, whether it has passed or not; the value for the job's field."""
+        """Set a timer to an absolute log time, which may be in the past. Return the value for the job's field."""
         due = max(due, 1)
         heappush(self._heap, (due, key, kind))
         return due
 
     def arm(self, log_time: int, key: str, kind: int, value: int) -> int:
-        """A tick was folded: the due time of a waiting timer."""
+        """Start a waiting timer at a tick, and return its due time."""
         due = log_time - value
         heappush(self._heap, (due, key, kind))
         return due
 
     def restore(self, key: str, kind: int, value: int) -> None:
-        """Take over a job's timer after an import. Call `settle` once at the end."""
+        """Register a job's timer after a state import. Call `rebuilt` once at the end."""
         if value < 0:
             self.waiting.add(key)
         elif value > 0:
             self._heap.append((value, key, kind))
 
     def rebuilt(self) -> None:
-        """All timers were restored."""
+        """Rebuild the heap after all timers are restored."""
         heapify(self._heap)
 
     def is_due(self, log_time: int) -> bool:
-        """Whether something begins or ends when log time comes there."""
+        """Whether a timer would start or fire if log time advanced to this value."""
         return bool(self.waiting) or (bool(self._heap) and self._heap[0][0] <= log_time)
 
     @property

@@ -1,4 +1,4 @@
-"""What a job lacks of its contract, as deltas tell it, and the deadline that it missed. Pure."""
+"""Computes the content of a job's delta: its unmet requirements, including a missed deadline."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ Items = dict[str, str]
 
 
 class Lack(NamedTuple):
-    """What a delta says. signature: equal for two deltas that say the same."""
+    """The content of a delta. Two deltas with the same `signature` are equivalent, so the second is not published."""
 
     expected: dict[str, str]
     actual: dict[str, str]
@@ -29,7 +29,7 @@ class Lack(NamedTuple):
 
 
 def lack_of(job: Job, contract: Contract, due: bool, late: int = 0, now: int = 0) -> Lack:
-    """What a job lacks now, and the text by which two such answers are told apart. late: for how long it is overdue."""
+    """Compute a job's current delta and its signature. `late` is how long the job is overdue, in ns."""
     actual, delta = judge(job, contract)
     if job.flags & BEYOND_LIMIT and job.due:
         _, limit, since = min(open_limits(job))
@@ -46,13 +46,13 @@ def lack_of(job: Job, contract: Contract, due: bool, late: int = 0, now: int = 0
 
 
 class Missed(NamedTuple):
-    """A deadline that a job missed: what was owed, and how long it took, or had been open when that was decided."""
+    """A missed deadline. `owed` is the limit, and `took` is the run's duration, or its age when it expired."""
 
     owed: str
     took: str
 
     def beside(self, expected: Items, actual: Items, delta: Items) -> tuple[Items, Items, Items]:
-        """The same three with the deadline among them, each sorted by item."""
+        """Return `expected`, `actual` and `delta` with the deadline added, each sorted by item."""
         return (
             dict(sorted({**expected, "deadline": self.owed}.items())),
             dict(sorted({**actual, "deadline": self.took}.items())),
@@ -61,7 +61,11 @@ class Missed(NamedTuple):
 
 
 def missed_deadline(job: Job, contract: Contract, late: int) -> Missed | None:
-    """late: ns of log time by which the job was overdue when it was decided, 0 = it was not, or nobody noted it."""
+    """Describe the missed deadline, or return None.
+
+    `late` is how long the job was overdue at its outcome, in ns of log time. It is 0 if the job was on time or this was
+    not recorded.
+    """
     if not late or contract.deadline is None:
         return None
     took = contract.deadline + late

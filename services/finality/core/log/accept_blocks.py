@@ -1,20 +1,24 @@
-"""Acceptance of certified-log records: LEADER and BLOCK, and which of them count.
+"""Decides which LEADER and BLOCK records of the certified log are accepted.
 
-The log's own order is the compare-and-set. Every reader runs `accept_log` over the records in log order and takes the
-first that extends its tip; what does not is ignored and counted by reason. So a deposed or doubled writer can append
-what it likes, and nobody needs to be fenced.
+The order of the log acts as a compare-and-set. Every reader runs `accept_log` over the records in order and accepts the
+first one that extends its tip (its state after the last accepted record). Other records are ignored and counted by
+reason. A deposed or duplicate leader can therefore append anything without harm, and no fencing is needed.
 
-A BLOCK is one Kafka record and holds one certified range: its entries, the chain value after them, and the voters who
-computed the same. A LEADER opens a term. Voters, quorum, fold version and epoch change by *control entries*, which are
-certified like any other entry and rule from the next index; a block ends at such an entry. From fold version 4 on,
-the entry of a contract does not end its block.
+A BLOCK is one Kafka record with one certified range: its entries, the chain hash after them, and the voters that
+computed that hash. A LEADER record starts a term. The voters, quorum, fold version and epoch change through *control
+entries*, which are certified like any other entry and take effect at the next index. A block ends at such an entry,
+except that from fold version 4 on, a contract's entry does not end its block.
 
-The certified entry of an epoch command passes the log on to the site that it names, which then needs no proof. Where
-that site has to begin before, since the old one is lost, its first LEADER brings the entry itself, with its place in
-the chain and the voters who attest it: votes alone say only that something was folded.
+The certified entry of an epoch command transfers the log to the site that it names, which then needs no proof. If the
+old site is lost, the new site must start earlier. Its first LEADER record then carries the entry itself, with its
+position in the chain and the voters that attest it, because votes alone prove only that something was folded.
 
-Invariants held here: I2 indices contiguous, each once · I3 every chain value recomputes · I4 a quorum of distinct
-voters of the epoch's site · I5 terms rise by one, one author each.
+This module enforces these invariants:
+
+- I2: indexes are contiguous and unique.
+- I3: every chain hash can be recomputed.
+- I4: a quorum consists of distinct voters of the epoch's site.
+- I5: terms increase by one, and each has one author.
 """
 
 from __future__ import annotations
@@ -62,7 +66,7 @@ class VoterRow(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fiel
 
 
 class BlockRow(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):
-    """One entry with its place: position of the input record that caused it, ordinal among that record's entries."""
+    """One entry of a block, with the position of the input record that caused it and its ordinal within that record."""
 
     position: int
     ordinal: int
@@ -70,7 +74,7 @@ class BlockRow(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fiel
 
 
 class Block(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="block", tag_field="kind"):
-    """One certified range. Hashes as hex."""
+    """A certified range of entries. Hashes are in hex."""
 
     chain: str
     entries: list[BlockRow]
@@ -86,10 +90,10 @@ class Block(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="block"
 
 
 class EpochProof(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """For a LEADER of a new epoch: the fact that voters attested at the entry of its command, and who did.
+    """Proves in a new epoch's first LEADER record that a quorum attested the entry of the epoch command.
 
-    position, input_chain: where the command was folded. index, chain: of its entry. previous, ordinal, fold, entry:
-    what the chain value is made of; from fold version 2 on.
+    `position` and `input_chain` identify the command in the input log, and `index` and `chain` identify its entry. From
+    fold version 2 on, `previous`, `ordinal`, `fold` and `entry` let a reader recompute the chain hash.
     """
 
     input_chain: str
@@ -104,7 +108,7 @@ class EpochProof(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Leader(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="leader", tag_field="kind"):
-    """A replica claims a term. build, settings: fingerprints, for people."""
+    """A replica's claim to lead a term. `build` and `settings` are fingerprints for diagnosis only."""
 
     boot: str
     build: str
@@ -130,7 +134,7 @@ class OwnEntry(msgspec.Struct, gc=False):
 
 
 class LogTip(msgspec.Struct, frozen=True):
-    """What acceptance holds after a prefix of a certified log. leader, boot: author of the current term."""
+    """A reader's state after a prefix of the certified log. `leader` and `boot` identify the current term's author."""
 
     stream: bytes
     sites: tuple[Voters, ...]
@@ -147,7 +151,7 @@ class LogTip(msgspec.Struct, frozen=True):
     boot: str = ""
 
     def voters_of(self, site: str) -> Voters | None:
-        """The voters in force at a site, None for a site that genesis and commands do not name."""
+        """Return the current voters of a site, or None if neither the genesis record nor a command names that site."""
         return next((row for row in self.sites if row.site == site), None)
 
 
@@ -171,19 +175,19 @@ LogRecord = Block | Leader
 
 
 def first_tip(genesis: bytes, document: Genesis, partition: int) -> LogTip:
-    """Tip of an empty log: index 0, chain value of the stream, position of genesis."""
+    """Return the tip of an empty log, with index 0, the stream's initial chain hash and the genesis position."""
     stream = stream_id(genesis, partition)
     home = Home(document.site, document.generation)
     return LogTip(stream, document.sites, home, fold=document.fold_version, chain=chain_zero(stream))
 
 
 def encode_log_record(record: LogRecord) -> bytes:
-    """Canonical bytes; entries go in untouched."""
+    """Encode a log record canonically. The entries' bytes are included unchanged."""
     return encode(record)
 
 
 def decode_log_record(value: bytes | None) -> LogRecord | None:
-    """The record in a value, or None when it is none."""
+    """Decode a log record, or return None if the value is invalid."""
     if value is None:
         return None
     try:
@@ -195,10 +199,11 @@ def decode_log_record(value: bytes | None) -> LogRecord | None:
 def accept_log(
     value: bytes | None, tip: LogTip, home: Home, copied: bool = False, own: Iterable[OwnEntry] = ()
 ) -> LogTip | str:
-    """The tip after a record that counts, or the reason why it does not.
+    """Return the new tip if the record is accepted, or else the reason for ignoring it.
 
-    home: where the log that is read lies. copied: the record carries a copy header whose position is the next. own: the
-    reader's entries behind the tip: where a block says the same, no hash is computed a second time.
+    `home` is the site and generation of the log being read. `copied` means that the record has a copy header with the
+    next position. `own` has the reader's own entries after the tip, whose hashes are reused if the block matches them.
+
     Reasons: UNREADABLE, NOT_ACTIVE, TERM, EPOCH, NOT_A_VOTER, NO_PROOF, NOT_ORDERED, BEFORE_COMMAND, FIRST, PREVIOUS,
     EMPTY, QUORUM, FOLD, ORDER, CHAIN, POSITION, CUT, ENTRY_SIZE, SIGNATURE, CONTROL.
     """
@@ -211,7 +216,7 @@ def accept_log(
 def accept_decoded(
     record: LogRecord, tip: LogTip, home: Home, copied: bool, links: list[bytes], own: Iterable[OwnEntry] = ()
 ) -> LogTip | str:
-    """As `accept_log`, of a record that was decoded. links: takes the chain value after each entry of a block."""
+    """Like `accept_log`, for a decoded record. The chain hash after each entry of a block is appended to `links`."""
     if isinstance(record, Leader):
         return _accept_leader(record, tip, home, copied)
     if copied == (tip.active == home):
@@ -220,9 +225,9 @@ def accept_decoded(
 
 
 def accept_record(record: Record, tip: LogTip, home: Home, before: int, own: Iterable[OwnEntry] = ()) -> LogTip | str:
-    """As `accept_log`, with the copy header read. before: how many log records were accepted, which is a copy's place.
+    """Like `accept_log`, but it also checks the copy header, and can return the reason COPY_OUT_OF_TURN.
 
-    One more reason: COPY_OUT_OF_TURN.
+    `before` is the number of log records accepted so far. A copied record must have the next position.
     """
     copied = False
     for name, content in record.headers:
@@ -268,7 +273,7 @@ def _check_proof(record: Leader, tip: LogTip, voters: Voters) -> str:
 
 
 def _is_ordered(record: Leader, proof: EpochProof, stream: bytes) -> bool:
-    """The attested chain value is that of the very entry which makes this home active in this epoch."""
+    """Whether the attested chain hash belongs to the entry that makes this site and generation active in this epoch."""
     numbers = (proof.index, proof.position, proof.ordinal, proof.fold)
     if not (_is_hash(proof.chain) and _is_hash(proof.previous) and all(0 <= number < 2**32 for number in numbers[2:])):
         return False
@@ -293,7 +298,7 @@ def is_quorum(rows: list[VoterRow], voters: Voters) -> bool:
 
 
 def _are_signed(rows: list[VoterRow], voters: Voters, stream: bytes, fact: tuple[int, str, int, str]) -> bool:
-    """Each of these voters signed the fact (index, chain, position, input chain), or the site's voters have no keys."""
+    """Whether every listed voter signed (index, chain, position, input chain). True if the voters have no keys."""
     if not voters.keys:
         return True
     index, chain, position, input_chain = fact
@@ -357,8 +362,10 @@ def _is_hash(text: str) -> bool:
 
 
 def apply_control(entry: bytes, tip: LogTip) -> LogTip | str:
-    """A control entry rules from the next index, unless it carries an error: then its command changed nothing. Before
-    fold version 2 an epoch entry changes nothing here."""
+    """Apply a control entry to the tip, with effect from the next index.
+
+    An entry with an error code changes nothing. Before fold version 2, neither does an epoch entry.
+    """
     try:
         control = _control_decoder.decode(entry)
     except (msgspec.DecodeError, RecursionError):

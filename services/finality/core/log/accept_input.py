@@ -1,13 +1,14 @@
-"""Acceptance of input records: which records of an input partition count, and at which position.
+"""Decides which records of an input partition are accepted, and assigns their positions.
 
-A topic generation is *active* while the tip's epoch names it. Active, it takes only records without a copy header, the
-next position each; otherwise only copied ones whose position is the next. Everybody who reads an input partition runs
-this one function, so all of them number the records alike, at every site, whatever lies in the log beside them (I10).
+A topic generation is *active* while the current epoch names it. An active topic accepts only records without a copy
+header, and gives each the next position. Any other topic accepts only copied records that carry the next position.
+Every reader of an input partition runs this one function, so all readers at all sites number the records identically,
+whatever else the topic contains (I10).
 
-Repeats of a source record are accepted and numbered; dropping them is the fold's work, which alone knows the source
-marks. So a copier needs nothing but the tip to go on.
+Duplicates of a source record are accepted and numbered. The fold drops them, because only it tracks source positions. A
+copier therefore needs only the tip (the state after the last accepted record) to resume.
 
-Leaves out: what a record means.
+This module does not interpret the records.
 """
 
 from __future__ import annotations
@@ -22,18 +23,18 @@ from finality.core.records import COMMAND, COPY, GENESIS, KIND, CopyMark, Header
 __all__ = ["MAX_COMMAND", "Accepted", "EpochCommand", "Home", "InputTip", "accept_input", "read_epoch_command"]
 
 
-MAX_COMMAND = 32_768  # bytes of a command that is no contract: its entry repeats its texts, and must fit
+MAX_COMMAND = 32_768  # bytes of a command other than a contract; its entry repeats its strings and must fit
 
 
 class Home(NamedTuple):
-    """Where a topic lies: its site, and the generation of the topic."""
+    """The location of a topic: its site and its generation."""
 
     site: str
     generation: int
 
 
 class InputTip(msgspec.Struct, frozen=True, gc=False):
-    """What acceptance holds after a prefix of an input partition. position 0: nothing accepted yet."""
+    """A reader's state after a prefix of an input partition. `position` is 0 until a record is accepted."""
 
     position: int = 0
     chain: bytes = ZERO_HASH
@@ -42,7 +43,7 @@ class InputTip(msgspec.Struct, frozen=True, gc=False):
 
 
 class Accepted(msgspec.Struct, gc=False):
-    """An accepted record: the tip after it, its kind, and its carried headers."""
+    """An accepted record: the tip after it, its kind, and its headers without the copy header."""
 
     tip: InputTip
     kind: bytes
@@ -50,8 +51,11 @@ class Accepted(msgspec.Struct, gc=False):
 
 
 class EpochCommand(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """An epoch command: exactly these fields, number 0. Acceptance and the fold read it by the same function, so that
-    no site becomes active without the entry that says so."""
+    """A command that starts a new epoch. It has exactly these fields, and its number is 0.
+
+    Acceptance and the fold parse it with the same function, so that no site becomes active without the corresponding
+    entry.
+    """
 
     epoch: int
     generation: int
@@ -86,11 +90,13 @@ def read_epoch_command(value: bytes | None) -> EpochCommand | None:
 def accept_input(
     key: bytes | None, value: bytes | None, headers: Headers, tip: InputTip, home: Home, chained: bool = True
 ) -> Accepted | str:
-    """The accepted record, or the reason why it does not count.
+    """Return the accepted record, or the reason for ignoring it.
+
+    `home` is the location of the topic being read. Pass `chained=False` if only positions and epochs are needed. No
+    decision depends on the input hash, which is then `ZERO_HASH` after the genesis record.
 
     Reasons: NO_KIND, NO_GENESIS, SECOND_GENESIS, COPY_MALFORMED, COPIED_INTO_ACTIVE, LOCAL_INTO_STANDBY, COPY_REPEAT,
-    COPY_GAP. home: where the topic that is read lies. chained: False for who needs positions and epochs only; no
-    decision rests on the chain, and the tip's is then `ZERO_HASH` behind genesis.
+    COPY_GAP.
     """
     kind = b""
     copy: CopyMark | None = None

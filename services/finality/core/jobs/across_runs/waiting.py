@@ -1,4 +1,4 @@
-"""What a job's entries say about its terms across runs, and how it waits for their evidence.
+"""Makes a job wait for the validator's evidence about its terms across runs, and adds that evidence to its entries.
 
 An ended job publishes a *basis*, which is a hash of the facts that the validator reads. Evidence repeats the basis, so
 an open job never becomes final on evidence about an earlier attempt. docs/internals/FOLD-EVIDENCE.md has the rules.
@@ -53,9 +53,9 @@ def drop_stale(job: Job, moved: bool) -> None:
 
 
 def awaits_evidence(state: State, job: Job, is_unproven: bool) -> bool:
-    """Whether a job that would become final has to wait. is_unproven: that would be its outcome.
+    """Whether a job that would become final must wait for evidence. `is_unproven` means that it would be UNPROVEN.
 
-    The wait uses the settle timer. When that runs out, the job continues as if evidence without findings had arrived.
+    The wait uses the settle timer. When that expires, the job continues as if evidence without findings had arrived.
     """
     terms, findings, basis = job.contract.terms, findings_of(job), basis_of(job)
     if terms is not None and is_unproven and findings.basis != basis:

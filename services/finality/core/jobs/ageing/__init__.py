@@ -1,1 +1,3 @@
-"""What keeps the state bounded over time: forgetting, closing silent jobs, and limits of tenants."""
+"""Keeps the fold's state bounded by evicting finished jobs, closing silent jobs and limiting each tenant's
+open jobs.
+"""

@@ -1,7 +1,7 @@
 """Closes open jobs for which no ending is expected any more (fold version 3).
 
-Closing never guesses. The outcome is UNPROVEN as long as no ending is known, a mark tells who closed the job, and an
-ending that arrives later amends the outcome.
+Closing never guesses a result. The outcome is UNPROVEN while no ending is known, a mark records why the job was closed,
+and a later ending amends the outcome.
 """
 
 from __future__ import annotations
@@ -18,7 +18,9 @@ _LEAST_SILENCE = 30 * 86_400_000_000_000  # a short memory for finished jobs mus
 
 
 def pass_milestone(rules: JobRules) -> None:
-    """Set a milestone, note which jobs are silent, and close those that have been silent for too long."""
+    """Record a timeline milestone, note which jobs have had no events, and close those that have been silent for too
+    long.
+    """
     state = rules.state
     now = state.log_time
     state.touch_item("t")

@@ -1,6 +1,6 @@
-"""Which finished jobs the fold forgets, and the horizons that they leave behind.
+"""Evicts finished jobs from the fold's state, and records each source's horizon: the latest time that was evicted.
 
-Versions 1 and 2 measure a job's age by its own time against its source's. Version 3 measures it in log time (see
+Versions 1 and 2 measure a job's age by comparing its own time with its source's. Version 3 measures it in log time (see
 `timeline.py`), and uses the job's own time only for the horizon, and only if that time is plausible.
 """
 
@@ -21,7 +21,7 @@ __all__ = ["MAX_SOURCES", "date_of_event", "forget_by_log_time", "forget_by_sour
 MAX_SOURCES = 10_000
 _SOURCE_MEMORIES = 12  # an unused horizon lasts about as long as the certified log does by default
 _DAY = 86_400_000_000_000  # covers a source that writes local time as UTC
-_MOST_KEPT = 1_000  # tombstones of earlier versions that one digest passes over
+_MOST_KEPT = 1_000  # the most tombstones of earlier versions that one digest skips
 
 
 def date_of_event(event: Event) -> int:
@@ -55,7 +55,7 @@ def forget_by_source_time(state: State) -> None:
 
 
 def forget_by_log_time(state: State) -> None:
-    """Version 3: drop the tombstones that are old in log time or too many, and then the sources that are."""
+    """Version 3: evict tombstones, and then sources, that are too old in log time or exceed the count limit."""
     timeline = state.timeline
     over = len(state.tombstones) - state.parameters.max_finished
     old_before = state.log_time - state.memory
@@ -85,7 +85,7 @@ def _raise_horizon(state: State, source: str, date: int, finished: int) -> None:
     if date == NO_TIME or date > finished + _DAY:
         return
     if switch is not None and date == switch[1] and not state.timers.ticks:
-        return  # this job's time may be the absurd one that an earlier version took for log time
+        return  # This job's time may be the invalid one that an earlier version used as log time.
     state.set_source_time(source, state.log_time)
     state.horizons[source] = max(min(date, finished + LEAP), state.horizons.get(source, NO_TIME))
 

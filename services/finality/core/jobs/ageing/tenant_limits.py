@@ -1,7 +1,7 @@
-"""Limits on the open jobs of tenants (fold version 3).
+"""Limits the open jobs of tenants (fold version 3).
 
-Partitions know nothing of each other, so each one enforces an equal share of a limit. Jobs are counted only for tenants
-that have a limit.
+Partitions are independent, so each one enforces an equal share of a limit. Jobs are counted only for tenants that have
+a limit.
 """
 
 from __future__ import annotations
@@ -20,8 +20,11 @@ def share_of(limit: int, partitions: int) -> int:
 
 
 class TenantLimits:
-    """limits: by tenant, for all partitions together. open: how many jobs these tenants have open here (derived).
-    rejected: events that a limit turned away since this process started; for metrics only."""
+    """One partition's view of the tenants' limits.
+
+    `limits` has each tenant's limit for all partitions together, and `open` counts its open jobs here (derived).
+    `rejected` counts the events that a limit has rejected since this process started, and is only for metrics.
+    """
 
     __slots__ = ("_partitions", "limits", "open", "rejected")
 

@@ -1,8 +1,8 @@
-"""The state item `t` of fold version 3, which relates entries to log time.
+"""The state item `t` of fold version 3, which relates entry indexes to log time.
 
 A job's own timestamps can be missing or wrong, so its age is measured by the index of its outcome entry. A milestone
-records that all entries up to an index existed at some log time. It is set just after log time has advanced, so jobs
-that finished while log time stood still are not taken for older than they are.
+records that all entries up to an index existed at some log time. It is set just after log time has advanced, so that
+jobs that finished while log time was paused do not appear older than they are.
 """
 
 from __future__ import annotations
@@ -13,16 +13,17 @@ from typing import Any
 
 __all__ = ["LEAP", "Timeline"]
 
-LEAP = 300_000_000_000  # how far an event's time may be ahead of log time and still be believed, in ns
-_MILESTONES = 720  # in one `memory`: one an hour by default
+LEAP = 300_000_000_000  # how far an event's time may be ahead of log time and still be trusted, in ns
+_MILESTONES = 720  # milestones per `memory` period, which is one an hour by default
 _AT_ONCE = -(2**63)
 
 
 class Timeline:
-    """The contents of the item.
+    """The milestones that map entry indexes to log time.
 
-    switch: the index and log time at which an earlier fold version ended. lead: in events mode, the job and time of an
-    event far ahead of log time that no other job has confirmed. due: the log time of the next milestone (derived).
+    `switch` is the index and log time at which an earlier fold version ended. In events mode, `lead` is the job and
+    time of an event far ahead of log time that no other job has confirmed. `due` is the log time of the next milestone
+    (derived).
     """
 
     __slots__ = ("_memory", "due", "lead", "milestones", "switch")

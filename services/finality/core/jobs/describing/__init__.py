@@ -1,1 +1,1 @@
-"""What tells a reader which job an entry is about, from fold version 3 on."""
+"""Adds a job's name, series, labels and other descriptive fields to its entries, from fold version 3 on."""

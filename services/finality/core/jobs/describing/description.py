@@ -62,9 +62,11 @@ _EMPTY = Layer((-2, 0, 0), "", "", "", "", _NO_LABELS)
 
 
 class Description(msgspec.Struct, gc=False):
-    """whole: all values, under the greatest order key. layers: in ascending order, or () if `whole` is the only one.
+    """The merged descriptive fields of a job.
 
-    message: order key, text, attempt and time. Whether it is superseded depends on the job; see `in_entries.py`.
+    `whole` has all values, under the greatest order key. `layers` are in ascending order, or () if `whole` is the only
+    layer. `message` is (order key, text, attempt, time). Whether it is superseded depends on the job; see
+    `in_entries.py`.
     """
 
     whole: Layer

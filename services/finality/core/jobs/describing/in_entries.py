@@ -67,7 +67,7 @@ def _gains(no_name: bool, no_series: bool, no_url: bool) -> str:
 
 
 def is_introduced(signature: str, gains: str) -> bool:
-    """Whether the delta with this signature, or one before it, carried the description with these gains."""
+    """Whether the delta with this signature, or an earlier one, already carried the fields that `gains` lists."""
     return bool(signature) and signature.endswith(gains) and signature.count("+") == gains.count("+")
 
 

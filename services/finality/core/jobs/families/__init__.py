@@ -1,1 +1,1 @@
-"""Jobs that end because their root or their parent has ended."""
+"""Ends child jobs when their root or their parent has ended."""

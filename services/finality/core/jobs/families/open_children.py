@@ -21,7 +21,7 @@ class OpenChildren:
             self.note(job)
 
     def note(self, job: Job) -> None:
-        """File an open job under its parent, which may have changed."""
+        """Index an open job under its parent, which may have changed."""
         parent = job.description.whole.parent if job.description is not None else ""
         if parent and self.parents.get(job.key) != parent:
             self.drop(job.key)
@@ -29,7 +29,7 @@ class OpenChildren:
             self.by_parent.setdefault(parent, set()).add(job.key)
 
     def drop(self, key: str) -> None:
-        """Remove a job, if it is filed."""
+        """Remove a job from the index, if it is there."""
         parent = self.parents.pop(key, None)
         if parent is not None:
             self.by_parent[parent].remove(key)

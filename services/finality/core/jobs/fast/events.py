@@ -1,4 +1,4 @@
-"""Gives events and ticks to the accelerator's store, and to Python whatever the store leaves."""
+"""Passes events and ticks to the accelerator's store, and falls back to Python for those that it cannot handle."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ __all__ = ["FastEvents", "Settled"]
 
 
 class Settled(NamedTuple):
-    """It stands for the outcomes of so many jobs of the store, among the entries of one step."""
+    """A placeholder among a step's entries for the outcomes of `jobs` jobs in the accelerator's store."""
 
     jobs: int
 
 
 class FastEvents:
-    """accelerated, fallbacks: how many events the store and Python have folded."""
+    """Folds events with the accelerator. `accelerated` and `fallbacks` count the events folded by it and by Python."""
 
     def __init__(self, state: FastState, rules: JobRules, usual: UsualEvents) -> None:
         self._state, self._rules, self._usual = state, rules, usual
@@ -31,7 +31,7 @@ class FastEvents:
         self.accelerated = self.fallbacks = 0
 
     def fold(self, values: Sequence[bytes], number: int, made: list[Made]) -> int:
-        """As `UsualEvents.fold`."""
+        """Fold events from `number` on, as `UsualEvents.fold` does."""
         state, first = self._state, number
         if state.fold_version < 3:
             number = self._usual.fold(values, number, made)
@@ -54,7 +54,7 @@ class FastEvents:
         return number
 
     def command_folded(self) -> None:
-        """A command may have changed the contracts, the rollouts or the limits."""
+        """Invalidate cached contract choices, because a command may have changed the contracts, rollouts or limits."""
         state = self._state
         state.store.forget_choices()
         if not self._limited.issuperset(state.tenants.limits):
@@ -62,7 +62,7 @@ class FastEvents:
         self._limited = set(state.tenants.limits)
 
     def fire_timers(self, previous: int, settled: Callable[[Settled], None]) -> None:
-        """Start the durations that waited for this tick, and fire both sides' timers in their common order."""
+        """Start the timers that waited for this tick, and fire the accelerator's and Python's timers in one order."""
         state, timers = self._state, self._state.timers
         state.store.arm(previous, state.log_time)
         if timers.waiting:

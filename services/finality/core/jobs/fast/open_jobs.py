@@ -1,4 +1,4 @@
-"""The open jobs of a state, of which the accelerator holds some."""
+"""A mapping of open jobs that spans Python's dictionary and the accelerator's store."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ __all__ = ["SharedChildren", "SharedJobs"]
 
 
 class SharedJobs(dict[str, Job]):
-    """As a dictionary it holds Python's jobs. Getting another one by its key makes it Python's until it finishes.
+    """All open jobs. The dictionary holds Python's jobs, and looking up an accelerator job moves it there for good.
 
-    take: does that. copy_of: gives a job that stays with the accelerator.
+    `take` performs that move. `copy_of` returns a copy of a job that stays in the accelerator.
     """
 
     def __init__(self, store: Any, take: Callable[[str], Job], copy_of: Callable[[str], Job]) -> None:
@@ -38,7 +38,7 @@ class SharedJobs(dict[str, Job]):
     def __len__(self) -> int:
         try:
             self._count = len(self._store)
-        except RuntimeError:  # The thread for metrics may ask while the store calls back into Python.
+        except RuntimeError:  # The metrics thread may call this while the store is calling back into Python.
             return dict.__len__(self) + self._count
         return dict.__len__(self) + self._count
 
@@ -46,7 +46,7 @@ class SharedJobs(dict[str, Job]):
         return iter([*dict.keys(self), *self._store.keys()])
 
     def keys(self) -> Any:
-        """The keys that there are now."""
+        """Return a snapshot of the current keys."""
         return dict.fromkeys(self).keys()
 
     def values(self) -> Any:

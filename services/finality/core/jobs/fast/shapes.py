@@ -1,4 +1,4 @@
-"""Answers the accelerator's questions about contracts. None leaves the contract's jobs to Python."""
+"""Translates contracts into the form that the accelerator needs. None means that Python must handle their jobs."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class Shape(NamedTuple):
 
 
 class Shapes:
-    """The contracts of one fold."""
+    """Looks up the contracts of one fold for the accelerator."""
 
     def __init__(self, rules: JobRules) -> None:
         self._rules, self._state = rules, rules.state

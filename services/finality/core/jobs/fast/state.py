@@ -1,8 +1,8 @@
-"""A state whose plain open jobs are in the accelerator's store, each as the body of its item.
+"""A fold state that keeps simple open jobs in the accelerator's store, each as the body of its state item.
 
-An open job belongs either to the store or to Python, with its timers and with its bytes at the last digest. It passes
-to Python as soon as a rule asks for it, and stays there. Finished jobs always belong to Python. The store knows the
-hashes of Python's keys, so that it never opens a job that exists.
+An open job belongs either to the store or to Python, together with its timers and its bytes at the last digest. It
+moves to Python as soon as a Python rule accesses it, and stays there. Finished jobs always belong to Python. The store
+has the hashes of Python's keys, so that it never opens a job that already exists.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def state_class(genesis: Genesis) -> type[State]:
 
 
 class FastState(State):
-    """store: the accelerator's `Store`."""
+    """A `State` that is backed by the accelerator's `Store`, which is in `store`."""
 
     jobs: SharedJobs
 

@@ -35,7 +35,7 @@ def take_rerun(rules: JobRules, event: Event) -> None:
         asked.start = int(event.start)
     is_open = key in state.jobs
     if not is_open and event.phase not in ENDED and not (event.deleted and not event.phase):
-        return  # A published outcome stands until the rerun has ended.
+        return  # A published outcome does not change until the rerun has ended.
     job = state.jobs[key] if is_open else state.revive(key)
     assert job is not None
     if not asked.attempt:
@@ -97,6 +97,6 @@ def _as_attempt(event: Event, key: str, attempt: int, start: str) -> Event:
 
 
 def _order(event: Event, at: int, number: int) -> OrderKey:
-    """Above the original job's own events and those of earlier reruns, and among its own as the rerun has them."""
+    """Return an order key above the original job's events and earlier reruns, which keeps the rerun's own order."""
     first, second, third = own = order_key(event, at, 3)
     return own if first < 0 else (2, number, (first << 128) + (second << 72) + third)

@@ -19,10 +19,10 @@ MAX_REQUESTS = 32
 
 
 class Request(msgspec.Struct, gc=False):
-    """number: its place among the job's requests, from 1. time: the log time at which it was made.
+    """One action request. `number` counts the job's requests from 1, and `time` is the log time of the request.
 
-    rerun, start: the key and the earliest start of the job that reported for it. attempt: which attempt of the original
-    job that is, or 0 until one of its events has been merged.
+    `rerun` and `start` are the key and earliest start of the job that reported for it. `attempt` is the attempt number
+    that the rerun has in the original job, or 0 until one of its events has been merged.
     """
 
     id: str
@@ -34,7 +34,7 @@ class Request(msgspec.Struct, gc=False):
 
 
 class Requests:
-    """by_job: the latest requests of each job, oldest first. touch: announces that a state item will change."""
+    """The latest requests of each job (`by_job`, oldest first). `touch` is called before a state item changes."""
 
     def __init__(self, touch: Callable[[str], None]) -> None:
         self.by_job: dict[str, list[Request]] = {}

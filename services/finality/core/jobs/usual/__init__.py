@@ -1,1 +1,1 @@
-"""The short way of the fold: what most events need, with the same bytes as by the rules beside this room."""
+"""The fold's fast path for common events. It produces the same bytes as the general rules in the parent package."""

@@ -1,9 +1,9 @@
-"""The short way for usual events: the same evidence, state and entries as by `fold.py` and `job_rules.py`, for less.
+"""The fast path for common ("usual") events. It gives the same state and entries as `fold.py` and `job_rules.py`.
 
-An event is usual when it says a known phase of a plain job: one without rare fields, flags or conflicting claims, whose
-contract is simple. That is decided before anything changes; every other event is left to the rules. So nothing is
-decided here that is not decided there, and both must say the same byte for byte: `tests/property` folds each history
-both ways.
+An event qualifies if it reports a known phase for a plain job: one with a simple contract and without rare fields,
+flags or conflicting reports. That is checked before any state changes, and every other event goes to the general rules.
+The fast path has no rules of its own and must match them byte for byte, so `tests/property` folds each history both
+ways.
 """
 
 from __future__ import annotations
@@ -48,28 +48,33 @@ _RANKS = {phase: phase_rank(phase) for phase in PHASES}
 
 
 class _Group(msgspec.Struct, gc=False):
-    """What the jobs of one `tenant/source/instance/kind` share. contract: of new ones, None where a name, a series or
-    labels decide."""
+    """Cached data for the jobs of one `tenant/source/instance/kind`.
+
+    `contract` is the contract of new jobs, or None if it depends on the name, series or labels.
+    """
 
     source: str
     contract: Contract | None
 
 
 class UsualEvents:
-    """See the module's head. collect: the entries that the rules made for one event, from an ordinal on. leap: how far
-    a source's time may run ahead of log time; None where events are the clock."""
+    """Folds common events on the fast path.
+
+    `collect` returns the entries that the general rules emitted for one event, numbered from a given ordinal. `leap` is
+    how far a source's time may be ahead of log time, or None in events mode.
+    """
 
     def __init__(self, state: State, rules: JobRules, collect: Callable[[int], list[Made]], leap: int | None) -> None:
         self._state = state
         self._rules = rules
         self._collect = collect
         self._leap = leap
-        self._ruled = (0, 0)  # the last command that `_groups` knows of
+        self._ruled = (0, 0)  # the (epoch, number) of the last command that `_groups` reflects
         self._groups: dict[str, _Group] = {}
         self._pending: dict[tuple[Contract, str], Pending] = {}
 
     def fold(self, values: Sequence[bytes], number: int, made: list[Made]) -> int:
-        """Fold events from `number` on, up to the first that is not usual; the number of that one."""
+        """Fold events from index `number` on, and return the index of the first one that needs the general rules."""
         state = self._state
         if self._ruled != (state.control_epoch, state.control_number):
             self._ruled = (state.control_epoch, state.control_number)
@@ -126,8 +131,10 @@ class UsualEvents:
         return True
 
     def _merge(self, value: bytes) -> tuple[Job, bool] | None:
-        """The job with the event's evidence, and whether its order moved; None, and nothing changed, where the event is
-        not usual."""
+        """Merge an event, and return the job and whether its order key advanced.
+
+        Return None without changing anything if the event needs the general rules.
+        """
         state = self._state
         described: DescribedEvent | None
         stored = 0
@@ -235,7 +242,7 @@ class UsualEvents:
         return not state.timers.is_due(at)
 
     def _is_new(self, key: str, source: str, at: int) -> bool:
-        """A key that was never heard of, that cannot have been forgotten, and whose tenant has room."""
+        """Whether the key is unknown, cannot belong to an evicted job, and its tenant is below its limit."""
         state = self._state
         if state.tenants.limits and state.tenants.is_full(key):
             return False
@@ -243,7 +250,7 @@ class UsualEvents:
         return key not in state.tombstones and (horizon == NO_TIME or at > horizon)
 
     def _group_of(self, prefix: str, key: str) -> _Group | None:
-        """None for a key that is none."""
+        """Create and cache the group of a key prefix, or return None if the key is invalid."""
         if not is_job_key(key):
             return None
         tenant = key[: key.index("/")]
@@ -270,7 +277,7 @@ def _may_be_late(job: Job, contract: Contract) -> bool:
 
 
 def _join(job: Job, event: UsualEvent, at: int, order: OrderKey) -> tuple[Job, bool]:
-    """As `Job.merge`, for an event whose order is not the job's."""
+    """The fast version of `Job.merge`, for an event whose order key differs from the job's."""
     created = int(event.created) if event.created and event.created != event.at else at
     is_earlier = created != NO_TIME and (job.created == NO_TIME or created < job.created)
     if is_earlier and (event.created or not job.is_v4 or event.phase not in ENDED):

@@ -1,6 +1,6 @@
-"""Usual events and their outcomes as structs, so that decoder and encoder do what else takes a Python call a field.
+"""Structs for the fast path, so that msgspec validates and encodes fields without a Python call for each one.
 
-What is read here is less than `event.py` allows, never more; what is written are the bytes of `entries.py`.
+The decoders accept a subset of what `event.py` allows, and the encoders produce the same bytes as `entries.py`.
 """
 
 from __future__ import annotations
@@ -44,14 +44,14 @@ __all__ = [
 
 if TYPE_CHECKING:
     _Phase = str
-else:  # the decoder gives these very texts, so all jobs share them
+else:  # The decoder returns these exact string objects, so all jobs share them.
     _Phase = Literal[tuple(phase for phase in PHASES if phase != "UNKNOWN")]
 _Items = dict[str, str] | msgspec.Raw
 _Attempt = Annotated[int, msgspec.Meta(ge=0, le=MAX_ATTEMPT)]
 
 
 class UsualEvent(msgspec.Struct, kw_only=True, forbid_unknown_fields=True, gc=False):
-    """The fields that a usual event may have; see `Event`. The decoder is quickest in the order in which they come."""
+    """The `Event` fields that the fast path accepts. Decoding is fastest if they are declared in their JSON order."""
 
     at: str = ""
     attempt: _Attempt = 0
@@ -74,7 +74,7 @@ class UsualEvent(msgspec.Struct, kw_only=True, forbid_unknown_fields=True, gc=Fa
 
 
 class DescribedEvent(UsualEvent, kw_only=True, forbid_unknown_fields=True, gc=False):
-    """A usual event of fold version 3."""
+    """A fast-path event of fold version 3."""
 
     labels: dict[str, str] = {}  # msgspec copies it
     message: Annotated[str, msgspec.Meta(max_length=MAX_MESSAGE)] = ""
@@ -84,7 +84,7 @@ class DescribedEvent(UsualEvent, kw_only=True, forbid_unknown_fields=True, gc=Fa
 
 
 class StoredEvent(DescribedEvent, kw_only=True, forbid_unknown_fields=True, gc=False):
-    """A usual event of fold version 4."""
+    """A fast-path event of fold version 4."""
 
     stored: str = ""
 
@@ -119,7 +119,7 @@ class _Described(msgspec.Struct, omit_defaults=True, gc=False):
 
 
 class _Outcome(msgspec.Struct, omit_defaults=True, gc=False):
-    """The fields of `OutcomeEntry` that a plain job has, in the order of their names: nobody has to sort them."""
+    """The fields of `OutcomeEntry` that a plain job has, in alphabetical order so that encoding needs no sort."""
 
     actual: _Items
     attempts: int
@@ -149,7 +149,7 @@ class _Outcome(msgspec.Struct, omit_defaults=True, gc=False):
 read_usual = msgspec.json.Decoder(UsualEvent).decode
 read_described = msgspec.json.Decoder(DescribedEvent).decode
 read_stored = msgspec.json.Decoder(StoredEvent).decode
-# For a text of digits only. JSON has one form of each such number, as `is_time` asks (RFC 8259, section 6).
+# Parses a string of digits. JSON allows only the canonical form that `is_time` requires (RFC 8259, section 6).
 read_digits = msgspec.json.Decoder(Annotated[int, msgspec.Meta(le=MAX_TIME)]).decode
 _encode = msgspec.json.Encoder(order="deterministic").encode
 
@@ -170,7 +170,7 @@ def _shared_of(contract: Contract) -> tuple[msgspec.Raw, msgspec.Raw, dict[str, 
 
 
 def plain_outcome(job: Job, log_time: int) -> bytes:
-    """The outcome entry of an ended job without rare fields, flags or conflicting claims."""
+    """Encode the outcome entry of an ended job without rare fields, flags or conflicting reports."""
     contract, created, end, starts = job.contract, job.created, job.end, job.starts
     attempts, start = (job.attempts, job.start) if job.numbered else (len(starts), starts[-1] if starts else NO_TIME)
     named, expected, by_phase = _shared_of(contract)
