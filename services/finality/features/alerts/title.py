@@ -97,7 +97,10 @@ def _count(news: News) -> list[str]:
 
 
 def _recovery(news: News) -> list[str]:
-    """A condition such as AT_RISK also ends when its job misses the contract, so its ending is only "Resolved"."""
+    """Return the title of an ending.
+
+    A condition such as AT_RISK also ends when its job misses the contract, so its title is only "Resolved".
+    """
     root = news.subject
     if news.cause in _OVER and not news.is_summary:
         return [f"{_lead(news, 'Resolved')}: no job of ", _group(news), f" {_OVER[news.cause]}"]
@@ -139,7 +142,7 @@ def _lead(news: News, word: str) -> str:
 
 
 def _lasted(news: News) -> str:
-    """It is "" if the receiver never saw the alert open, or if the alert has opened again since."""
+    """Say how long the alert lasted. Return "" if the receiver never saw it open, or if it has reopened since."""
     lasted_ms = news.ended - news.opened
     return f" after {rounded_duration(lasted_ms * 10**6)}" if lasted_ms > 0 and not news.is_late else ""
 
@@ -161,7 +164,7 @@ def _after(separator: str, text: str) -> list[str]:
 
 
 def _joined(*pieces: list[str]) -> list[str]:
-    """Each piece begins and ends with our own text, so neighbouring ends become one part."""
+    """Concatenate lists of title parts. Each starts and ends with Finality's own text, so adjacent ends are merged."""
     parts = [""]
     for first, *rest in pieces:
         parts[-1] += first

@@ -21,7 +21,10 @@ _KEPT = 1_000
 
 
 class TopCauses:
-    """jobs: gives the job index. A line is computed once for each size of an alert, and is shared by the receivers."""
+    """Computes top causes from the job index that `jobs` returns.
+
+    A line is computed once for each size of an alert, and is shared by the receivers.
+    """
 
     def __init__(self, jobs: Callable[[], IndexReader]) -> None:
         self._jobs = jobs

@@ -1,4 +1,4 @@
-"""A test alert, and its end right after it: shows that a receiver can be reached, and takes what it is sent."""
+"""Sends a test alert and its resolution, to check that a receiver is reachable and accepts the messages."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _MARK = "TEST, nothing is wrong: "
 
 
 class Tried(NamedTuple):
-    """What a receiver answered to one of the two messages. message: opened or resolved."""
+    """A receiver's response to one of the two test messages. `message` is "opened" or "resolved"."""
 
     receiver: str
     message: str
@@ -35,7 +35,10 @@ class Tried(NamedTuple):
 
 
 def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
-    """Ask all receivers, or that one; each message once. Raises `UsageError` for none, and for a key that is wrong."""
+    """Send each test message once to all receivers, or to the one named.
+
+    Raises `UsageError` if there is no such receiver, or if a key is invalid.
+    """
     if not options.receivers:
         raise UsageError(
             "no receiver for job alerts is configured; add a table [alerts.receivers.NAME] to finality.toml"
@@ -46,7 +49,8 @@ def try_receivers(options: AlertOptions, name: str = "") -> Iterator[Tried]:
     for known, kind in kinds.items():
         opened = time.time_ns() // 10**6
         news = sample_news(options.link, opened)
-        if isinstance(kind, Alertmanager):  # It notifies nobody of an alert that ends within its `group_wait`.
+        # Alertmanager sends no notification for an alert that ends within its `group_wait`.
+        if isinstance(kind, Alertmanager):
             answer = http_post(kind.post(news, opened, _LASTS_MS), _TIMEOUT_S, route)
             is_taken = kind.verdict(answer) is Verdict.TAKEN
             yield Tried(known, "opened", is_taken, _shown(answer))

@@ -39,7 +39,7 @@ class Notification(msgspec.Struct, kw_only=True):
 
 
 class JobNotifications(msgspec.Struct):
-    """`miss` is the cause under which the job alerts, or empty if it has never been a miss."""
+    """The notifications of a job. `miss` is the cause under which it alerts, or empty if it has never been a miss."""
 
     job: str
     miss: str
@@ -48,7 +48,10 @@ class JobNotifications(msgspec.Struct):
 
 
 def notifications_of(run: Run, partition: int, position: int, notes: Notes, max_age: str, now: int) -> JobNotifications:
-    """`run` is the job's latest entry, at `position` as in `Mark.number`. `now` is ns UTC."""
+    """Explain a job's notifications.
+
+    `run` is the job's latest entry, at `position` as in `Mark.number`. `now` is in ns UTC.
+    """
     miss = max(MISSES_OF_JOB.get(notes, run.job, now).values(), key=lambda miss: miss.sequence, default=None)
     if miss is not None:
         rows = [_receipt(name, one, miss, notes, now) for name, one in sorted(miss.receipts.items())]
@@ -73,7 +76,7 @@ def notifications_of(run: Run, partition: int, position: int, notes: Notes, max_
 
 
 def _unrecorded(run: Run, is_processed: bool, max_age: str) -> Notification:
-    """Imported misses get no record, because their entries already show what they are."""
+    """Explain a miss that has no record. Imported misses get none, because their entries identify them as history."""
     age = parse_written_duration(max_age)
     arrived = (run.stored or run.time) if is_processed else ""
     if is_history(arrived, run.end, run.reason, run.labels, run.marks, age):

@@ -26,7 +26,7 @@ _HOST_LABELS = ("host", "hostname", "node")
 
 
 def state_of(run: Run) -> str:
-    """The state that the dashboard shows. A failure stands while its rerun is open, so it is not merely overdue."""
+    """Return the state that the dashboard shows. A failed run stays failed, not overdue, while its rerun is open."""
     if run.standing_failure is None or run.state != "overdue":
         return run.state
     if run.reason == "NEVER_BEGAN":
@@ -79,7 +79,10 @@ def instance_of(run: Run) -> str:
 
 
 def _missed_slot(run: Run) -> str:
-    """The stored text has its time only to the minute. The end of the slot's placeholder has the seconds."""
+    """Describe a missed slot.
+
+    The stored text has the time only to the minute, so the seconds come from the end time of the slot's placeholder.
+    """
     found = _MISSED.match(run.word)
     if found is None:
         return "no run had started in time"

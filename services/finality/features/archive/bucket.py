@@ -29,7 +29,7 @@ _NO_VERSIONS = {
 
 
 class BucketStore:
-    """A `Store`."""
+    """A `Store` in an S3 bucket."""
 
     def __init__(self, options: ArchiveOptions) -> None:
         parts = _LOCATION.fullmatch(options.location)

@@ -36,7 +36,10 @@ _STREAM = re.compile(r"[a-z0-9][a-z0-9.-]*-([0-9a-f]{32})\.json")
 
 
 class Stream(msgspec.Struct, frozen=True):
-    """topics: a hash of Kafka's ids of the topics, so that recreated topics start a new stream. started: in ms."""
+    """The archived copy of one site's topics in one generation.
+
+    `topics` is a hash of Kafka's topic IDs, so that recreated topics start a new stream. `started` is in ms.
+    """
 
     format: int
     site: str
@@ -52,7 +55,7 @@ class Stream(msgspec.Struct, frozen=True):
 
     @property
     def home(self) -> Home:
-        """Where its records were read."""
+        """The site and generation from which its records were read."""
         return Home(self.site, self.generation)
 
     @property
@@ -83,8 +86,11 @@ def streams_in(store: Store) -> list[Stream]:
 
 
 class File(NamedTuple):
-    """A segment or a gap covers the offsets first <= x < end. For a snapshot, both are the next offset of the input.
-    time: of a segment's last record, or when a gap was found or a snapshot was taken, in ms."""
+    """An archive file, as described by its name.
+
+    A segment or a gap covers the offsets first <= x < end. For a snapshot, both are the next offset of the input.
+    `time` is that of a segment's last record, or when a gap was found or a snapshot was taken, in ms.
+    """
 
     first: int
     end: int
@@ -126,7 +132,10 @@ def line_of(record: Record) -> bytes:
 
 
 class Track:
-    """kind: control, input, log, notes or snapshots. files: as of the last `refresh`, in the order of their offsets."""
+    """The archived files of one partition of one topic.
+
+    `kind` is control, input, log, notes or snapshots. `files` is in offset order, as of the last `refresh`.
+    """
 
     def __init__(self, store: Store, stream: Stream, kind: str, partition: int) -> None:
         self._store = store

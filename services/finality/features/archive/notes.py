@@ -20,7 +20,7 @@ __all__ = ["NotesWriter", "archived_notes", "note_tracks"]
 
 
 def note_tracks(store: Store, stream: Stream) -> Iterator[Track]:
-    """A stream from an earlier release has none."""
+    """Yield the notes tracks of a stream. A stream from an earlier release has none."""
     return takewhile(lambda track: track.files, (Track(store, stream, "notes", number) for number in count()))
 
 
@@ -32,7 +32,7 @@ class NotesWriter:
         self._track = (list(note_tracks(store, stream)) or [Track(store, stream, "notes", 0)])[-1]
 
     def write(self, site: OpenSite) -> int:
-        """Returns the number of bytes written."""
+        """Archive the site's new notes, and return the number of bytes written."""
         topic = site.names.notes
         self._track.refresh()
         end = end_offsets(site.kafka, topic, (0,))[0]

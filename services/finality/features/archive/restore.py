@@ -33,7 +33,7 @@ __all__ = ["restore_site"]
 
 
 class _Plan(NamedTuple):
-    """What one partition is restored from. snapshot: the position of its file in the track, or None for the genesis."""
+    """What one partition is restored from. `snapshot` is the file's index in its track, or None for the genesis."""
 
     tracks: dict[str, Track]
     log: Span
@@ -44,7 +44,7 @@ class _Plan(NamedTuple):
 def restore_site(
     context: Context, store: Store, progress: Callable[[int, int], None], notes: Notes | None = None
 ) -> dict[str, Any]:
-    """Restore the site, and return what was restored. progress: is told how many partitions of how many are done."""
+    """Restore the site, and return a summary. `progress` gets the finished and the total number of partitions."""
     stream, control = _last_active(store)
     if stream.site not in context.sites:
         raise UsageError(

@@ -23,7 +23,7 @@ _RETRY_S = 15.0
 
 
 class Archiver:
-    """A `Loop`. Raises `UsageError` for unusable settings."""
+    """The archiver's service `Loop`. Raises `UsageError` for unusable settings."""
 
     def __init__(self, context: Context) -> None:
         self._writer = ArchiveWriter(context, open_store(options_of(context)), SERVICE_LOG, self._stop_if_closed)
@@ -64,7 +64,7 @@ class Archiver:
                 self._current_at, self._trouble = began, ""
             except FinalityError as error:
                 self._trouble = str(error)
-            except Exception as error:  # The thread must not end without a word.
+            except Exception as error:  # The thread must not die silently.
                 self._trouble = f"unexpected {type(error).__name__}: {error}"
             self._closed.wait(min(self._interval_s, _RETRY_S) if self._trouble else self._interval_s)
 

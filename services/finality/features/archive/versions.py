@@ -25,9 +25,10 @@ class Version(NamedTuple):
 
 
 class Alteration(msgspec.Struct, frozen=True):
-    """`version` is the marker or the version that hides the original. `at` is its time in ms UTC.
+    """A deleted or replaced file.
 
-    A file has `expired` if it was deleted while all older files of its kind are gone too and a newer one remains.
+    `version` is the marker or the version that hides the original, and `at` its time in ms UTC. A file has `expired` if
+    it was deleted while all older files of its kind are gone too and a newer one remains.
     """
 
     path: str
@@ -37,7 +38,7 @@ class Alteration(msgspec.Struct, frozen=True):
 
 
 class VersionReport(msgspec.Struct, frozen=True):
-    """`unchecked` says why a bucket's versions prove nothing, and is otherwise empty."""
+    """The altered files of a bucket. `unchecked` says why its versions prove nothing, and is otherwise empty."""
 
     altered: list[Alteration] = []
     unchecked: str = ""
@@ -58,7 +59,10 @@ class VersionReport(msgspec.Struct, frozen=True):
 
 
 def alterations_in(files: dict[str, list[Version]], read: Callable[[str, str], bytes]) -> Iterator[Alteration]:
-    """`files` has each path's versions, newest first. `read` returns a file, given its path and a version's ID."""
+    """Yield the files that were deleted or replaced.
+
+    `files` has each path's versions, newest first. `read` returns a file, given its path and a version's ID.
+    """
     latest = {path: max(versions, key=lambda row: row.is_latest) for path, versions in sorted(files.items())}
     first_kept = _first_by_folder(path for path, version in latest.items() if version.etag is not None)
     for path, version in latest.items():

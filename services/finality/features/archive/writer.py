@@ -36,9 +36,10 @@ __all__ = ["ArchiveWriter"]
 
 
 class ArchiveWriter:
-    """written: bytes so far. gaps: how many it has found. last_gap_ms: when the newest in the archive was found.
+    """Copies new records and snapshots to an archive.
 
-    progress: is called after each file.
+    `written` counts bytes, and `gaps` the gaps that it has found. `last_gap_ms` is when the newest gap in the archive
+    was found. `progress` is called after each file.
     """
 
     def __init__(self, context: Context, store: Store, log: Log, progress: Callable[[], None] = lambda: None) -> None:
@@ -86,7 +87,7 @@ class ArchiveWriter:
             raise Retry(f"retention deleted records of site {site.name} while they were being archived") from None
 
     def _write_notes(self, site: OpenSite) -> None:
-        """The notes come last, so that they know what has become of the action requests in the archived log."""
+        """Archive the notes. They come last, so that they include the results of the archived action requests."""
         if missing := missing_rights(site.kafka, [Right("topic", site.names.notes, False, "READ")]):
             text = f"the archive lacks the notes, because the archiver needs {missing[0]} at {site.name}"
             FAILURES.report(TASK_FAILED, "archive-notes", f"{text}; run 'finality setup apply --acls'")

@@ -95,7 +95,10 @@ class HeatMap(msgspec.Struct, kw_only=True):
 
 
 class WriteErrorCell(msgspec.Struct, kw_only=True):
-    """The failed writes of one series on one node. jobs: the runs that had any. codes: by error, such as ENOSPC."""
+    """The failed writes of one series on one node.
+
+    `jobs` counts the runs that had any. `codes` counts them by error, such as ENOSPC.
+    """
 
     node: str
     series: str

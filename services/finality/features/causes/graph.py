@@ -38,7 +38,7 @@ class _Extra(msgspec.Struct):
 
 
 class _Graph:
-    """Each edge leads to a node that is not earlier than its source, and no edge closes a cycle."""
+    """An acyclic graph of moments, in which no edge leads back in time."""
 
     def __init__(self) -> None:
         self.nodes: list[GraphNode] = []

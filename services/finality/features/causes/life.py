@@ -1,4 +1,4 @@
-"""One run's own life as a sequence of moments, from its certified entries."""
+"""Builds the timeline of one run from its certified entries."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _NAMES = {  # by the moment that ends the stretch
 
 
 class Moment(NamedTuple):
-    """kind: that of a graph node. time: ns."""
+    """A point in a run's timeline. `kind` is that of a graph node, and `time` is in ns."""
 
     kind: Any
     text: str

@@ -27,7 +27,7 @@ _Subject = tuple[str, str]  # a series and a label, or a contract and ""
 
 
 class _Miss(NamedTuple):
-    """subjects: what may have changed while the run was open, between the two times of `life`."""
+    """A miss to classify. `subjects` is what may have changed while the run was open, between the times in `life`."""
 
     key: str
     found: _Found
@@ -36,7 +36,7 @@ class _Miss(NamedTuple):
 
 
 class Patterns:
-    """Takes all finished runs, because those that met their contract also show when something changed."""
+    """Classifies misses. It needs all finished runs, because successful ones also show when something changed."""
 
     def __init__(self, threshold: int) -> None:
         self._threshold = threshold

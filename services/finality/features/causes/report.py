@@ -124,7 +124,7 @@ def _matching(table: RunTable, finding: Finding) -> tuple[dict[str, str], bytes]
 
 
 def _cause(table: RunTable, when: dict[str, str], mask: bytes, explained: bytes, adjusted: float | None) -> Cause:
-    """explained: the runs of this and all stronger causes, which are left out of the comparison."""
+    """Describe a cause. `explained` masks the runs of this and all stronger causes, which are not compared."""
     rows = list(compress(range(len(table)), mask))
     misses = [row for row in table.misses if mask[row]]
     others, other_misses = explained.count(0), len(table.misses) - where([explained, table.missed]).count(1)
@@ -176,7 +176,7 @@ def _summary(table: RunTable, causes: list[Cause]) -> str:
 
 
 def _top_cause(cause: Cause) -> str:
-    """A time window says when the runs missed, so it is never called their cause."""
+    """Describe the top cause. A time window only says when the runs missed, so it is never called their cause."""
     what = _text_of({name: value for name, value in cause.when.items() if name not in ("since", "until")}, False)
     period = _period(cause.when["since"], cause.when["until"]) if "since" in cause.when else ""
     if not what:

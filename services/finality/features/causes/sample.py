@@ -28,7 +28,10 @@ _FLIPPED = bytes.maketrans(b"\0\1", b"\1\0")
 
 
 class Sample:
-    """rows: those of the table, by bit. every, missed: bit sets. met_weight: see `risk_ratio`."""
+    """A sample of runs. `rows` maps bits to table rows, and `every` and `missed` are bit sets.
+
+    For `met_weight`, see `risk_ratio`.
+    """
 
     def __init__(self, table: RunTable) -> None:
         self._table = table

@@ -43,7 +43,11 @@ class Finding(NamedTuple):
 
 
 class _Candidate(NamedTuple):
-    """tests: the number of tests among which the level of its family is divided. parts: the halves of a pair."""
+    """A possible cause.
+
+    `tests` is the number of tests among which its family's significance level is divided. `parts` are the halves of a
+    pair.
+    """
 
     labels: When
     window: tuple[int, int] | None

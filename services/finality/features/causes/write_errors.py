@@ -17,7 +17,7 @@ _BY_CODE = "usage_write_errors_"
 
 
 class WriteErrors:
-    """Runs that met their contract count too, because a script can exit with 0 after its writes have failed."""
+    """Counts failed writes, also of successful runs, because a script can exit with 0 after its writes have failed."""
 
     def __init__(self) -> None:
         self._cells: dict[tuple[str, str], WriteErrorCell] = {}

@@ -63,7 +63,7 @@ def token_of(name: str, options: CollectorOptions) -> str:
 
 
 class Api:
-    """Requests only URLs at or below the configured one, so the token never reaches another server."""
+    """An API client. It requests only URLs below the configured one, so the token never reaches another server."""
 
     def __init__(
         self, name: str, options: CollectorOptions, pause: Pause, now: Callable[[], float] = time.time

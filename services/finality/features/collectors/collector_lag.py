@@ -105,7 +105,7 @@ class CollectorLag:
         return known
 
     def delayed_until(self, job: str, ended: int) -> int:
-        """Until when a collector's outage delayed the news that a job ended, or `ended` if none did. In ms UTC."""
+        """Return until when a collector's outage delayed the report of a job's end, or `ended` if none did (ms UTC)."""
         key, until = parse_job_key(job), ended
         for name, position in self._latest.items():
             collector = self._collectors[name]

@@ -1,4 +1,4 @@
-"""Tells from a contract's selector which of a collector's watched items its jobs come from."""
+"""Determines from a contract's selector which of a collector's watched items its jobs come from."""
 
 from __future__ import annotations
 

@@ -35,7 +35,10 @@ _CONTRACTS_FRESH_S = 1.0
 
 
 class Routing:
-    """source: the last part of the name of the topic to write to. dependants: the applied contracts."""
+    """Chooses the topic and format of a collector's records.
+
+    `source` is the last part of the topic's name. `dependants` returns the applied contracts.
+    """
 
     def __init__(
         self, context: Context, options: CollectorOptions, dependants: Callable[[], Dependants] | None = None
@@ -62,7 +65,7 @@ class Routing:
 
 
 class KafkaOutlet:
-    """An `Outlet`. written: the number of acknowledged records. dropped: those that could not be written at all."""
+    """An `Outlet` to Kafka. `written` counts acknowledged records, and `dropped` those that could not be written."""
 
     def __init__(self, site: OpenSite, name: str, options: CollectorOptions) -> None:
         self.written = self.dropped = 0

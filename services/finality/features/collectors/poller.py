@@ -45,7 +45,10 @@ def starting_position(saved: Position | None, options: CollectorOptions, epoch: 
 
 
 class Poller:
-    """`position` is replaced only after Kafka has acknowledged the records before it. now_ms: the wall clock."""
+    """Polls one system. `position` advances only after Kafka has acknowledged the records before it.
+
+    `now_ms` is the wall clock.
+    """
 
     def __init__(
         self, system: System, outlet: Outlet, options: CollectorOptions, position: Position, now_ms: Callable[[], int]

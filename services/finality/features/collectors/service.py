@@ -26,7 +26,11 @@ _STEP_S = 0.1
 
 
 class Connections(NamedTuple):
-    """epoch: the current epoch while this site is active, otherwise None. outlet, alerts: by a collector's name."""
+    """The collectors' dependencies.
+
+    `epoch` returns the current epoch while this site is active, and otherwise None. `outlet` and `alerts` are looked up
+    by collector name.
+    """
 
     site: str
     notes: Followed
@@ -36,7 +40,7 @@ class Connections(NamedTuple):
 
 
 class Collectors:
-    """A `Loop`."""
+    """The service `Loop` that runs all collectors."""
 
     def __init__(self, options: Mapping[str, CollectorOptions], connections: Connections, clock: Clock) -> None:
         self._options, self._to, self._clock = options, connections, clock

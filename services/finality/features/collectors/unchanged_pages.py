@@ -13,7 +13,7 @@ _ENTRY_BYTES = 1_024  # an allowance for the URL, the headers and the objects
 
 
 class KeptPage(NamedTuple):
-    """link: the Link header. packed: the compressed body."""
+    """A cached response. `link` is the Link header, and `packed` the compressed body."""
 
     etag: str
     link: str
@@ -25,7 +25,7 @@ class KeptPage(NamedTuple):
 
 
 class KeptPages:
-    """Holds up to 64 MiB, and forgets the page that was used longest ago."""
+    """An LRU cache of up to 64 MiB of responses."""
 
     def __init__(self) -> None:
         self._pages: OrderedDict[str, KeptPage] = OrderedDict()

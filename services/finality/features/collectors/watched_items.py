@@ -24,7 +24,10 @@ _ALL_CLUSTERS = frozenset(("all", "-1"))  # as sacct spells it
 
 
 class WatchedItems:
-    """Works like a `Poller`. system_for: builds the system for options. errors: why an item's last poll failed."""
+    """Polls several watched items with the interface of one `Poller`.
+
+    `system_for` builds the system for given options. `errors` has the reason why an item's last poll failed.
+    """
 
     def __init__(
         self,

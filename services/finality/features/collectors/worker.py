@@ -52,7 +52,10 @@ def system_of(name: str, options: CollectorOptions, pause: Pause, api: Api | Non
 
 
 class Worker:
-    """error: why the last poll failed, or "". waiting: the rate limit that it waits for, or ""."""
+    """The polling thread of one collector.
+
+    `error` is why the last poll failed, or "". `waiting` is the rate limit that it waits for, or "".
+    """
 
     def __init__(
         self, name: str, options: CollectorOptions, outlet: CountingOutlet, start: Position, now_ms: Callable[[], int]
@@ -79,7 +82,7 @@ class Worker:
                 self.error = ""
             except _Stopped:
                 break
-            except Exception as error:  # One system's unforeseen answer must not end the other collectors.
+            except Exception as error:  # An unexpected response from one system must not stop the other collectors.
                 self.error = str(error) if isinstance(error, FinalityError) else repr(error)
                 self.failures += 1  # Another thread that sees the count must also see the reason.
         self.outlet.close()

@@ -1,9 +1,8 @@
-"""Whether a contract makes sense: by itself, and beside the others of its site.
+"""Validates the meaning of a contract, both on its own and together with the other contracts of its site.
 
-The fold takes any contract of a sound shape. What people should know before that is said here: a schedule that is none,
-limits that no job can keep, a contract that never rules because another one always does.
-
-Each fault is a `Fault` with a path; a warning refuses nothing.
+The fold accepts any well-formed contract. These checks find the remaining mistakes beforehand, such as an invalid
+schedule, limits that no job can meet, or a contract that is always shadowed by another. Each finding is a `Fault` with
+a path. A warning does not reject the contract.
 """
 
 from __future__ import annotations
@@ -39,7 +38,7 @@ _SPEC = "spec"
 
 
 def faults_alone(contract: Contract) -> list[Fault]:
-    """What cannot be kept, whatever else there is."""
+    """Return the faults that a contract has regardless of other contracts."""
     found = []
     cost = PatternCost()
     for number, predicate in enumerate(contract.predicates.values()):
@@ -76,9 +75,10 @@ def faults_alone(contract: Contract) -> list[Fault]:
 
 
 def faults_beside(contract: Contract, others: Iterable[Contract], unrelated: int = 0) -> list[Fault]:
-    """What the other contracts make of it. others: all that are applied, an earlier version of this one included.
+    """Return the faults that arise in combination with other contracts.
 
-    unrelated: the number of the tenant's contracts that were left out of `others`, because they cannot matter.
+    `others` are all applied contracts, including an earlier version of this one. `unrelated` is the number of the
+    tenant's contracts that were left out of `others`, because they cannot matter.
     """
     rest = [one for one in others if one.tenant == contract.tenant and one.name != contract.name]
     if (count := len(rest) + unrelated) >= MOST:
@@ -104,7 +104,7 @@ def faults_beside(contract: Contract, others: Iterable[Contract], unrelated: int
 
 
 def _pattern_faults(contract: Contract, rest: list[Contract]) -> list[Fault]:
-    """A contract that adds no pattern is accepted even if its tenant is already over the limit."""
+    """Check the tenant's limit on patterns. A contract that adds none passes even if the limit is already exceeded."""
     own = [row.source for row in contract.predicates.values()]
     if not tenant_size(own):
         return []
@@ -124,9 +124,9 @@ def _selector(contract: Contract) -> tuple[object, ...]:
 
 
 class Admission:
-    """Checks contracts one after the other, each beside the `applied` documents and those that it has admitted.
+    """Validates contracts in turn, each against the `applied` documents and those that it has already admitted.
 
-    It asks the site once for all of them. `batch` has contracts whose series may be named without a warning.
+    It queries the site once for all of them. `batch` has contracts whose series may be referenced without a warning.
     Without `notes`, it reads them from the site if a contract needs them.
     """
 
@@ -138,7 +138,7 @@ class Admission:
         self._tenants: dict[str, Neighbours] = {}
 
     def admit(self, contract: Contract) -> list[Fault]:
-        """Warnings on a contract that is about to be applied. Raises `UsageError` for what refuses it."""
+        """Return the warnings for a contract that is about to be applied. Raises `UsageError` if it is rejected."""
         if version_faults(contract, 1) and (too_new := version_faults(contract, self._fold_version)):
             fault = too_new[0]
             field = fault.path.removeprefix("spec.")
@@ -167,7 +167,7 @@ class Admission:
 
     @cached_property
     def _fold_version(self) -> int:
-        """The one that rules when the next command is folded."""
+        """The fold version that will process the next command."""
         from finality.kafka.send_command import read_control
 
         return max(self._site.genesis.fold_version, read_control(self._site.kafka, self._site.names).fold)

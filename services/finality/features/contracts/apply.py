@@ -62,7 +62,7 @@ class Stored(NamedTuple):
 
 
 class _Compiled:
-    """Services read the contracts every few seconds, so the rows of unchanged commands are used again."""
+    """Caches compiled contracts by command, because services read the contracts every few seconds."""
 
     _last: tuple[Mapping[Place, CommandRecord], dict[Place, Applied]] = ({}, {})
 
@@ -90,13 +90,13 @@ def apply_contract(
     known: dict[tuple[str, str], Applied] | None = None,
     batch: Sequence[Contract] = (),
 ) -> tuple[Contract, tuple[int, int]]:
-    """Append the command that makes a contract the newest of its name; its (epoch, number). tell: gets warnings.
+    """Apply a contract, and return it with the epoch and number of its command. `tell` receives warnings.
 
-    If that version is already the newest, nothing is written, and the result names the command that applied it. known:
-    the result of `applied_contracts`, which this call keeps up to date, for callers that apply many contracts.
-    batch: those contracts, whose series this one may name without a warning.
+    If that version is already the newest, nothing is written, and the result identifies the command that applied it.
+    `known` is the result of `applied_contracts`, which this call keeps up to date for callers that apply many
+    contracts. `batch` has those contracts, whose series this one may reference without a warning.
 
-    Raises `UsageError` for one that makes no sense beside the others.
+    Raises `UsageError` if the contract fails the admission checks.
     """
     if isinstance(contract, Path):
         contract = load(contract, site.context.kubernetes.tenant_of)
@@ -171,7 +171,7 @@ def remove_contracts(
 
 
 def remove_contract(site: OpenSite, tenant: str, name: str) -> tuple[int, int]:
-    """Append the command that removes a contract; its (epoch, number)."""
+    """Append the command that removes a contract, and return its epoch and number."""
     return remove_contracts(site, [(tenant, name)])[0]
 
 
@@ -207,5 +207,5 @@ def removal_of(site: OpenSite, tenant: str, name: str) -> tuple[int, int] | None
 
 
 def differences(old: Contract | None, new: Contract) -> list[tuple[str, str, str]]:
-    """(path, old, new) of each field that differs; "" = not there."""
+    """Return (path, old, new) for each field that differs. An absent value is ""."""
     return tree_differences(old and msgspec.json.decode(old.document), msgspec.json.decode(new.document))

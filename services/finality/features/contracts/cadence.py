@@ -32,7 +32,11 @@ _ZONES = ("UTC", "Europe/Berlin", "America/New_York", "Australia/Sydney", "Pacif
 
 
 class Cadence(NamedTuple):
-    """expect: the contract's field. is_zone_inferred: a clock change in the runs chose the zone."""
+    """An inferred schedule.
+
+    `expect` is the contract's field. `is_zone_inferred` means that a daylight saving change in the runs determined the
+    zone.
+    """
 
     expect: dict[str, str]
     grace: int
@@ -69,7 +73,7 @@ def _spread(ordered: Sequence[float]) -> float:
 
 
 def _best_fit(times: Sequence[float], starts: dict[float, float], gaps: Sequence[float], zone: str) -> _Fit | None:
-    """A later candidate must be clearly better than an earlier one."""
+    """Return the best-fitting cron schedule. A later candidate must be clearly better than an earlier one."""
     zones = [name for name in dict.fromkeys((zone, *_ZONES)) if name in (zone, "UTC") or _changes_clock(name, times)]
     best: _Fit | None = None
     for width in dict.fromkeys(min(quantile(gaps, 0.25) / 3, most) for most in _WIDTHS):

@@ -46,7 +46,7 @@ def left_out_of_files(contracts: Sequence[Contract]) -> list[str]:
 
 
 def left_out_of_history(contracts: Sequence[Contract]) -> list[str]:
-    """The same for a dry run on stored outcomes."""
+    """Like `left_out_of_files`, for a dry run on stored outcomes."""
     attempts = "earlier attempts and the settle time are not evaluated, because only a run's last attempt is stored"
     return [attempts, *_notes(contracts, (*_HISTORY, *_ALWAYS))]
 

@@ -20,10 +20,14 @@ __all__ = ["Draft", "free_name"]
 
 @dataclass(eq=False)
 class Draft:
-    """remarks: sentences for the reader. starts: for each scheduled run, when it was due and began, in seconds.
+    """A contract under construction.
 
-    given: the fields of `spec` that the user chose. has_starts: the job reports its starts. hidden_failure: a sentence
-    if the job may report a failure as a success. rests_on_spark: its successes are only Spark's `COMPLETE`.
+    - `remarks`: sentences for the reader.
+    - `starts`: when each scheduled run was due and when it started, in seconds.
+    - `given`: the fields of `spec` that the user chose.
+    - `has_starts`: the job reports its starts.
+    - `hidden_failure`: a sentence if the job may report a failure as a success.
+    - `rests_on_spark`: its successes are based only on Spark's `COMPLETE`.
     """
 
     tenant: str
@@ -84,7 +88,7 @@ def free_name(tenant: str, series: str, taken: Container[tuple[str, str]]) -> st
 
 
 def _yaml(tree: dict[str, Any], indent: str = "") -> Iterator[str]:
-    """Empty mappings and lists are left out."""
+    """Yield the YAML lines of a tree, without empty mappings and lists."""
     for key, value in tree.items():
         name = key if indent != "      " else _flow(key)  # Only the names of metrics are this deep.
         if isinstance(value, dict):

@@ -25,7 +25,7 @@ _ENDINGS = (".yaml", ".yml", ".json")
 
 
 class FileContract(NamedTuple):
-    """One document of a file. contract: None where a fault refuses it."""
+    """One document of a file. `contract` is None if it has an error."""
 
     path: Readable
     contract: Contract | None
@@ -33,7 +33,7 @@ class FileContract(NamedTuple):
 
 
 def load(path: Readable, tenant_of: TenantOf = str) -> Contract:
-    """A contract file. Raises `UsageError` with the first fault, `DependencyError` when it cannot be read."""
+    """Load a contract file. Raises `UsageError` with the first fault, or `DependencyError` if it cannot be read."""
     text = _text_of(path)
     if isinstance(text, Fault):
         raise UsageError(text.render())
@@ -52,9 +52,11 @@ def read_all(
     may_be_empty: bool = False,
     advice: Callable[[Contract], list[Fault]] | None = None,
 ) -> list[FileContract]:
-    """Every document of files, and of the YAML and JSON files in folders, in order. Raises `UsageError` for a folder
-    without any, `DependencyError` for what cannot be read. tenant_of: gives the tenant of `metadata.namespace`.
-    advice: gives further warnings about a contract."""
+    """Read every document of the given files, and of the YAML and JSON files in the given folders, in order.
+
+    `tenant_of` maps `metadata.namespace` to a tenant. `advice` returns further warnings about a contract. Raises
+    `UsageError` for a folder without such files, and `DependencyError` for a path that cannot be read.
+    """
     found: list[FileContract] = []
     first: dict[tuple[str, str], str] = {}
     for path in _files_of(paths):
@@ -112,7 +114,7 @@ def _files_of(paths: Sequence[Readable]) -> Iterator[Readable]:
 
 
 def _text_of(path: Readable) -> str | Fault:
-    """The text of a file, or why it is none."""
+    """Return the text of a file, or a fault if it is not text."""
     try:
         content = content_of(path, MAX_FILE + 1)
     except OSError as error:
@@ -128,7 +130,7 @@ def _text_of(path: Readable) -> str | Fault:
 
 
 def _misspelt(contract: Contract, text: str, path: Readable) -> list[Fault]:
-    """A warning where the selector names a source that nobody has, and one that is spelt nearly so exists."""
+    """Warn if the selector refers to an unknown source whose name is close to that of a known one."""
     names = [kind.name for kind in SOURCES]
     source = contract.source or ""
     near = get_close_matches(source.lower(), names, 1, 0.75) if source and source not in names else []
@@ -140,7 +142,7 @@ def _misspelt(contract: Contract, text: str, path: Readable) -> list[Fault]:
 
 
 def _placed(faults: Sequence[Fault], text: str, path: Readable, name: str) -> list[Fault]:
-    """Where in the file they are: the line of the innermost field, in the document with that contract's name."""
+    """Add line numbers to faults: that of the innermost field, in the document with the contract's name."""
     if not faults:
         return []
     named = re.search(rf"name[\"']?: *[\"']?{re.escape(name)}(?![\w-])", text)
@@ -153,5 +155,5 @@ def _placed(faults: Sequence[Fault], text: str, path: Readable, name: str) -> li
 
 
 def _line_with(text: str, key: str, value: str) -> int:
-    """The first line that holds both, else 1."""
+    """Return the number of the first line that contains both the key and the value, or 1."""
     return next((number for number, line in enumerate(text.splitlines(), 1) if key in line and value in line), 1)

@@ -1,6 +1,7 @@
-"""Warns about receivers and series that a contract names and that do not exist.
+"""Warns about receivers and series that a contract refers to but that do not exist.
 
-The validator publishes the names in the notes, because whoever applies a contract may lack its settings and its index.
+The validator publishes the names in the notes, because the process that applies a contract may have neither its
+settings nor its index.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ class _Receivers(msgspec.Struct, frozen=True):
 
 
 class _Series(msgspec.Struct, frozen=True):
-    """`names` is None if there are too many. The note is not replaced before `until`, in seconds UTC."""
+    """A tenant's series. `names` is None if there are too many. The note is not replaced before `until` (s UTC)."""
 
     names: list[str] | None
     until: int = 0
@@ -85,7 +86,10 @@ def unknown_names(
     notes: Notes | None,
     now: int,
 ) -> list[Fault]:
-    """They reject nothing, because a name may exist later. `notes` is None if they cannot be read."""
+    """Return warnings about unknown names. They are not errors, because a name may exist later.
+
+    `notes` is None if they cannot be read.
+    """
     published = RECEIVER_NAMES.get(notes, _ONLY, now) if notes else None
     tenants = _tenants_of(configured).tenants | (published.tenants if published else {})
     usable = [name for name, only in tenants.items() if not only or contract.tenant in only]
@@ -124,7 +128,7 @@ def _series_faults(contract: Contract, others: Sequence[Contract], notes: Notes,
 
 
 def _suggestion(name: str, known: abc.Collection[str]) -> str:
-    """Only the names with the most letter pairs in common are compared, because a comparison is slow."""
+    """Suggest a similar name. Only those with the most letter pairs in common are compared, because that is slow."""
     pairs = set(pairwise(name))
     likely = nlargest(
         10, sorted(known), key=lambda other: len(pairs.intersection(pairwise(other))) / max(len(name), len(other))
@@ -137,7 +141,7 @@ def _tenants_of(receivers: Mapping[str, ReceiverOptions]) -> _Receivers:
 
 
 class _RecentNotes:
-    """Keeps only the kinds that the warnings need, because all notes together can be large."""
+    """Caches the notes that the warnings need. It keeps no others, because all notes together can be large."""
 
     _last: tuple[OpenSite | None, float, Notes | None] = (None, 0, None)
 

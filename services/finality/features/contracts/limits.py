@@ -1,4 +1,4 @@
-"""Limits on durations and metrics that usual runs keep, and that a few past outliers do not widen."""
+"""Derives limits on durations and metrics that normal runs meet, and that a few past outliers do not widen."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ _MAX_WARNINGS = 10
 
 
 def near_misses(contracts: Sequence[Contract], unselected: Iterable[Mapping[str, Any]]) -> list[str]:
-    """unselected: the latest entry of each job that no contract selects."""
+    """Return the warnings. `unselected` has the latest entry of each job that no contract selects."""
     patterns = [("series", one, one.series) for one in contracts if one.series]
     patterns += [("name", one, one.names) for one in contracts if one.names]
     cleaned = [(field, contract, own, Glob(visible(own.pattern))) for field, contract, own in patterns]

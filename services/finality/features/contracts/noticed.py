@@ -12,7 +12,7 @@ __all__ = ["Noticed", "noticed_by", "time_limit_warnings"]
 
 
 class Noticed(NamedTuple):
-    """notices: sentences on what a contract notices. blind_spots: on what it cannot notice, and what to add."""
+    """Sentences on what a contract detects (`notices`), and on what it cannot and what to add (`blind_spots`)."""
 
     notices: list[str]
     blind_spots: list[str]

@@ -29,7 +29,11 @@ Result = dict[str, Any]
 
 
 class Preview(NamedTuple):
-    """results: the runs that the given contracts select, as in `Rehearsal.results`. jobs: all runs of their tenants."""
+    """The result of a preview.
+
+    `results` has the runs that the given contracts select, as in `Rehearsal.results`. `jobs` counts all runs of their
+    tenants.
+    """
 
     results: list[Result]
     jobs: int

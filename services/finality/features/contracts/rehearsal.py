@@ -1,8 +1,8 @@
-"""What contracts would come to on recorded data: the real fold, without any broker.
+"""A dry run: evaluates contracts on recorded data with the real fold, without a broker.
 
-Time is that of the events. At the end of the recording the settle rules run out, so that what has ended has an outcome;
-open jobs stay open, for the recording may have ended before they did. A contract with `expect` also gets a job for
-each run that the recording shows to be missed.
+Time comes from the events. At the end of the recording, all settle times expire, so that every ended run has an
+outcome. Open jobs stay open, because the recording may have ended before they did. A contract with `expect` also gets a
+job for each run that the recording shows to be missed.
 """
 
 from __future__ import annotations
@@ -38,7 +38,10 @@ _SHOW_EVERY = 1_000
 
 
 class Rehearsal:
-    """A fold with some contracts. said: the latest entry on every job. rejected: events that the fold refused."""
+    """A dry run of some contracts.
+
+    `said` has the latest entry of every job. `rejected` counts the events that the fold rejected.
+    """
 
     def __init__(self, contracts: Sequence[Contract]) -> None:
         parameters = Parameters(log_time="events", memory=str(2**62))
@@ -57,7 +60,10 @@ class Rehearsal:
             self._step(COMMAND, msgspec.json.encode(command))
 
     def read(self, records: FileRecords, shown: Callable[[int, str], None]) -> None:
-        """Fold all records, then let what has ended come to an outcome. shown: told now and then how far it is."""
+        """Process all records, then give the ended runs their outcomes.
+
+        `shown` is called periodically with the progress.
+        """
         records.map_for(self._contracts)
         for _, mapped in records:
             for event in mapped.events:
@@ -116,7 +122,9 @@ class Rehearsal:
                 self.rejected += 1
 
     def results(self) -> list[dict[str, Any]]:
-        """Every job that a contract selects, by key: what it owed, what it showed, and what came of it."""
+        """Return every job that a contract selects, sorted by key, with its expected and actual values and
+        its outcome.
+        """
         # The built-in contract has no version.
         return [self.result_of(job) for job, said in sorted(self.said.items()) if said["contract"][1]]
 
@@ -147,7 +155,7 @@ class Rehearsal:
         return [{**dict(zip(fields, row, strict=True)), "jobs": count} for row, count in found.most_common(_NAMES)]
 
     def _outcome_of(self, said: dict[str, Any]) -> str:
-        """A job that could still get its follow-up run when the recording ends is open, as it is on a live site."""
+        """Return a job's outcome. As on a live site, it is open if its follow-up run could still come."""
         outcome = str(said.get("outcome") or OPEN)
         return OPEN if outcome == "UNPROVEN" and said["job"] in self.terms.pending else outcome
 
@@ -158,12 +166,12 @@ class Rehearsal:
 
     @staticmethod
     def count(results: Sequence[dict[str, Any]]) -> dict[str, int]:
-        """How many jobs came to each outcome."""
+        """Count the jobs by outcome."""
         return dict(sorted(Counter(str(row["outcome"]) for row in results).items()))
 
 
 def rehearse(contract: Contract, records: FileRecords) -> tuple[dict[str, dict[str, Any]], int]:
-    """The latest word on every job of recorded data under one contract, and how many records were rejected."""
+    """Dry-run one contract on records. Return the latest entry of every job, and the number of rejected records."""
     rehearsal = Rehearsal([contract])
     rehearsal.read(records, lambda *_: None)
     return rehearsal.said, rehearsal.rejected + records.refused.total()

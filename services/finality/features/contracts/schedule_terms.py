@@ -38,7 +38,7 @@ def shortest_gap(expect: Expect) -> float | None:
 
 
 def _gap_of(expect: dict[str, Any]) -> float:
-    """Only a loaded contract has the canonical form of lines such as `@every 90m`."""
+    """Return the shortest gap of an `expect` field, after loading it to normalize lines such as `@every 90m`."""
     document = {"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": "gap"}, "spec": {"expect": expect}}
     contract, _ = load_contract(json.dumps(document), "")
     return (contract and contract.expect and shortest_gap(contract.expect)) or 2 * _DAY

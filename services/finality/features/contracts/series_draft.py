@@ -99,7 +99,7 @@ def _add_cadence(draft: Draft, zone: str, end: float) -> Cadence | None:
 
 
 def _for_endings(cadence: Cadence, ends: Sequence[tuple[float, float]], has_slots: bool) -> dict[str, Any]:
-    """An ending must follow its slot, so the slots move to well before the earliest endings."""
+    """Adapt a schedule to a job that reports only its end. The slots move to well before the earliest endings."""
     gap = quantile(sorted(later[0] - earlier[0] for earlier, later in pairwise(ends)), 0.25)
     lead = 0 if has_slots else int(min(max(cadence.grace, 900), gap / 3)) // 60 * 60
     earlier = cadence_of([(due - lead, end - lead) for due, end in ends], cadence.expect["zone"]) or cadence

@@ -1,4 +1,4 @@
-"""Says when a contract would rest on Spark's `COMPLETE` alone, which Spark also sends after many failures."""
+"""Warns when a contract would rely on Spark's `COMPLETE` alone, which Spark also sends after many failures."""
 
 from __future__ import annotations
 
@@ -63,6 +63,6 @@ def reports_only_complete(run: Run) -> bool:
 
 
 def _needs_row_counts(contract: Contract) -> bool:
-    """A write that has failed reports no output statistics, so it cannot meet such a contract."""
+    """Whether the contract requires output statistics. A failed write reports none, so it cannot meet it."""
     texts = (*contract.bounds, *(predicate.source for predicate in contract.predicates.values()))
     return any("rows_out" in text or "bytes_out" in text for text in texts)

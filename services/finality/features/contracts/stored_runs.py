@@ -28,7 +28,10 @@ _Series = tuple[str, str]  # tenant and name
 
 
 class Period(NamedTuple):
-    """Times in ns. is_live: the site's time advances without events, so runs can be missed up to `until`."""
+    """A period, with times in ns.
+
+    `is_live` means that the site's time advances without events, so runs can be missed up to `until`.
+    """
 
     since: int
     until: int
@@ -72,7 +75,11 @@ def is_placeholder(run: Run) -> bool:
 
 
 class StoredRuns:
-    """runs: by key. period: shorter than the requested one if that has too many runs. seen: all runs in it."""
+    """The stored runs of a period.
+
+    `runs` is keyed by job. `period` is shorter than the requested one if that has too many runs. `seen` counts all runs
+    in it.
+    """
 
     def __init__(self, jobs: IndexReader, contracts: Sequence[Contract], period: Period, effort: Effort) -> None:
         self._jobs, self._contracts, self._effort = jobs, contracts, effort

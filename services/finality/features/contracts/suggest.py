@@ -232,7 +232,7 @@ def _backtested(drafts: list[Draft], skipped: list[SkippedSeries], dry_run: _Dry
 
 
 def _counted(drafts: Sequence[Draft], rehearsal: Rehearsal, owner: str = "") -> Iterator[Suggestion]:
-    """owner: the tenant to write instead of the one under which the drafts were tried."""
+    """Yield each draft as a suggestion with the counts of its dry run. `owner` replaces the drafts' tenant."""
     counts: defaultdict[tuple[str, str], Counter[str]] = defaultdict(Counter)
     for job, entry in rehearsal.said.items():
         own = counts[job.partition("/")[0], entry["contract"][0]]

@@ -1,8 +1,8 @@
-"""What lies around a drill on clusters that others use: the real namespace, which it must leave alone, and what it must
-take away again, its own things and those of drills that were killed.
+"""Checks that a drill on shared clusters leaves the real namespace untouched, and removes what drills created.
 
-A drill's namespace is `REAL-drill-TIME`. While it runs, it holds a lock of this machine. Of drills on other machines
-those count as dead whose consumer group is idle an hour after they began.
+A drill removes its own resources and those of drills that were killed. Its namespace is `REAL-drill-TIME`, and it holds
+a local lock while it runs. A drill from another machine counts as dead if its consumer group is idle an hour after it
+started.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ __all__ = ["Around", "new_namespace", "remove_dead", "remove_drill", "remove_vot
 
 _INFIX, _TIME = "-drill-", "%y%m%d%H%M%S%f"
 _SURELY = timedelta(hours=1)
-_VOTERS = tuple(f"r{number}" for number in range(1, 6))  # all that a scenario can have
-_LOOKED_AT = 100_000  # records of an input partition, the newest ones
+_VOTERS = tuple(f"r{number}" for number in range(1, 6))  # the most voters that a scenario can have
+_LOOKED_AT = 100_000  # the newest records of an input partition that are checked
 
 
 class Around:
-    """The real namespace at a site, before and after. ends: where its input ended when the drill began."""
+    """Observes the real namespace at a site before and after a drill, from the input offsets at the drill's start."""
 
     def __init__(self, context: Context, site: str) -> None:
         self._settings = KafkaSettings.of(context.site(site).kafka)
@@ -42,7 +42,9 @@ class Around:
         self._ends: dict[tuple[str, int], int] = {}
 
     def look(self) -> dict[str, Any]:
-        """Its topics with their ids, its groups, and how many events of drills came into its input meanwhile."""
+        """Return the namespace's topics with their IDs, its groups, and the number of drill events since the first
+        call.
+        """
         prefix = f"{self._names.namespace}."
         topics = {name: describe(self._settings, name)[0] for name in topic_names(self._settings, prefix)}
         inputs = [name for name in topics if name.removeprefix(prefix).partition(".")[0] == "input"]  # any generation
@@ -60,7 +62,7 @@ class Around:
 
 
 def remove_drill(context: Context) -> dict[str, list[str]]:
-    """Remove a drill's namespace everywhere; what is left, by site."""
+    """Remove a drill's namespace from all sites. Return what could not be removed, by site."""
     left = {}
     for site, row in context.sites.items():
         try:
@@ -72,7 +74,10 @@ def remove_drill(context: Context) -> dict[str, list[str]]:
 
 
 def remove_votes(context: Context, name: str) -> list[str]:
-    """The same for what lies in a site's Redis; before its topics go, which tell the names."""
+    """Remove a drill's keys from a site's Redis, and return those that remain.
+
+    Call this before the topics are deleted, because the key names are derived from them.
+    """
     try:
         site = open_site(context, name)
     except FinalityError as error:
@@ -92,8 +97,7 @@ def new_namespace(real: Context) -> str:
 
 
 def remove_dead(real: Context, runs: Path) -> list[str]:
-    """Remove what drills left that were killed; their namespaces. runs: where drills of this machine have their
-    folders."""
+    """Remove the resources of killed drills, and return their namespaces. `runs` holds the folders of local drills."""
     found: set[str] = set()
     for site, row in real.sites.items():
         settings = KafkaSettings.of(row.kafka)

@@ -1,4 +1,4 @@
-"""One drill as people ask for it: servers, namespace, run, clean-up, report."""
+"""Runs a whole drill: provides the servers and the namespace, runs the scenario, cleans up and writes the report."""
 
 from __future__ import annotations
 
@@ -32,10 +32,10 @@ def conduct(
     tell: Tell,
     show: Callable[[int, str], None],
 ) -> tuple[dict[str, Any], Path]:
-    """Run a drill; its report, and the folder that holds it. real: whose clusters to use, None for a local stack.
+    """Run a drill, and return its report and the report's folder.
 
-    Raises `UsageError` for a scenario or clusters that cannot be used, `DependencyError` where no server answers, or no
-    report can be written.
+    `real` is the configuration whose clusters to use, or None for a local stack. Raises `UsageError` for an unusable
+    scenario or clusters, and `DependencyError` if a server is unreachable or the report cannot be written.
     """
     told = read_scenario(scenario)
     private, public = signing_key(key or KEY)
@@ -55,7 +55,7 @@ def _drill(
     show: Callable[[int, str], None],
     key: str,
 ) -> dict[str, Any]:
-    """All but the servers; the report. key: the public one."""
+    """Run the drill on the given servers, and return the report. `key` is the public signing key."""
     (folder / "raw").mkdir(parents=True)
     journal = Journal(folder / "raw" / "journal.ndjson", tell)
     journal.note("begin")
@@ -79,7 +79,7 @@ def _drill(
 
 
 def _looked(around: Around) -> dict[str, Any]:
-    """What there is now; where nobody answers that is not known, and so not the same as before."""
+    """Observe the real namespace. If it is unreachable, its state is unknown and does not count as unchanged."""
     try:
         return around.look()
     except FinalityError as error:
@@ -100,12 +100,12 @@ def _ground(
     for namespace in remove_dead(real, runs):
         tell(f"removed the namespace {namespace}, left over from a drill that was killed")
     if first:
-        real.site(first)  # refuses a name that is not there
+        real.site(first)  # Raises an error for an unknown site.
     return clusters(runs, new_namespace(real), told.scenario, real, first or next(iter(real.sites)))
 
 
 def _clean(ground: Ground, real: Context | None, journal: Journal) -> None:
-    """Take away what the drill made, and note what is left. A stack of its own goes as a whole."""
+    """Remove what the drill created, and record what remains. A local stack is removed as a whole instead."""
     if real is None:
         return
     context = ground.place.context

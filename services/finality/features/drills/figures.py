@@ -1,5 +1,7 @@
-"""The figures of a drill, from its raw records. `schemas/drill-report.json` defines each; `verify/drill_report/`
-computes them again in another way."""
+"""Computes the metrics of a drill from its raw records.
+
+`schemas/drill-report.json` defines each, and `verify/drill_report/` recomputes them independently.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +30,7 @@ Outcome = tuple[str, str]
 
 
 class Ordered(NamedTuple):
-    """A takeover as the control topics have it. at: ms, the earliest time stamp."""
+    """A takeover command from the control topics. `at` is its earliest timestamp, in ms."""
 
     epoch: int
     old: Home
@@ -38,8 +40,10 @@ class Ordered(NamedTuple):
 
 
 class _Sites:
-    """The histories of all sites and generations, each read when it is first asked for. since: where the records of a
-    site begin, by partition; of others they are whole."""
+    """Lazily loads the histories of all sites and generations.
+
+    `since` gives, by partition, where a site's records start. Sites that it omits have their complete history.
+    """
 
     def __init__(
         self, raw: Raw, genesis: bytes, partitions: int, began: int, since: Mapping[str, Sequence[Since]]
@@ -53,12 +57,12 @@ class _Sites:
         self._logs: dict[Home, list[LogHistory]] = {}
 
     def generations(self, site: str) -> list[Home]:
-        """Those that a site has, oldest first."""
+        """Return the generations of a site, oldest first."""
         names = self._raw.topics(site, "input")
         return sorted(Home(site, int(name.partition(".g")[2] or 1)) for name in names)
 
     def inputs(self, home: Home) -> list[InputHistory]:
-        """By partition; none where nothing was kept."""
+        """Return the input history of each partition, or nothing if no records were saved."""
         if home not in self._inputs:
             rows = _by_partition(self._raw.records(home.site, _topic("input", home)), self.partitions)
             self._inputs[home] = [
@@ -68,7 +72,7 @@ class _Sites:
         return self._inputs[home]
 
     def logs(self, home: Home) -> list[LogHistory]:
-        """By partition; none where nothing was kept."""
+        """Return the log history of each partition, or nothing if no records were saved."""
         if home not in self._logs:
             rows = _by_partition(self._raw.records(home.site, _topic("log", home)), self.partitions)
             self._logs[home] = [
@@ -86,7 +90,7 @@ def _topic(kind: str, home: Home) -> str:
 
 
 def _by_partition(records: Iterator[Record], partitions: int) -> Iterator[list[Record]]:
-    """The records of each partition; nothing at all where there is no record."""
+    """Yield the records of each partition, or nothing if there are no records at all."""
     done = 0
     for partition, rows in groupby(records, attrgetter("partition")):
         while done < partition:
@@ -100,7 +104,7 @@ def _by_partition(records: Iterator[Record], partitions: int) -> Iterator[list[R
 
 
 def orders_of(raw: Raw) -> tuple[bytes, list[Ordered]]:
-    """The genesis (b"" where nothing was kept), and all takeovers, as all control topics together tell them."""
+    """Return the genesis (b"" if none was saved) and all takeovers, merged from all control topics."""
     genesis = b""
     found: dict[int, tuple[Home, int]] = {}
     forced = set()
@@ -129,8 +133,10 @@ def orders_of(raw: Raw) -> tuple[bytes, list[Ordered]]:
 def figures_of(
     raw: Raw, journal: Sequence[Mapping[str, Any]], truth: Mapping[str, Outcome] | None, span: tuple[int, int]
 ) -> dict[str, Any]:
-    """Everything in the report that comes from records. truth: how jobs must end, None where nobody knows. span: when
-    the drill began and ended, ms."""
+    """Compute the part of the report that comes from records.
+
+    `truth` has the expected outcomes, or is None if they are unknown. `span` is the drill's start and end, in ms.
+    """
     genesis, orders = orders_of(raw)
     if not genesis:
         return _nothing(truth)
@@ -181,7 +187,7 @@ def _nothing(truth: Mapping[str, Outcome] | None) -> dict[str, Any]:
 
 
 def _sources(raw: Raw, site: str, ids: Mapping[str, str]) -> dict[tuple[str, int, int], int]:
-    """When each source record of a site was written, by the place that input records name."""
+    """Return the timestamp of each source record of a site, keyed by the position that input records refer to."""
     return {
         (ids.get(topic, topic), record.partition, record.offset): record.timestamp
         for topic in raw.topics(site, "raw")
@@ -226,7 +232,7 @@ def _takeover(
 
 
 def _missed(order: Ordered, sites: _Sites) -> tuple[int | None, int | None]:
-    """How much the new site never got from the old one, in records and in time."""
+    """Return how much was never replicated from the old site to the new one, in records and in time."""
     old, new = sites.inputs(order.old), sites.inputs(order.new)
     if not old or not new:
         return None, None
@@ -258,8 +264,10 @@ def _told(outcome: Outcome | None) -> str:
 def _partitions(
     sites: _Sites, lead: Home, others: Sequence[str], orders: Sequence[Ordered]
 ) -> tuple[list[dict[str, Any]], list[bool]]:
-    """The last entries, and whether the other site says the same as far as it goes. One that was left by force is an
-    archive, and may say what it likes."""
+    """Return each partition's last entry, and whether the other site's log matches as far as it goes.
+
+    A site that lost a failover is only an archive, and may differ.
+    """
     newest = sites.generations(others[0])[-1:] if others else []
     other = sites.logs(newest[0]) if newest else []
     is_archive = any(order.is_forced and order.old in newest for order in orders)
@@ -274,8 +282,10 @@ def _partitions(
 
 
 def _is_of(inputs: Sequence[InputHistory], logs: Sequence[LogHistory]) -> bool:
-    """Each block names the chain value that the input has at its position: so that input was certified, and no other.
-    For records without their beginning, from which nothing can be folded."""
+    """Whether each block has the input's chain value at its position, which proves that this input was certified.
+
+    This is the check for records whose start is missing, and which therefore cannot be replayed.
+    """
     return bool(inputs) and all(
         own.chain.at(position) == chain
         for own, log in zip(inputs, logs, strict=True)
@@ -284,7 +294,7 @@ def _is_of(inputs: Sequence[InputHistory], logs: Sequence[LogHistory]) -> bool:
 
 
 def _replicas(raw: Raw, journal: Sequence[Mapping[str, Any]], genesis: bytes, lead: Home) -> list[Replica]:
-    """Replicas at the start of the leading site's records. There are none if the report lacks the state there."""
+    """Return replicas at the start of the active site's records, or none if the report lacks the state there."""
     for row in journal:
         if row["do"] == "since" and row["site"] == lead.site:
             return replicas_from(raw.rows(lead.site, STATE_FILE), genesis, lead, row["partitions"])
@@ -292,7 +302,7 @@ def _replicas(raw: Raw, journal: Sequence[Mapping[str, Any]], genesis: bytes, le
 
 
 def _is_what_it_says(raw: Raw, replicas: Sequence[Replica], lead: Home) -> bool:
-    """Folding the leading site's input once more gives its log."""
+    """Whether replaying the active site's input reproduces its log."""
     for record in raw.records(lead.site, _topic("log", lead)):
         replicas[record.partition].read_log(record)
     for record in raw.records(lead.site, _topic("input", lead)):

@@ -1,4 +1,4 @@
-"""What the site that leads has taken and certified so far, read while a drill waits for the rest."""
+"""Follows the input and the certified log of the active site while a drill waits for processing to finish."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ _BATCH = 5_000
 
 
 class Followed:
-    """The input and the certified log of the site that leads.
+    """Tracks what the active site still has to process.
 
-    missing: jobs that have not come to what they must. unread: the last offset of each source partition whose records
-    have not all arrived. Neither is a judgement: that comes from the raw records.
+    `missing` has the jobs that lack their expected outcome. `unread` has the last offset of each source partition that
+    is not fully ingested. Neither decides the verdict, which comes from the raw records.
     """
 
     def __init__(
@@ -35,8 +35,8 @@ class Followed:
         self.moved_at = time.monotonic()
 
     def step(self) -> None:
-        """Read on."""
-        with suppress(DependencyError):  # asked again next time
+        """Read the next records."""
+        with suppress(DependencyError):  # The next step retries.
             for read in self._log.poll(_BATCH, 0.05):
                 for entry in read.entries:
                     self._hear(entry.decoded())
@@ -47,11 +47,11 @@ class Followed:
                     del self.unread[place]
 
     def idle_s(self) -> float:
-        """How long nothing new came."""
+        """Return the seconds since the last new record."""
         return time.monotonic() - self.moved_at
 
     def close(self) -> None:
-        """Free the connections."""
+        """Close the connections."""
         self._log.close()
         self._input.close()
 

@@ -1,8 +1,10 @@
-"""The servers that a drill runs on: a local stack of its own, whose sites it can kill and cut off from each other, or
-the clusters of a configuration, where it touches nothing but its own services.
+"""Provides the servers that a drill runs on.
 
-What runs at a site has a configuration of its own: on the stack it reaches the other site through a proxy, which is the
-line between both. The drill itself goes past it.
+They are either a local stack, whose sites the drill can kill and disconnect, or the clusters of a configuration, where
+it touches only its own services.
+
+Each site's services get their own configuration. On a local stack, they reach the other site through a proxy that
+simulates the network link. The drill itself bypasses the proxy.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ _FILES = ("ca_file", "cert_file", "key_file")
 
 
 class Place(NamedTuple):
-    """Where a drill works. folder: for configurations, logs and process records; it is gone at the end."""
+    """A drill's configuration and sites. `folder` is temporary, and holds configurations, logs and process records."""
 
     context: Context
     folder: Path
@@ -41,32 +43,32 @@ class Place(NamedTuple):
     second: str
 
     def config_at(self, site: str) -> Path:
-        """The configuration of what runs at a site."""
+        """Return the path of the configuration file for a site's services."""
         return self.folder / f"{site}.toml"
 
 
 class Ground(Protocol):
-    """See the module's head. killed: what the death of a site takes along."""
+    """The servers of a drill, with fault injection. `killed` says what is killed along with a site."""
 
     servers: Literal["stack", "clusters"]
     killed: Literal["brokers", "services"]
     place: Place
 
     def kill(self, site: str) -> None:
-        """Kill a site's brokers, if they are ours."""
+        """Kill a site's brokers, if the drill owns them."""
 
     def start(self, site: str) -> None:
-        """Start them again."""
+        """Restart a site's brokers."""
 
     def cut(self, is_cut: bool) -> None:
-        """Cut the line between the sites, or mend it."""
+        """Cut or restore the network link between the sites."""
 
     def empty_redis(self, site: str) -> None:
-        """Take all keys from a site's Redis."""
+        """Delete all keys from a site's Redis."""
 
 
 def config_text(context: Context) -> str:
-    """A configuration as the file that gives it."""
+    """Serialize a configuration as TOML."""
     rows = msgspec.to_builtins(context)
     sites, sources = rows.pop("sites"), rows.pop("sources")
     rows.pop("path")
@@ -86,7 +88,7 @@ def _toml(value: Any) -> str:
 
 
 class _Stack:
-    """A `Ground` that was made for this drill."""
+    """A `Ground` on a local stack that was started for this drill."""
 
     servers: Literal["stack", "clusters"] = "stack"
     killed: Literal["brokers", "services"] = "brokers"
@@ -117,7 +119,7 @@ class _Stack:
 
 
 class _Clusters:
-    """A `Ground` that belongs to others."""
+    """A `Ground` on existing clusters, whose servers the drill does not control."""
 
     servers: Literal["stack", "clusters"] = "clusters"
     killed: Literal["brokers", "services"] = "services"
@@ -140,9 +142,9 @@ class _Clusters:
 
 @contextmanager
 def local_stack(folder: Path, name: str, scenario: Scenario, tell: Any) -> Iterator[Ground]:
-    """Servers for one drill; gone at its end, however it ends."""
+    """Start local servers for one drill, and remove them afterwards, even after an error."""
     with ExitStack() as held:
-        held.callback((folder / f"{name}.lock").unlink, missing_ok=True)  # the name never comes back
+        held.callback((folder / f"{name}.lock").unlink, missing_ok=True)  # The name is never reused.
         lines = {site: held.enter_context(FaultProxy(0)) for site in ("primary", "dr")}
         far = {f"{site}-1": line.port for site, line in lines.items()}
         stack = held.enter_context(Stack.start(folder, name, voters=scenario.voters, far=far, tied=True, progress=tell))
@@ -156,9 +158,9 @@ def local_stack(folder: Path, name: str, scenario: Scenario, tell: Any) -> Itera
 
 @contextmanager
 def clusters(folder: Path, name: str, scenario: Scenario, real: Context, first: str) -> Iterator[Ground]:
-    """The clusters of a configuration, in a namespace of the drill's own. first: the site that leads when it begins.
+    """Use the clusters of a configuration, in a separate namespace. `first` is the initially active site.
 
-    Raises `UsageError` for what cannot be done there.
+    Raises `UsageError` if the scenario cannot run there.
     """
     if len(real.sites) != 2:
         raise UsageError(
@@ -188,7 +190,7 @@ def clusters(folder: Path, name: str, scenario: Scenario, real: Context, first: 
     (place.folder / "logs").mkdir(parents=True)
     guard = Guard(place.folder)
     try:
-        with alone(place.folder):  # who finds this free knows that the drill is dead
+        with alone(place.folder):  # If this lock is free, other processes know that the drill is dead.
             _write_configs(place, {})
             yield _Clusters(place)
     finally:
@@ -197,7 +199,7 @@ def clusters(folder: Path, name: str, scenario: Scenario, real: Context, first: 
 
 
 def _drilled(site: Site, voters: tuple[str, ...], home: Path) -> Site:
-    """A site for the drill's own voters, who have no keys. Files are named as seen from anywhere."""
+    """Return a site's settings for the drill's own voters, which have no keys. File paths are made absolute."""
     redis = site.redis
     absolute = {name: str(home / getattr(redis, name)) for name in _FILES if getattr(redis, name)}
     return msgspec.structs.replace(
@@ -206,8 +208,10 @@ def _drilled(site: Site, voters: tuple[str, ...], home: Path) -> Site:
 
 
 def _write_configs(place: Place, through: dict[str, str]) -> None:
-    """The configuration of each site. through: how the other one is reached from there. The load has a tenant of its
-    own, so that its jobs can be told from all others."""
+    """Write each site's configuration. `through` has the address at which the other site reaches a site.
+
+    The load has its own tenant, so that its jobs can be distinguished from all others.
+    """
     sources = {SOURCE: SourceOptions(tenant=TENANT)}
     for site in place.context.sites:
         sites = {
@@ -217,5 +221,5 @@ def _write_configs(place: Place, through: dict[str, str]) -> None:
             for name, row in place.context.sites.items()
         }
         path = place.config_at(site)
-        path.touch(mode=0o600)  # it may hold passwords
+        path.touch(mode=0o600)  # It may contain passwords.
         path.write_text(config_text(msgspec.structs.replace(place.context, sites=sites, sources=sources)), "utf-8")

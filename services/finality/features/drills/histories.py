@@ -1,6 +1,6 @@
-"""What one site's topics of one generation say, record by record: read once for all figures.
+"""Reads the input and the log of one site and generation once, for all metrics of a drill.
 
-They begin with their first record, or behind a certified place (`since.py`).
+The records start at the beginning of the topic, or after a certified position (`since.py`).
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ Place = tuple[str, int, int]  # source topic, partition, offset
 
 
 class Chain:
-    """Chain values by place in a log; each stands for all before it. first: the place where the records begin."""
+    """The hash chain of a log, by position. Each value covers all earlier ones. `first` is the starting position."""
 
     def __init__(self, first: int, value: bytes) -> None:
         self.first = first
@@ -30,15 +30,15 @@ class Chain:
 
     @property
     def last(self) -> int:
-        """The place of the last value."""
+        """The position of the last value."""
         return self.first + len(self.values) - 1
 
     def at(self, place: int) -> bytes | None:
-        """The value there, None where it is not known."""
+        """Return the value at a position, or None if it is unknown."""
         return self.values[place - self.first] if self.first <= place <= self.last else None
 
     def shared(self, other: Chain) -> int:
-        """The last place with the same value in both, found by halving; where there is none, the one before both."""
+        """Find by binary search the last position where both chains agree, or else the one before their overlap."""
         high = min(self.last, other.last)
         low = min(max(self.first, other.first) - 1, high)
         while low < high:
@@ -51,8 +51,10 @@ class Chain:
 
 
 class Counted(NamedTuple):
-    """An input record that counts. epoch: known before it. sources: where its events were read, none for what no source
-    gave."""
+    """An accepted input record.
+
+    `epoch` is the epoch before it. `sources` has the source positions of its events, and is empty if it has no source.
+    """
 
     epoch: int
     at: int
@@ -60,14 +62,14 @@ class Counted(NamedTuple):
 
 
 class Led(NamedTuple):
-    """When a site began to lead a partition in an epoch, and first certified something then: ms, 0 = not yet."""
+    """When a site became a partition's leader in an epoch, and first certified an entry. In ms, or 0 if not yet."""
 
     led: int
     certified: int
 
 
 class InputHistory:
-    """The records of one partition that count, and how many events were written there in each second since `began`."""
+    """The accepted input records of one partition, and the number of events written in each second since `began`."""
 
     def __init__(self, home: Home, records: Iterable[Record], began: int, since: Since | None = None) -> None:
         self.rows: list[Counted] = []
@@ -89,10 +91,14 @@ class InputHistory:
 
 
 class LogHistory:
-    """One partition's certified log. chain: its values by index. led: by epoch, where this site led.
+    """One partition's certified log.
 
-    attested: positions of the input, with the chain value that voters attested there. said: the last word on each job;
-    outcomes: how many each has; seconds: entries certified here.
+    - `chain`: its chain values, by index.
+    - `led`: the epochs in which this site was the leader.
+    - `attested`: input positions, each with the chain value that the voters certified there.
+    - `said`: the latest phase and outcome of each job.
+    - `outcomes`: the number of outcome entries of each job.
+    - `seconds`: the number of entries certified at this site in each second.
     """
 
     def __init__(

@@ -1,5 +1,8 @@
-"""What a drill did and saw, a line each, written at once: so a drill that dies leaves its journal. On a full disk the
-lines wait for its end, when the records that filled it are gone."""
+"""Records a drill's actions and observations, one line each.
+
+Lines are written at once, so that the journal survives a crash. If the disk is full, they are written at the end of the
+drill, after the records that filled it have been removed.
+"""
 
 from __future__ import annotations
 
@@ -13,8 +16,10 @@ __all__ = ["Journal"]
 
 
 class Journal:
-    """See `docs/internals/DRILL-REPORT.md`. tell: gets what people should see while it runs.
-    fault: why a line found no room."""
+    """The journal file; see `docs/internals/DRILL-REPORT.md`.
+
+    `tell` prints progress for the user. `fault` is why a line could not be written.
+    """
 
     def __init__(self, path: Path, tell: Callable[[str], None]) -> None:
         self.rows: list[dict[str, Any]] = []
@@ -23,7 +28,7 @@ class Journal:
         self.fault = ""
 
     def note(self, do: str, **more: Any) -> int:
-        """Write a line; the time that it has, ms since 1970."""
+        """Write a line, and return its timestamp in ms since 1970."""
         row = {"at": time.time_ns() // 1_000_000, "do": do, **more}
         self.rows.append(row)
         try:
@@ -34,7 +39,7 @@ class Journal:
         return int(row["at"])
 
     def end(self, trouble: str) -> None:
-        """The last line; those that found no room are written now. trouble: why the drill could not go to its end."""
+        """Write the last line, and any that failed earlier. `trouble` is why the drill could not finish."""
         self.note("end", trouble="; ".join(filter(None, (trouble, self.fault if trouble else ""))))
         if self.fault:
             self._path.write_text("".join(map(_line, self.rows)), "utf-8")

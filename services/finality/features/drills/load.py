@@ -1,8 +1,8 @@
-"""The events of a drill: Google's Borg sample at a steady rate, as a careful producer sends it.
+"""Generates a drill's load: Google's Borg sample at a steady rate, with at-least-once delivery.
 
-What no broker has acknowledged is sent again, to the site that leads by then: so each event arrives, some perhaps
-twice. While nobody takes them, events wait and come in one go afterwards, as they do in life. When the sample is at its
-end it begins anew with other job numbers. How each job must end is known from the rows alone.
+An unacknowledged event is resent to the site that is then active, so every event arrives and some may arrive twice.
+While no site accepts events, they are buffered and later sent in a burst, as in production. At the end of the sample,
+it restarts with new job numbers. The expected outcome of each job follows from the rows alone.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from finality.site.open_site import OpenSite
 __all__ = ["SOURCE", "TENANT", "Load"]
 
 SOURCE, TENANT = "google-borg", "drill"
-_ROUND = 10**12  # between the job numbers of two rounds through the sample
+_ROUND = 10**12  # the difference in job numbers between two passes through the sample
 _AT_ONCE = 5_000
 _BATCH, _BATCH_S = 10, 0.05  # Events are sent in batches of ten, or at a low rate every 50 ms.
 _TIMEOUT_S = 10.0
@@ -43,7 +43,7 @@ def _rows() -> Iterator[bytes]:
 
 
 class Load:
-    """See the module's head. rate: events a second. acknowledged: how many the brokers have."""
+    """The load generator. `rate` is in events per second. `acknowledged` counts the events that brokers have stored."""
 
     def __init__(self, rate: int) -> None:
         self._rate = rate
@@ -59,14 +59,14 @@ class Load:
         self.acknowledged = 0
 
     def send_to(self, site: OpenSite) -> None:
-        """From now on events go to the sources of this site; what is in doubt, too."""
+        """Send events to this site's source topic from now on, including those that are unacknowledged."""
         self.hold()
         topic = site.names.raw(SOURCE)
         self._topic_id, self._partitions = describe(site.kafka, topic)
         self._appender = KafkaAppender(site.kafka, topic, linger_ms=5, message_timeout_s=_TIMEOUT_S)
 
     def hold(self) -> None:
-        """Nobody takes events now."""
+        """Stop sending, and buffer the events until `send_to` is called."""
         if self._appender is not None:
             self._settle()
             self._waiting.extendleft(reversed(self._on_way.values()))
@@ -76,7 +76,7 @@ class Load:
 
     @property
     def is_held(self) -> bool:
-        """See `hold`."""
+        """Whether sending is paused; see `hold`."""
         return self._appender is None
 
     def step(self) -> None:
@@ -88,16 +88,16 @@ class Load:
         self._send()
 
     def finish(self) -> bool:
-        """Send what is left and nothing new; whether all of it has arrived."""
+        """Send the remaining events without generating new ones. Return whether all are acknowledged."""
         self._send()
         return not self._waiting and not self._on_way
 
     def last_offsets(self) -> dict[tuple[str, int], int]:
-        """Of the last event that was acknowledged, by topic id and partition."""
+        """Return the offset of the last acknowledged event, by topic ID and partition."""
         return dict(self._last)
 
     def truth(self) -> dict[str, tuple[str, str]]:
-        """Phase and outcome of each job of the load, by its key; two empty texts for one that stays open."""
+        """Return the expected phase and outcome of each job, by key. Both are "" for a job that stays open."""
         found = {}
         for job, row in truth_of_rows(self._given).items():
             outcome = _OUTCOMES.get(row.phase, "")

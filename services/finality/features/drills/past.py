@@ -1,4 +1,4 @@
-"""Reports of earlier drills: what came of them, and what got worse."""
+"""Lists the reports of earlier drills, with their verdicts and regressions."""
 
 from __future__ import annotations
 
@@ -12,14 +12,17 @@ __all__ = ["REPORTS", "WATCHED", "past_drills"]
 
 REPORTS = Path(".finality/drills")
 WATCHED = ("certified_ms", "missed")
-_BEFORE = 10  # of the same scenario, to compare with
+_BEFORE = 10  # earlier drills of the same scenario to compare with
 _WORSE = 1.5
 
 
 def past_drills(folder: Path) -> list[dict[str, Any]]:
-    """One row for each report, oldest first. real: of the real namespace. worse: figures that are more than half above
-    the median of the last ten drills of the same scenario, real ones among themselves. A report that cannot be read has
-    `verdict` "unreadable"."""
+    """Return one row for each report, oldest first.
+
+    `real` marks a drill in the production namespace. `worse` lists the metrics that are more than 50% above the median
+    of the last ten drills of the same scenario; production drills are compared only with each other. A report that
+    cannot be read has the `verdict` "unreadable".
+    """
     rows: list[dict[str, Any]] = []
     for path in sorted(folder.glob("*/report.json")):
         row = _row_of(path)

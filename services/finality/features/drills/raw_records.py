@@ -1,6 +1,7 @@
-"""Every record of a drill's topics, kept beside its report, and read again for its figures.
+"""Saves every record of a drill's topics next to its report, and reads them back to compute its metrics.
 
-One file for each topic and site, see `docs/internals/DRILL-REPORT.md`. Neither side holds more than a record at a time.
+There is one file for each topic and site; see `docs/internals/DRILL-REPORT.md`. Writing and reading both stream one
+record at a time.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ def _bytes(text: str | None) -> bytes | None:
 
 
 class Written(NamedTuple):
-    """How much was written: lines, and bytes before they were packed."""
+    """The number of lines written, and their size in bytes before compression."""
 
     lines: int = 0
     size: int = 0
@@ -53,14 +54,13 @@ def write_rows(path: Path, rows: Iterable[Any]) -> Written:
 
 
 def row_of(record: Record) -> Any:
-    """A record as its raw file has it."""
+    """Convert a record to a row of a raw file."""
     headers = [(name, _text(content)) for name, content in record.headers]
     return record.partition, record.offset, record.timestamp, _text(record.key), _text(record.value), headers
 
 
 def keep_topics(settings: KafkaSettings, names: Names, folder: Path) -> dict[str, str]:
-    """Keep what the topics of a namespace hold at a site; the id of each, by its name without the namespace. Empty ones
-    leave no file."""
+    """Save a namespace's topics at a site. Return their IDs by name without the namespace. Empty ones get no file."""
     ids = {}
     prefix = f"{names.namespace}."
     for topic in topic_names(settings, prefix):

@@ -1,4 +1,4 @@
-"""A drill's report: figures against goals, one verdict, signed."""
+"""Builds and signs a drill's report, which compares the metrics with the goals and gives a verdict."""
 
 from __future__ import annotations
 
@@ -24,20 +24,20 @@ __all__ = ["KEY", "TAG", "new_folder", "report_of", "signing_key", "write_report
 TAG = b"finality/drill/1"
 KEY = Path(".finality/drills/key.pem")
 BREAKING = ("kill", "pause", "resume", "start", "cut", "heal", "flush-redis")
-_ZERO = ("lost", "doubled", "wrong")  # the last one is for a load that is known
+_ZERO = ("lost", "doubled", "wrong")  # The last one applies only if the expected outcomes are known.
 _HOLDS = ("equal", "untouched", "clean")
 
 
 @contextmanager
 def new_folder(out: Path, name: str) -> Iterator[Path]:
-    """The folder of a report that begins now; who needs it makes it. name: of the scenario.
+    """Provide the path of a new report's folder, which the caller creates. `name` is the scenario's.
 
-    Where the disk takes no more, there is no report: raises `DependencyError`, and nothing is left of the folder.
+    If writing fails, for example on a full disk, this removes the folder and raises `DependencyError`.
     """
     folder = out / f"{datetime.now(UTC):%Y%m%dT%H%M%S}-{name}"
     try:
         yield folder
-    except (BrokenPipeError, FileExistsError):  # nobody listens any more; it is another drill's
+    except (BrokenPipeError, FileExistsError):  # The output was closed, or the folder belongs to another drill.
         raise
     except OSError as error:
         shutil.rmtree(folder, ignore_errors=True)
@@ -49,7 +49,7 @@ def new_folder(out: Path, name: str) -> Iterator[Path]:
 
 
 def signing_key(path: Path) -> tuple[Path, str]:
-    """The private key of this machine's drills, made when it is first asked for, and its public part."""
+    """Return the path of the private key for signing drills, creating it on first use, and its public key."""
     if not path.exists():
         path.parent.mkdir(parents=True, exist_ok=True)
         make_key(path)
@@ -64,8 +64,10 @@ def report_of(
     truth: Mapping[str, tuple[str, str]] | None,
     key: str,
 ) -> dict[str, Any]:
-    """The document, see `schemas/drill-report.json`. ground: that part of it. truth: how jobs must end, None where
-    nobody knows."""
+    """Build the report; see `schemas/drill-report.json`.
+
+    `ground` becomes the section of that name. `truth` has the expected outcomes, or is None if they are unknown.
+    """
     began, ended = int(journal[0]["at"]), int(journal[-1]["at"])
     trouble = str(journal[-1].get("trouble", ""))
     figures = figures_of(Raw(folder), journal, truth, (began, ended))
@@ -93,7 +95,7 @@ def report_of(
 
 
 def _settings(journal: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Settings that are not the same everywhere."""
+    """Return the settings that differ between the sites."""
     values = {row["site"]: row["values"] for row in journal if row["do"] == "settings"}
     names = sorted({name for row in values.values() for name in row})
     rows = [
@@ -103,7 +105,7 @@ def _settings(journal: list[dict[str, Any]]) -> list[dict[str, Any]]:
 
 
 def _events(journal: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """What was broken and repaired."""
+    """Return the faults that were injected and their repairs."""
     return [
         {"at": row["at"], "what": f"{row['do']} {row['what']}".strip(), "fault": bool(row.get("fault"))}
         for row in journal
@@ -125,7 +127,7 @@ def _goals(told: ScenarioFile, document: Mapping[str, Any], journal: list[dict[s
         wanted = getattr(told.scenario.goals, figure)
         if wanted is not None:
             values = [row[figure] for row in document["takeovers"]]
-            if figure == "fault_ms":  # a planned takeover has no fault before it
+            if figure == "fault_ms":  # A switchover has no preceding fault.
                 values = [value for value in values if value is not None]
             found = None if not values or None in values else max(values)
             rows.append((figure, wanted, found))
@@ -140,7 +142,7 @@ def _goals(told: ScenarioFile, document: Mapping[str, Any], journal: list[dict[s
 
 
 def write_report(folder: Path, document: dict[str, Any], key: Path) -> None:
-    """Report, signature, page."""
+    """Write the report, its signature and its HTML page."""
     content = encode(document)
     (folder / "report.json").write_bytes(content)
     (folder / "report.json.sig").write_text(signer_of(key)(TAG + content).hex() + "\n")

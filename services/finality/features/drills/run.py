@@ -1,6 +1,6 @@
-"""A drill from its first service to its report.
+"""Runs a drill's services, load and scenario, and saves the records for its report.
 
-Whatever goes wrong in the middle, the report is written and says so: what was recorded up to then is evidence, too.
+If a drill fails midway, the report is still written and says so, because the records up to then are evidence too.
 """
 
 from __future__ import annotations
@@ -32,23 +32,25 @@ from finality.site.setup import apply_setup
 
 __all__ = ["Drill", "Seen"]
 
-_SETTLED_S = 20.0  # nothing new came: an outcome that is missing now does not come
-_UNREAD_S = 180.0  # the same for events: their ingest may have to be started again, and to wait for its group
+_SETTLED_S = 20.0  # After this long without new records, a missing outcome is not expected any more.
+_UNREAD_S = 180.0  # The same for unread events. Ingest may have to restart and wait for its consumer group.
 _LONGEST_S = 600.0
 _WITNESS_S = 120.0
 
 
 class Seen(NamedTuple):
-    """How far it is, for people."""
+    """The progress of a drill: events sent, and jobs left."""
 
     sent: int
     left: int
 
 
 class Drill:
-    """See the module's head. folder: of the report. tell: takes a line; show: how far the load is, often.
+    """One run of a scenario.
 
-    truth: how each job of the load must end, None unless that was kept."""
+    `folder` is the report's. `show` is called often with the progress. `truth` has the expected outcome of each job,
+    and is None unless that was saved.
+    """
 
     def __init__(
         self,
@@ -71,7 +73,7 @@ class Drill:
         self.truth: Mapping[str, tuple[str, str]] | None = None
 
     def run(self) -> str:
-        """All of it, but for the report; why it could not go to its end, "" where it did."""
+        """Run the drill, without writing the report. Return why it could not finish, or ""."""
         trouble = ""
         try:
             self._begin()
@@ -111,7 +113,7 @@ class Drill:
         self._services.run(place.first, "ingest")
         self._services.begin(place.second)
         self._services.run(place.second, "copier", "--from", place.first)
-        self._services.run(place.second, "ingest", "--from", place.first)  # waits until that site leads
+        self._services.run(place.second, "ingest", "--from", place.first)  # It waits until its own site is active.
         for site in place.context.sites:
             names = Names.of(place.context.namespace)
             values = settings_of(KafkaSettings.of(place.context.site(site).kafka), names)
@@ -126,7 +128,10 @@ class Drill:
         self._journal.tell(f"sending {scenario.rate:,} events per second to {place.first}")
 
     def _await_validators(self) -> None:
-        """Both run once the standby knows how far the active one has read. A first start notifies nothing older."""
+        """Wait until the standby has the active validator's cursors, which shows that both validators are running.
+
+        On its first start, a validator notifies nothing that happened earlier.
+        """
         place = self._ground.place
         site = open_site(place.context, place.second)
         with closing(NotesTail({site.name: site.kafka}, site.names, "alert-mark")) as marks:
@@ -144,7 +149,9 @@ class Drill:
         self._show(Seen(self._load.acknowledged, 0))
 
     def _settle(self) -> None:
-        """Send the rest, and wait until the site that leads has an outcome for every job, or nothing more comes."""
+        """Send the remaining events, and wait until the active site has an outcome for every job or stops
+        progressing.
+        """
         while not self._load.finish():
             self._services.tend()
             time.sleep(0.01)
@@ -168,8 +175,10 @@ class Drill:
             log.close()
 
     def _keep(self, site: str) -> str:
-        """Keep a site's records, all or none; why that could not be done, else "". One that was killed is started for
-        it: what it holds is evidence."""
+        """Save all of a site's records or none. Return the error, or "".
+
+        A site that was killed is restarted for this, because its records are evidence.
+        """
         context, folder = self._ground.place.context, self._folder / "raw" / site
         try:
             if self._services.is_down(site):

@@ -1,7 +1,7 @@
-"""What a drill does, as a short file that people write themselves.
+"""Parses and validates drill scenarios, which are short YAML files that users can write.
 
 ```yaml
-title: The site that leads is killed under load
+title: The active site is killed under load
 partitions: 8
 rate: 2000                       # events a second, from shipped data
 goals: {certified_ms: 10000, missed: 5000}
@@ -12,7 +12,7 @@ steps:
   - {do: failback}
 ```
 
-`first` is the site that leads when the drill begins, `second` the other one; `second.copier` is a service there.
+`first` is the site that is active at the start, and `second` is the other. `second.copier` is a service at that site.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ _Goal = Annotated[int, Meta(ge=0)]
 
 
 class Goals(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The greatest value that is fine, by figure of a takeover (`schemas/drill-report.json`)."""
+    """The maximum acceptable value of each takeover metric; see `schemas/drill-report.json`."""
 
     fault_ms: _Goal | None = None
     led_ms: _Goal | None = None
@@ -54,9 +54,10 @@ class Goals(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Step(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One thing that is done. wait: before it. times, every: how often, and what lies between.
+    """One step of a scenario.
 
-    kill_tool_at: a takeover's command is killed when it says so, and given again.
+    `wait` is the delay before it. `times` is how often it runs, and `every` the interval. With `kill_tool_at`, the
+    takeover command is killed when it reports that stage, and is run again.
     """
 
     do: Literal["kill", "pause", "resume", "start", "cut", "heal", "takeover", "failback", "flush-redis"]
@@ -69,7 +70,7 @@ class Step(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Scenario(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """See the module's head. voters: of each site."""
+    """A drill scenario. `voters` is the number of voters at each site."""
 
     title: Annotated[str, Meta(min_length=1, max_length=200)]
     steps: Annotated[tuple[Step, ...], Meta(max_length=100)]
@@ -121,7 +122,7 @@ def seconds(duration: str | None) -> float:
 
 
 def _relations(scenario: Scenario | None, text: str) -> list[Fault]:
-    """What cannot be right although each value is. The line is that of the step's `do`."""
+    """Return the faults that arise from combinations of valid values. Each gets the line of its step's `do`."""
     if scenario is None:
         return []
     lines = [number for number, line in enumerate(text.splitlines(), 1) if "do:" in line.partition("#")[0]]

@@ -1,8 +1,7 @@
-"""The services of a drill as processes, kept running as a supervisor does: who ends with an error is started again, who
-ends in peace is not.
+"""Supervises a drill's services. A process that fails is restarted, and one that exits cleanly is not.
 
-A site that was killed stays down until it is started. Each process belongs to the drill's folder, so that whatever ends
-the drill ends it, too.
+A site that was killed stays down until it is started. Each process is registered in the drill's folder, so that it is
+stopped however the drill ends.
 """
 
 from __future__ import annotations
@@ -27,8 +26,11 @@ def _environment() -> dict[str, str]:
 
 
 class _Kept:
-    """One service that should run. due: when it is started again, 0 while it runs. again: it was asked for once more
-    while it ran, perhaps about to end."""
+    """A supervised service.
+
+    `due` is when it is restarted, or 0 while it runs. `again` means that it was requested again while it was running,
+    and perhaps about to exit.
+    """
 
     def __init__(self, process: ServerProcess, words: list[str]) -> None:
         self.process = process
@@ -39,7 +41,7 @@ class _Kept:
 
 
 class Services:
-    """See the module's head. Their processes are named `SITE.SERVICE.NUMBER`."""
+    """The supervisor of a drill's services. Processes are named `SITE.SERVICE.NUMBER`."""
 
     def __init__(self, place: Place, voters: Sequence[str]) -> None:
         self._place = place
@@ -49,15 +51,15 @@ class Services:
         self._made = 0
 
     def begin(self, site: str) -> None:
-        """The voters of a site, and one process for its notifications and actions."""
+        """Start a site's voters, and one process for its notifications and actions."""
         for voter in self._voters:
             self.run(site, "reconciler", "--replica", voter)
         index = str(self._place.folder / f"{site}.sqlite")
         self.run(site, "validator", "--only", "projector,validator,executor", "--index", index)
 
     def run(self, site: str, service: str, *words: str) -> None:
-        """Keep a service running, unless it is there already."""
-        service = "reconciler" if service == "standby" else service  # one program by two names
+        """Start and supervise a service, unless it is already supervised."""
+        service = "reconciler" if service == "standby" else service  # Both names run the same program.
         full = [*(("serve",) if service == "validator" else ("run", service)), "--site", site, *words]
         name = f"{site}.{service}"
         for there in self._kept.values():
@@ -73,7 +75,7 @@ class Services:
             self._launch(kept)
 
     def tend(self) -> None:
-        """Start again what ended by an error, a moment later; forget what ended in peace."""
+        """Restart failed services after a backoff, and drop those that exited cleanly."""
         now = time.monotonic()
         for name, kept in list(self._kept.items()):
             if name.partition(".")[0] in self._down or kept.process.pid is not None:
@@ -91,21 +93,21 @@ class Services:
         return [kept.process for name, kept in self._kept.items() if f"{name}.".startswith(f"{what}.")]
 
     def kill(self, what: str) -> None:
-        """SIGKILL. A whole site stays down; a single service is started again."""
+        """Send SIGKILL. A whole site stays down, but a single service is restarted."""
         if "." not in what:
             self._down.add(what)
         for process in self.named(what):
             process.kill()
 
     def start(self, what: str) -> None:
-        """Start what is down, now."""
+        """Immediately start the stopped processes of a site or service."""
         self._down.discard(what.partition(".")[0])
         for name, kept in self._kept.items():
             if f"{name}.".startswith(f"{what}.") and kept.process.pid is None:
                 self._launch(kept)
 
     def stop(self, what: str = "") -> None:
-        """SIGTERM, to all or to one site; they are forgotten."""
+        """Send SIGTERM to all processes, or to those of one site or service, and stop supervising them."""
         names = [name for name in self._kept if not what or f"{name}.".startswith(f"{what}.")]
         processes = [self._kept.pop(name).process for name in names]
         for process in processes:
@@ -125,7 +127,7 @@ class Services:
 
 
 class Command(ServerProcess):
-    """A command of the product that runs while the drill does other things."""
+    """A Finality command that runs in the background during a drill."""
 
     def __init__(self, place: Place, site: str, *words: str) -> None:
         number = len(list((place.folder / "logs").glob("command-*.log"))) + 1
@@ -135,7 +137,7 @@ class Command(ServerProcess):
         self.launch(command, _environment(), Path.cwd())
 
     def new_lines(self) -> list[str]:
-        """Whole lines that it has said since the last call."""
+        """Return the complete lines that it has printed since the last call."""
         text = self.log.read_text("utf-8", "replace")
         lines = text[: text.rfind("\n") + 1].splitlines()
         self._told, fresh = len(lines), lines[self._told :]

@@ -1,7 +1,7 @@
-"""A place in a partition behind which a report keeps its records, where the whole history is too long or gone.
+"""The position in a partition from which a report keeps records, if the full history is too long or has expired.
 
-It is where the site last flushed its state: log and input still hold what proves that (`kafka/load_state.py`). The
-journal has what acceptance holds there, so that whoever checks the report can go on from it.
+It is the site's last checkpoint, whose proof the log and the input still hold (`kafka/load_state.py`). The journal
+stores the acceptance state at that position, so that a verifier can continue from there.
 """
 
 from __future__ import annotations
@@ -20,14 +20,17 @@ __all__ = ["Since", "row_of", "since_of"]
 
 
 class Since(NamedTuple):
-    """What acceptance holds there."""
+    """The acceptance state of the input and the log at the starting position."""
 
     input: InputTip
     log: LogTip
 
 
 def row_of(input_tip: InputTip, log: LogTip, log_records: int) -> dict[str, Any]:
-    """A partition in the journal's line `since`. log_records: accepted up to there, which places copies."""
+    """Return a partition's row for the journal's `since` line.
+
+    `log_records` is the number of records accepted up to there, which determines the position of replicated records.
+    """
     return {
         "input": {
             "position": input_tip.position,
@@ -47,7 +50,7 @@ def row_of(input_tip: InputTip, log: LogTip, log_records: int) -> dict[str, Any]
 
 
 def since_of(rows: Sequence[Mapping[str, Any]], genesis: bytes) -> list[Since]:
-    """The places of all partitions of a site, by their rows in the journal."""
+    """Return the starting position of each partition of a site, from its rows in the journal."""
     return [
         Since(_input(row["input"]), _log(row["log"], stream_id(genesis, partition)))
         for partition, row in enumerate(rows)

@@ -1,7 +1,7 @@
-"""What each step of a scenario does, while the load goes on.
+"""Executes the steps of a scenario while the load continues.
 
-The drill is the operator: it breaks what the scenario says, gives the commands that people give, and starts the
-services that these commands name.
+The drill acts as the operator. It injects the scenario's faults, runs the commands that a person would run, and starts
+the services that those commands list.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def _has_ended(tool: Command) -> bool:
 
 
 class Operator:
-    """See the module's head. leads: the site that leads now, as the operator knows it."""
+    """The simulated operator. `leads` is the site that it believes to be active."""
 
     def __init__(
         self,
@@ -50,15 +50,15 @@ class Operator:
         self._load = load
         self._journal = journal
         self._meanwhile = meanwhile
-        self._fed = {ground.place.first}  # sites whose sources got events
-        self._forked: set[str] = set()  # lost their place by force
+        self._fed = {ground.place.first}  # sites whose source topics have received events
+        self._forked: set[str] = set()  # sites that lost the active role in a failover
         self._returning = ""  # the site of the failback that is under way
         self._witness = witness
         self._fault_at = self._moves = 0
         self._trial: tuple[str, int] | None = None  # the site that is about to take over, and when the other was lost
 
     def run(self, scenario: Scenario) -> None:
-        """All steps, once the other site could take over. Raises `Failed` where a command does not come to its end."""
+        """Wait until the standby is ready, then run all steps. Raises `Failed` if a command fails or times out."""
         self._moves = sum(step.times for step in scenario.steps if step.do in ("takeover", "failback"))
         if self._witness is not None:
             self._witness.start_jobs()
@@ -74,7 +74,7 @@ class Operator:
         self._finish(self._begin(self.leads, list(words)))
 
     def wait(self, time_s: float, until: Callable[[], bool] = lambda: False) -> bool:
-        """Let the time pass, or less; whether the condition came true."""
+        """Wait up to `time_s` for a condition, and return whether it became true."""
         deadline = time.monotonic() + time_s
         while time.monotonic() < deadline:
             if until():
@@ -97,7 +97,7 @@ class Operator:
             self._break(step.do, what)
 
     def _named(self, what: str) -> str:
-        """The scenario's name with the site's own."""
+        """Replace `first` or `second` in a scenario's target with the real name of the site."""
         place = self._ground.place
         site, dot, service = what.partition(".")
         return dict(zip(SITES, (place.first, place.second), strict=True)).get(site, site) + dot + service
@@ -154,7 +154,7 @@ class Operator:
         self._led_by(to)
 
     def _await_ready(self, to: str) -> None:
-        """Wait until a planned takeover would not be refused: the copy may be behind for a moment."""
+        """Wait until a switchover would be accepted. Replication may lag for a moment."""
         deadline = time.monotonic() + _READY_S
         while True:
             trial = Command(self._ground.place, to, "site", "takeover", "--planned", "--to", to, "--dry-run")
@@ -166,7 +166,7 @@ class Operator:
             self.wait(1.0)
 
     def _fail_back(self, to: str) -> None:
-        if to in self._forked:  # what it had alone lies in its old topics, which nobody may go on with
+        if to in self._forked:  # Its unreplicated records are in its old topics, which no service may continue to use.
             self._services.stop(to)
             self._forked.discard(to)
         self._journal.note("failback", to=to, kind="planned")
@@ -185,7 +185,9 @@ class Operator:
         self._services.run(old, "copier", "--from", new)
 
     def _led_by(self, site: str) -> None:
-        """A site leads: it reads its own sources, and those of the other one where producers had sent."""
+        """Start the services of a newly active site, with ingest from every site whose source topics received
+        events.
+        """
         self.leads = site
         self._end_jobs()
         if self._load.is_held:
@@ -210,7 +212,7 @@ class Operator:
         return Command(self._ground.place, site, *words)
 
     def _finish(self, tool: Command) -> None:
-        """Wait for a command, and start what it names meanwhile."""
+        """Wait for a command to finish, and meanwhile start the services that it lists."""
         self.wait(_COMMAND_S, lambda: self._has_said(tool, "\n") or tool.pid is None)
         self._has_said(tool, "\n")
         if tool.exit_code != 0:
@@ -218,7 +220,7 @@ class Operator:
             raise Failed(f"a command ended with {tool.exit_code}: {tool.last_words()}")
 
     def _has_said(self, tool: Command, word: str) -> bool:
-        """Note what a command says, and do it; whether a line begins so."""
+        """Record a command's new output and follow its instructions. Return whether a line starts with `word`."""
         found = False
         for line in tool.new_lines():
             self._journal.note("said", line=line)

@@ -1,4 +1,4 @@
-"""The drill's own receiver and action, and the jobs with which it tries them during each takeover.
+"""Tests notifications and reruns during each takeover, with the drill's own receiver, action and jobs.
 
 One job fails, and so does its rerun, which must then be notified. Another job runs across the takeover and succeeds.
 Everything that arrives goes into the journal, from which `witness_goals.py` computes the results.
@@ -53,7 +53,7 @@ _CONTRACT = {
 
 
 class _Server(ThreadingHTTPServer):
-    """It listens on the loopback interface, and accepts only requests below a random path."""
+    """The test receiver's HTTP server. It listens on loopback, and accepts only requests below a random path."""
 
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
@@ -75,11 +75,11 @@ class _Handler(BaseHTTPRequestHandler):
         self.end_headers()
 
     def log_message(self, *_: Any) -> None:
-        """The journal is the log."""
+        """Log nothing, because the journal records the requests."""
 
 
 class Witness:
-    """truth: the phase and outcome with which each of its jobs must end."""
+    """The test receiver, action and jobs. `truth` has the expected phase and outcome of each job."""
 
     def __init__(self, place: Place, journal: Journal) -> None:
         self._place, self._journal, self._site = place, journal, place.first
@@ -118,7 +118,10 @@ class Witness:
             self._report(f"{_PREFIX}{kind}-{self._number}", "RUNNING", "")
 
     def end_jobs(self, site: str, lost_at: int) -> None:
-        """End them, with reports to the site that is taking over. lost_at: when the old site was lost, in ms."""
+        """Report the end of both jobs to the site that is taking over.
+
+        `lost_at` is when the old site was lost, in ms.
+        """
         self._site, self._retry_at = site, 0.0
         failing, healthy = (f"{_PREFIX}{kind}-{self._number}" for kind in ("failing", "healthy"))
         self._journal.note("trial", failing=failing, healthy=healthy, since=lost_at)

@@ -17,9 +17,10 @@ __all__ = ["merge_budget", "stands_for_others"]
 def merge_budget(
     alert: Standing, alerts: Mapping[str, Standing], misses: MissTable, audience: Callable[[str], tuple[str, ...]]
 ) -> Miss | None:
-    """Leave out the receivers that hear of the incident anyway. Return the record that mentions the budget there.
+    """Exclude from a budget alert the receivers that are already notified of the incident.
 
-    A receiver that takes only budgets hears of the incident's first one.
+    Return the record that mentions the budget in that incident. A receiver that accepts only budget alerts gets the
+    incident's first one.
     """
     cause = misses.latest("subject", alert.worst[0].job) if alert.worst else None
     if cause is None:
@@ -41,15 +42,15 @@ def merge_budget(
     if not reached or not _is_in_open_alert(anchor, alerts):
         return None
     if any(one.cause == "BUDGET" and one.contract == cause.contract for one in mentioned):
-        return None  # An alert mentions each budget once, whichever miss stands for it.
+        return None  # An alert mentions each budget once, whichever miss represents it.
     links = tuple(dict.fromkeys((cause.subject, anchor.subject)))
     miss = replace(cause, cause="BUDGET", earlier_cause="", run=alert.worst[0], links=links, route=reached)
-    # The record is over from the start, so that it does not hold the incident open.
+    # The record is created as ended, so that it does not keep the incident open.
     return replace(miss, key=alert.id, joined=0, replaced=0, below=0, why="repaired", has_dependants=False)
 
 
 def stands_for_others(alert: Standing, alerts: Mapping[str, Standing]) -> bool:
-    """Whether a budget that is still burning was left out for one of this alert's receivers."""
+    """Whether this alert replaced, for one of its receivers, the alert of another budget that is still burning."""
     return any(other.count and alert.told.keys() & other.covered for other in _siblings(alert, alerts).values())
 
 

@@ -29,7 +29,7 @@ _LATE_MS = 120_000  # Alertmanager notifies no one of an alert that ends within 
 
 
 class Backlog(NamedTuple):
-    """What a receiver has not heard of: when it is due, and the sequence number that a message would cover.
+    """What a receiver has not been sent yet: when it is due, and the sequence number that a message would cover.
 
     `labels` are the contract, cause and series under which this receiver gets the alert, if they are not the alert's.
     """
@@ -67,7 +67,7 @@ def condition_backlog(alert: Standing, name: str, is_wanted: bool, is_silenced: 
 def next_message(
     alert: Standing, told: Told | None, backlog: Backlog, rhythm: Rhythm, now: int, renewed: int, is_acknowledged: bool
 ) -> Told | None:
-    """What the receiver will know once it has accepted its next message, or None if no message is due."""
+    """Return the receiver's delivery state after it accepts its next message, or None if no message is due."""
     if not alert.is_open and now - alert.ended >= GIVEN_UP_MS:
         return None
     is_due = backlog.due is not None and backlog.due <= now

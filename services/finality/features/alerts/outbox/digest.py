@@ -56,7 +56,7 @@ def describe_news(news: News, alert: Standing, misses: Collection[Miss], name: s
 
 
 def describe_present(news: News, alert: Standing, misses: Collection[Miss], name: str) -> News:
-    """Likewise for the live message of an open alert. It shows what is failing now, whether that is news or not."""
+    """Like `describe_news`, for the live message of an open alert. It shows all that is failing, new or not."""
     return _described(news, alert, misses, name, alert.told[name], lambda miss: False)
 
 
@@ -124,7 +124,10 @@ def _counts(miss: Miss) -> bool:
 
 
 def _digest(shown: list[Miss], everything: list[Miss], is_new: Callable[[Miss], bool]) -> _Digest:
-    """Unsent and failing runs come first, each after its root, and every series before a second run of any."""
+    """Select the runs to show.
+
+    Unsent and failing runs come first, each after its root. Every series appears before a second run of any series.
+    """
 
     def order(miss: Miss) -> tuple[int, ...]:
         worst = (0, -miss.missed) if miss.series else (-miss.run.lacks, miss.missed)

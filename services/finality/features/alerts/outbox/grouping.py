@@ -34,7 +34,7 @@ def absent_link(series: str) -> str:
 
 
 def overlaps(member: str, other: str) -> bool:
-    """Whether a run of one member of a series answers for the other. An empty key stands for all members."""
+    """Whether a run of one member of a series also counts for the other. An empty key matches all members."""
     return member == other or not (member and other) or Member.parse(member).overlaps(Member.parse(other))
 
 
@@ -60,7 +60,7 @@ def alert_for(miss: Miss, misses: MissTable, alerts: Mapping[str, Standing]) -> 
 
 
 def already_heard(miss: Miss, misses: MissTable, alerts: Mapping[str, Standing]) -> dict[str, Receipt]:
-    """The receipts of a miss that needs no alert, if all its receivers have heard of its incident."""
+    """Return the receipts of a miss that needs no alert, because all its receivers were notified of its incident."""
     if any(_is_open(alerts, other) for other in _related(miss, misses)):
         return {}
     for link in (*miss.links, miss.subject) if (miss.why == "recovered" or miss.is_attempt) and not miss.below else ():

@@ -42,9 +42,10 @@ _Why = Literal["recovered", "repaired", "aged", "closed"]
 
 
 class Outbox:
-    """`changed` has the keys of the alerts that must be stored, and `backlogs` what each receiver still lacks.
+    """The alert state machine.
 
-    `refreshed` collects the keys of the open alerts that were brought up to date, until its user clears it.
+    `changed` has the keys of the alerts that must be stored, and `backlogs` what each receiver has not been sent yet.
+    `refreshed` collects the keys of the open alerts that were brought up to date, until the caller clears it.
     """
 
     def __init__(
@@ -131,31 +132,34 @@ class Outbox:
     def succeeded(
         self, scope: tuple[str, str, str], member: str, started: int, now: int, answers: Callable[[Miss], bool] = bool
     ) -> None:
-        """A run has met its contract. `scope` is as in `Miss`, and `answers` says which misses it can recover."""
+        """Recover earlier misses, because a run has met its contract.
+
+        `scope` is as in `Miss`, and `answers` selects the misses that the run can recover.
+        """
         failing = (miss for miss in self.misses.find("failing", scope) if not miss.is_settling and answers(miss))
         earlier = [miss for miss in failing if miss.missed <= started and grouping.overlaps(member, miss.member)]
         self.end(earlier, "recovered", now)
 
     def settling(self, job: str, entry: int) -> None:
-        """An open job has ended or is being rerun."""
+        """Mark a job's miss as awaiting an outcome, because the open job has ended or is being rerun."""
         if (miss := self.misses.latest("subject", job)) is not None and not miss.why and entry > miss.entry:
             with self.misses.editing(miss):
                 miss.is_settling = True
 
     def link(self, job: str, other: str) -> None:
-        """If the other job misses too, that belongs to this job's miss."""
+        """Link another job to this job's miss, so that a miss of the other joins the same incident."""
         if (miss := self.misses.latest("subject", job)) is not None and other not in miss.links:
             with self.misses.editing(miss):
                 miss.links = (other, *miss.links[-_MAX_LINKS:])
 
     def repaired(self, job: str, entry: int, now: int, attempts: int | None = None) -> None:
-        """A job is not a miss any more."""
+        """End a job's miss, because the job itself is no longer a miss."""
         if (miss := self.misses.latest("subject", job)) is not None and not 0 < entry <= miss.entry:
             miss.entry, miss.attempts = entry or miss.entry, attempts or miss.attempts
             self.end([miss], "repaired", now)
 
     def end(self, misses: Collection[Miss], why: _Why, now: int) -> None:
-        """These misses no longer hold their alerts open."""
+        """End these misses, so that they no longer keep their alerts open."""
         for miss in misses:
             with self.misses.editing(miss):
                 miss.why, miss.ended = why, miss.ended or now
@@ -165,7 +169,7 @@ class Outbox:
             self._held.clear()
 
     def withdraw(self, miss: Miss, now: int) -> None:
-        """A notice is no longer true, so the receivers that have not heard of it never will."""
+        """Withdraw a notice that is no longer true. Receivers that have not been sent it will not get it."""
         miss.receipts = {name: receipt for name, receipt in miss.receipts.items() if not receipt.is_waiting}
         self.end([miss], "repaired", now)
 
@@ -182,7 +186,7 @@ class Outbox:
                 self.delivered([ident])
 
     def close_budget(self, job: str, reason: str, now: int) -> None:
-        """Close the alert for which this miss stands, because all misses that burn its budget are dismissed."""
+        """Close the budget alert that this job represents, because all misses that burn the budget are dismissed."""
         for ident, alert in self.alerts.items():
             is_own = alert.is_open and alert.cause == "BUDGET" and alert.jobs.keys() == {short_name(job)}
             if is_own and not alert.has_misses and not stands_for_others(alert, self.alerts):
@@ -218,7 +222,7 @@ class Outbox:
         self.delivered([ident for ident, alert in found if alert.is_open and not alert.has_misses and clear(alert)])
 
     def delivered(self, idents: Collection[str]) -> None:
-        """These alerts have changed, usually by a receiver's response."""
+        """Mark these alerts as changed, usually by a receiver's response."""
         self.changed.update(idents)
         self._due |= dict.fromkeys(idents, 0)
 
@@ -282,7 +286,10 @@ class Outbox:
                     self._refresh(ident, now)
 
     def _repair(self, now: int) -> None:
-        """A crash can store a miss without its alert, and an earlier release can end an alert without its misses."""
+        """Repair inconsistent stored state.
+
+        A crash can store a miss without its alert, and an earlier release can end an alert without ending its misses.
+        """
         turns = {ident: alert.turn for ident, alert in self.alerts.items()}
         for miss in [miss for miss in self.misses.all.values() if miss.alert]:
             turn = turns.get(miss.alert, 0)
@@ -323,7 +330,7 @@ class Outbox:
         self._touch(miss)
 
     def _revise(self, known: Miss, miss: Miss, now: int) -> None:
-        """A run stays one miss, in one alert, whatever its later entries say."""
+        """Update a miss from a later entry. A run stays one miss in one alert, whatever its later entries contain."""
         if miss.entry > known.entry:
             was_settling = known.is_settling or known.is_provisional
             with self.misses.editing(known):
@@ -473,7 +480,10 @@ def _is_unadopted(alert: Standing) -> bool:
 
 
 def _has_failed_again(known: Miss, miss: Miss) -> bool:
-    """Whether an entry is news about a job whose miss is over. After a failover, old entries return in a new epoch."""
+    """Whether an entry is a new failure of a job whose miss has ended.
+
+    After a failover, old entries reappear in a new epoch and must not count.
+    """
     if not known.why or miss.cause not in ENDINGS or 0 < miss.entry <= known.entry:
         return False
     if not miss.entry:

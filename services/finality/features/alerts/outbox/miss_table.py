@@ -1,4 +1,4 @@
-"""Holds the misses, and finds them by everything that the outbox looks for."""
+"""Stores the misses in memory, with an index for each lookup that the outbox needs."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _By = Literal[
 
 
 class MissTable:
-    """`changed` has the misses that must be stored, by key."""
+    """An indexed table of misses. `changed` has those that must be stored, by key."""
 
     def __init__(self) -> None:
         self.changed: dict[str, Miss] = {}
@@ -31,7 +31,7 @@ class MissTable:
         return self._groups.get((by, value), {}).values()
 
     def latest(self, by: _By, value: object) -> Miss | None:
-        """The last of them."""
+        """Return the most recently edited match, or None."""
         return next(reversed(self._groups.get((by, value), {}).values()), None)
 
     def add(self, miss: Miss) -> None:
@@ -54,7 +54,7 @@ class MissTable:
 
     @contextmanager
     def editing(self, miss: Miss) -> Iterator[None]:
-        """The block may change any field of the miss."""
+        """Reindex the miss after the block, which may change any of its fields."""
         self.remove(miss)
         try:
             yield

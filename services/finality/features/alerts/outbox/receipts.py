@@ -1,4 +1,4 @@
-"""Gives each miss of an alert its state for one receiver, and finds what that receiver has not heard of."""
+"""Computes the receipt of each miss of an alert for one receiver, and what that receiver has not been sent yet."""
 
 from __future__ import annotations
 
@@ -18,9 +18,10 @@ _PENDING = Receipt("pending")
 
 
 class Receiver(NamedTuple):
-    """`options` is None for one that has been removed. `renewed` is when its settings last changed.
+    """A receiver as the outbox sees it.
 
-    A team's destination has `is_chosen`, and the options of the receiver that allows it.
+    `options` is None if it has been removed. `renewed` is when its settings last changed. A team's destination has
+    `is_chosen`, and the options of the receiver that allows it.
     """
 
     name: str
@@ -52,7 +53,8 @@ def receipts_of(
 ) -> dict[str, Receipt]:
     """The receipts that change, by the key of their miss. `silenced` has the silence of each miss that has one."""
     name, told, changes = receiver.name, alert.told.get(receiver.name), {}
-    known: dict[object, int] = {}  # From these starts on, the receiver knows each job to be failing.
+    # For each job, the earliest run start from which the receiver knows that it is failing.
+    known: dict[object, int] = {}
     for miss in sorted(misses, key=lambda miss: miss.sequence):
         job = miss.owner, miss.cause
         receipt = before = miss.receipts.get(name)
@@ -68,7 +70,10 @@ def receipts_of(
 
 
 def _is_undecided(miss: Miss, receipt: Receipt | None, receiver: Receiver) -> bool:
-    """A miss that is over is sent only if it was waiting. One that still fails also reaches a new receiver."""
+    """Whether a miss's receipt must be recomputed.
+
+    An ended miss is sent only if it was waiting. One that is still failing is also sent to a new receiver.
+    """
     if receipt is None:
         return not miss.why and receiver.wants(miss)
     return receipt.is_waiting or (not receipt.reaches and not miss.why)
@@ -128,12 +133,15 @@ def backlog_of(alert: Standing, misses: Sequence[Miss], name: str, silenced: Map
 
 
 def _follows(miss: Miss, roots: Container[tuple[str, bool]]) -> bool:
-    """Whether a root that the receiver knows explains it. The root's own miss is news even if the incident is known."""
+    """Whether the miss follows from a root that the receiver knows.
+
+    The root's own miss is new information even if the incident is known.
+    """
     if miss.cause == "BUDGET" or miss.upstream is None:
         return miss.cause == "BUDGET" or not miss.has_dependants
     return miss.is_explained and _root(miss.upstream) in roots
 
 
 def _root(upstream: BrokenJob) -> tuple[str, bool]:
-    """That a root has really missed is news to a receiver that has only heard that it had not finished."""
+    """Identify a root and whether it is unfinished. Its actual miss is new to a receiver that knew it as unfinished."""
     return upstream.job, upstream.what == UNFINISHED

@@ -37,7 +37,7 @@ class Receipt(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def reaches(self) -> bool:
-        """Whether the receiver has heard of the miss or will hear of it."""
+        """Whether the receiver has been or will be notified of the miss."""
         return self.state in ("pending", "sent", "merged")
 
 
@@ -73,7 +73,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     is_open: bool = False  # Its run, or a further attempt of it, has no outcome yet.
     is_provisional: bool = False  # Its outcome is certain but waits for an action, so `missed` may be too late.
     has_dependants: bool = False
-    waited: int = 0  # The ms that it has spent in batches, by which its opening waits less.
+    waited: int = 0  # The ms that it has already spent in batching. Its opening waits that much less.
     profile: Profile = NO_PROFILE
     dismissal: str = ""  # The excuse, pause, retirement or removal that has closed it.
 
@@ -85,7 +85,7 @@ class Miss(msgspec.Struct, omit_defaults=True):
     carrier: str = ""  # The key of the alert or summary that delivers it.
     joined: int = 0
     sequence: int = 0  # A message covers all misses up to one such number.
-    replaced: int = 0  # How many failing runs have lost their own record to it.
+    replaced: int = 0  # The number of failing runs whose records it has replaced.
     why: Literal["", "recovered", "repaired", "aged", "closed"] = ""  # "repaired": the same job succeeded after all.
     ended: int = 0
     is_settling: bool = False  # It was overdue and now waits for its outcome, so it cannot recover yet.
@@ -127,7 +127,7 @@ def miss_of(problem: Problem) -> Miss:
 
 
 class Closing(msgspec.Struct, frozen=True):
-    """`opened` is when the alert opened, so that the request does not apply if it opens again."""
+    """A request to close an alert. `opened` is when the alert opened, so the request does not apply if it reopens."""
 
     tenant: str
     opened: int

@@ -19,7 +19,10 @@ class TeamChoices(NamedTuple):
     choices: Mapping[str, Choice]
 
     def of_miss(self, miss: Miss) -> set[str]:
-        """Only the outbox itself puts destinations into a route, when it derives one record from another."""
+        """Return the destinations of a miss.
+
+        A route contains destinations only if the outbox added them while deriving one record from another.
+        """
         derived = set(filter(is_destination, miss.route))
         return derived if miss.cause == "BUDGET" else derived | self._of(miss.tenant, miss.contract, [miss.series])
 

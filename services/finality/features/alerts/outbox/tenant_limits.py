@@ -55,7 +55,7 @@ def redundant_record(miss: Miss, misses: MissTable, alerts: Mapping[str, Standin
         miss.missed, miss.why, miss.ended = max(miss.missed, last.missed), "", 0
     if last.alert in alerts and alerts[last.alert].turn == last.turn:
         miss.links, miss.joined = (last.subject, *miss.links), last.joined
-        if miss.run.series == last.run.series:  # Another series is news, even if it shares the record.
+        if miss.run.series == last.run.series:  # Another series must still be announced, even if it shares the record.
             heard = {name: one for name, one in last.receipts.items() if one.reaches and one.at}
             miss.receipts |= {name: replace(one, state="merged") for name, one in heard.items()}
     return last

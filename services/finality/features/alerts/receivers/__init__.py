@@ -1,4 +1,4 @@
-"""How each kind of receiver wants to be told, after its provider's documents: one file each.
+"""Formats notifications for each type of receiver, in one module each, following the provider's documentation.
 
-`kind.py` says what such a file gives. `chosen.py` knows all of them.
+`kind.py` defines the interface of such a module, and `chosen.py` builds the receiver that a configuration selects.
 """

@@ -1,11 +1,12 @@
-"""Prometheus's Alertmanager, API v2. It knows an alert by its labels, and forgets one that is not sent again.
+"""The receiver for Prometheus Alertmanager, API v2.
 
-So an open alert is sent every minute, each time with an end some minutes ahead, and its true end for five minutes more.
-One request carries the alerts that are due together.
-What changes stands in the annotations, never in the labels. Only a change of severity makes it a new alert there.
+Alertmanager identifies an alert by its labels, and expires one that is not sent again. So an open alert is sent every
+minute with an end time some minutes ahead, and its real end is repeated for five more minutes. One request carries the
+alerts that are due together. Values that change go into annotations, never into labels. Only a change of severity
+creates a new alert there.
 
-Source: Prometheus's documents, "Alerts API" and "Sending alerts"; Alertmanager's `api/v2/openapi.yaml` (an address of
-the form `uri`, 400 for alerts that it cannot take).
+Source: Prometheus's documents, "Alerts API" and "Sending alerts"; Alertmanager's `api/v2/openapi.yaml` (URLs have the
+format `uri`; invalid alerts get 400).
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ _MINUTE = 60_000
 
 
 class Alertmanager:
-    """url: its address, with the prefix of its routes if it has one."""
+    """An Alertmanager receiver. `url` includes its route prefix, if it has one."""
 
     rhythm = Rhythm(resend=_MINUTE, keep=5 * _MINUTE, batch=200)
 
@@ -62,7 +63,7 @@ class Alertmanager:
         return alert | ({"generatorURL": news.link} if news.link else {})
 
     def verdict(self, answer: Answer) -> Verdict:
-        """400 says that the alert is wrong; all else may come from something in between."""
+        """Treat 400 as a rejection. Retry any other error, because it may come from a proxy."""
         if answer.status == 400:
             return Verdict.REFUSED
         return Verdict.TAKEN if 200 <= answer.status < 300 else Verdict.LATER

@@ -1,4 +1,4 @@
-"""The receivers that a configuration names."""
+"""Builds receivers from their configuration."""
 
 from __future__ import annotations
 

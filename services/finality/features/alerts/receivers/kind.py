@@ -1,4 +1,4 @@
-"""What one kind of receiver is: how a request looks, what an answer means, and how often it may or must be told."""
+"""The interface of a receiver type: its request format, the meaning of its responses, and its send intervals."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ __all__ = ["BatchKind", "Budget", "Kind", "Rhythm", "Verdict", "verdict_of"]
 
 
 class Verdict(Enum):
-    """What an answer means. LATER: ask again. REFUSED: never with this. GONE: never again, with nothing."""
+    """The meaning of a response.
+
+    TAKEN: accepted. LATER: retry. REFUSED: do not retry this message. GONE: send nothing more to this receiver.
+    """
 
     TAKEN = "taken"
     LATER = "later"
@@ -30,9 +33,14 @@ class Budget(NamedTuple):
 
 
 class Rhythm(NamedTuple):
-    """Times in ms. gap: between two requests. calm: the least pause after a 429 that names none. resend: how often it
-    must be told of an open alert, 0 = once. keep: for how long likewise of its end. renew: how often it may be told of
-    another number of jobs, 0 = never."""
+    """A receiver's send intervals, in ms.
+
+    - `gap`: the minimum time between two requests.
+    - `calm`: the minimum pause after a 429 that specifies none.
+    - `resend`: how often an open alert must be sent again, or 0 to send it once.
+    - `keep`: for how long its ending is sent again in the same way.
+    - `renew`: how often a changed number of jobs may be sent, or 0 for never.
+    """
 
     gap: int = 0
     calm: int = 10_000
@@ -51,13 +59,13 @@ class Kind(Protocol):
 
     @property
     def rhythm(self) -> Rhythm:
-        """How often it is told."""
+        """The receiver's send intervals."""
 
     def post(self, news: News, now: int) -> Post:
-        """The request. now: ms UTC."""
+        """Build the request for a notification. `now` is in ms UTC."""
 
     def verdict(self, answer: Answer) -> Verdict:
-        """What an answer means."""
+        """Classify the receiver's response."""
 
 
 class BatchKind(Kind, Protocol):
@@ -68,7 +76,7 @@ class BatchKind(Kind, Protocol):
 
 
 def verdict_of(answer: Answer) -> Verdict:
-    """For those who take 2xx, mean "not so" by 4xx, and are to be asked again after 408, 429, 5xx and silence."""
+    """Classify an HTTP response: accept 2xx; retry 408, 429, 5xx and no response; treat the rest as rejected."""
     if 200 <= answer.status < 300:
         return Verdict.TAKEN
     is_passing = answer.status in (0, 408, 429) or answer.status >= 500

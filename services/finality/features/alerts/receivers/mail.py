@@ -22,7 +22,7 @@ _OUR_SETTINGS = (530, 534, 535, 538)  # The server wants other credentials or en
 
 
 class Mail:
-    """url: of the SMTP server, with the user name if it needs one. password: that user's."""
+    """An email receiver. `url` is the SMTP server's, with the user name if one is needed for `password`."""
 
     rhythm = Rhythm(gap=1_000, is_human=True)
 

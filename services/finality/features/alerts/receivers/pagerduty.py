@@ -1,7 +1,7 @@
-"""PagerDuty, Events API v2. An alert is one incident: all its events carry the same `dedup_key`.
+"""The receiver for PagerDuty, Events API v2. All events of an alert share a `dedup_key`, and form one incident.
 
-Source: PagerDuty's developer documents, "Events API v2 Overview" (which answers are to be asked again, and that after a
-429 it should be minutes), "Send an Alert Event" (fields and their lengths), "Events API Rate Limits" (120 a minute).
+Source: PagerDuty's developer documents, "Events API v2 Overview" (which responses to retry, and to wait minutes after a
+429), "Send an Alert Event" (fields and their lengths), "Events API Rate Limits" (120 a minute).
 """
 
 from __future__ import annotations
@@ -15,11 +15,12 @@ from finality.options import PAGERDUTY_URL
 __all__ = ["PagerDuty"]
 
 _SUMMARY = 1_024
-_SEVERITY = {"PROBE": "critical", "SYSTEM": "critical", "VIOLATED": "error", "EXPIRED": "error"}  # else a warning
+# Other causes are warnings.
+_SEVERITY = {"PROBE": "critical", "SYSTEM": "critical", "VIOLATED": "error", "EXPIRED": "error"}
 
 
 class PagerDuty:
-    """url: "" = the provider's. key: the routing key."""
+    """A PagerDuty receiver. An empty `url` selects PagerDuty's own. `key` is the routing key."""
 
     rhythm = Rhythm(gap=500, calm=60_000, renew=900_000, is_reopened=True)
 

@@ -27,7 +27,7 @@ _DETAILS = 12
 
 
 class Slack:
-    """url: of the webhook; whoever knows it may write there."""
+    """A Slack webhook receiver. `url` is a secret, because it grants permission to post."""
 
     rhythm = Rhythm(gap=1_000, is_human=True, shows_repeats=True)
 
@@ -61,7 +61,7 @@ def title_markup(news: News) -> str:
 
 
 def _code(text: str) -> str:
-    """Text that stays as it is, on one line."""
+    """Escape text so that Slack shows it literally, on one line."""
     text = "".join(letter if letter.isprintable() else " " for letter in text)
     text = text if len(text) <= _LONGEST else f"{text[:100]}…{text[101 - _LONGEST :]}"
     if _PLAIN.fullmatch(text):

@@ -65,7 +65,10 @@ class _Response(msgspec.Struct):
 
 
 class SlackBot:
-    """`url` is the base of the Web API, or "" for Slack's own. `channel` is a name such as `#data-oncall`."""
+    """A Slack bot receiver.
+
+    `url` is the base of the Web API, or "" for Slack's own. `channel` is a name such as `#data-oncall`.
+    """
 
     rhythm = Rhythm(gap=250, is_human=True, shows_repeats=True)
 

@@ -85,7 +85,7 @@ def content_of(card: Card, acknowledged_by: str = "") -> dict[str, Any]:
 
 
 def _past_problem(root: BrokenJob, shown: list[str]) -> list[tuple[str, str]]:
-    """The ending replaces the opening, so it keeps the value that missed."""
+    """Return the rows that describe the past problem. The ending replaces the opening, so it keeps the missed value."""
     missed = next(iter(root.unmet), "")
     if root.reason == root.error or any(missed in text for text in shown):
         return []

@@ -1,4 +1,4 @@
-"""Any program that takes Standard Webhooks: signed, with an id that stays the same however often a message is sent.
+"""The receiver for Standard Webhooks. Messages are signed, and keep their ID across retries.
 
 Source: Standard Webhooks 1.0.0 (github.com/standard-webhooks/standard-webhooks, spec/standard-webhooks.md): "Signature
 scheme", "Payload structure", "Payload size", "Delivery success and failure".
@@ -29,7 +29,7 @@ _LARGEST = 20_000
 
 
 class StandardWebhook:
-    """secret: whsec_ and its bytes in base64. Raises `UsageError` for another one."""
+    """A webhook receiver. `secret` is `whsec_` followed by base64. Raises `UsageError` for any other format."""
 
     rhythm = Rhythm()
 
@@ -55,7 +55,7 @@ class StandardWebhook:
         return Post(self.url, body, headers, self._text)
 
     def verdict(self, answer: Answer) -> Verdict:
-        """Only 2xx is success; 410 says that nothing more is wanted, and all else is worth another try."""
+        """Accept 2xx, disable the receiver on 410, and retry everything else."""
         if answer.status == 410:
             return Verdict.GONE
         return Verdict.TAKEN if 200 <= answer.status < 300 else Verdict.LATER

@@ -28,7 +28,7 @@ _LARGEST = 20_000  # Teams adds markup of its own, which counts towards its limi
 
 
 class Teams:
-    """url: of the webhook. Whoever knows it can post there."""
+    """A Teams receiver. `url` is the webhook's and is a secret, because it grants permission to post."""
 
     rhythm = Rhythm(gap=500, is_human=True, shows_repeats=True, batch=1_000, budget=Budget(14, 300_000, 30_000))
 

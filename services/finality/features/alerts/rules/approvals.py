@@ -61,7 +61,7 @@ class Approvals:
                 self._reported[job] = ident
 
     def _is_moot(self, request: Done) -> bool:
-        """The executor would withdraw such a request even if somebody approved it."""
+        """Whether the job is dismissed, in which case the executor would withdraw the request even after approval."""
         registry = self._alerting.registry
         row = self._jobs.job(request.job) if registry.dismissals and not request.requested_by else None
         return row is not None and bool(registry.dismissal(row.run))

@@ -32,9 +32,10 @@ _MOST_SERIES = 1_000  # contracts with metrics
 
 
 class Budgets:
-    """problem: describes a job for an alert. now: the time at which the windows end, in ns.
+    """Checks the error budgets of contracts.
 
-    Misses that are dismissed, or for which `is_history` is true, use the budget but do not help to open an alert.
+    `problem` describes a job for an alert. `now` returns the time at which the windows end, in ns. Misses that are
+    dismissed, or for which `is_history` is true, use the budget but do not help to open an alert.
     """
 
     def __init__(
@@ -51,7 +52,7 @@ class Budgets:
         self._failed = SetAside("the objective of contract", clock)
         self._queue: deque[Contract] = deque()
         self._statuses: dict[tuple[str, str], ObjectiveStatus] = {}
-        self._burning: dict[tuple[str, str], str] = {}  # the missed run that stands for each contract in its alert
+        self._burning: dict[tuple[str, str], str] = {}  # the missed run that represents each contract in its alert
         self._counted: dict[tuple[str, str], list[int]] = {}  # the misses in each firing window at the last report
         self._raised_for: dict[tuple[str, str], tuple[str, int]] = {}  # the job and start of the latest alert's run
         self._wanted: set[tuple[str, str]] = set()

@@ -1,7 +1,7 @@
-"""Drift: an open job that was found to owe something due, several looks in a row, while nobody mends it.
+"""Detects drift: an open job whose delta is due in several consecutive checks, with no action in progress.
 
-A look leaves out jobs with a command under way: from its entry in the log until it expires, and as long again while
-further ones are left, for the pause between them. Pure.
+A check skips a job from the time its action request enters the log until the request expires. If further attempts are
+left, it skips the job for twice as long, to cover the pause between them. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -13,7 +13,8 @@ import msgspec
 __all__ = ["LOOKS", "Drift"]
 
 LOOKS = 5
-_SWEEP = 1_000  # commands; a validator at a standby site never looks, so it drops expired ones as they pile up
+# A validator at a standby site never checks, so it drops expired commands once this many have accumulated.
+_SWEEP = 1_000
 
 
 class _Command(msgspec.Struct, gc=False):
@@ -28,7 +29,7 @@ _command = msgspec.json.Decoder(_Command)
 
 
 class Drift:
-    """looks: so many in a row are drift."""
+    """The drift detector. `looks` is the number of consecutive checks that count as drift."""
 
     def __init__(self, looks: int = LOOKS) -> None:
         self._looks = looks
@@ -37,7 +38,7 @@ class Drift:
         self._sweep_at = _SWEEP
 
     def heard(self, entry: bytes, now: int) -> None:
-        """An entry that may be a command."""
+        """Record a log entry if it is an action request."""
         command = _command.decode(entry)
         if command.kind == "command":
             lasts = int(command.expires_after) * (2 if command.attempt < command.budget else 1)
@@ -46,7 +47,7 @@ class Drift:
                 self._drop_expired(now)
 
     def look(self, owing: Collection[str], now: int) -> list[str]:
-        """Those that drift. owing: all open jobs whose delta is due."""
+        """Run one check, and return the drifting jobs. `owing` has all open jobs whose delta is due."""
         self._drop_expired(now)
         before = self._found
         self._found = {job: before.get(job, 0) + 1 for job in owing if job not in self._under_way}

@@ -26,7 +26,7 @@ _MAX_RETRIES = 100
 
 
 class LogCursor:
-    """A partition without a cursor starts at its end."""
+    """Reads job entries for the outbox. A partition without a cursor starts at its end."""
 
     def __init__(self, jobs: IndexReader, alerting: Alerting, partitions: int) -> None:
         self._jobs, self._alerting = jobs, alerting
@@ -62,7 +62,7 @@ class LogCursor:
         return is_unread and (row.number > mark.index or (row.epoch or 0) > mark.epoch or is_recent)
 
     def passed(self, rows: Collection[Row]) -> None:
-        """The outbox has these entries, except for those of the jobs in `retries`."""
+        """Advance the cursors past these entries. The outbox has processed all but those of the jobs in `retries`."""
         if rows:  # Delivery waits while a batch is processed, so the next one should fit into a step's time budget.
             took_ns = max(1, (self._alerting.now() - self._read_at) * 10**6)
             self._batch = max(_AT_LEAST, min(_AT_ONCE, len(rows) * STEP_BUDGET_NS // took_ns))

@@ -17,7 +17,7 @@ __all__ = ["ManagedMisses"]
 
 
 class ManagedMisses:
-    """It stores nothing. After a start and after each change of the notes, it reviews all failing misses."""
+    """Reviews all failing misses after a start and after each change of the notes. It stores nothing."""
 
     def __init__(
         self, jobs: IndexReader, alerting: Alerting, problem: Callable[[str, Row], Problem], failed: SetAside
@@ -28,7 +28,7 @@ class ManagedMisses:
         self._dismissals = self._settings = 0
 
     def review_soon(self) -> None:
-        """An excused run was read only now, so the earlier misses that its excuse closes may be new as well."""
+        """Request a review after an excused run was read, because the misses that its excuse closes may be new too."""
         self._dismissals = 0
 
     def step(self) -> None:

@@ -19,7 +19,7 @@ _DAY_MS = 86_400_000
 
 
 def notice_of(slot: NotJudged, registry: Registry) -> Problem:
-    """The notices of one gap have the same `since`, so each receiver gets them as one."""
+    """Build the notice for a slot. The notices of one gap share `since`, so each receiver gets them as one."""
     contract, event, (since, _) = slot
     profile, labels = registry.describe(
         contract.tenant, event.get("series") or event["name"], contract, event["labels"]

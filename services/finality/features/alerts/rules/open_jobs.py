@@ -30,7 +30,7 @@ _SHOWN = 5  # open jobs of a contract whose probe fails
 
 
 class OpenJobAlerts:
-    """`problem` describes a job for an alert. The methods that yield are the long tasks of a `TaskTable`."""
+    """Checks open jobs. `problem` describes a job for an alert. The generators are long tasks of a `TaskTable`."""
 
     def __init__(
         self,

@@ -1,6 +1,6 @@
-"""Tells imported history from events that were delayed because Finality was down.
+"""Distinguishes imported history from events that were delayed because Finality was down.
 
-The active validator leaves a heartbeat in the notes while it can read the log. A gap between two heartbeats is an
+The active validator writes a heartbeat to the notes while it can read the log. A gap between two heartbeats is an
 outage, and time that a run spent waiting for the end of an outage does not count towards its age.
 """
 
@@ -19,7 +19,7 @@ _KEPT = 20
 
 
 class _Heartbeat(msgspec.Struct, frozen=True):
-    """at: the latest one. gaps: the start and end of the latest outages. All are ms UTC."""
+    """The latest heartbeat (`at`), and the start and end of the latest outages (`gaps`), all in ms UTC."""
 
     at: int
     gaps: tuple[tuple[int, int], ...] = ()
@@ -29,14 +29,14 @@ _HEARTBEATS = Collection("alert-heartbeat", _Heartbeat, key=_ID, about="The vali
 
 
 class Outages:
-    """Call `beat` before `age_ms`, and only while the certified log can be read."""
+    """Tracks Finality's outages. Call `beat` before `age_ms`, and only while the certified log can be read."""
 
     def __init__(self, notes: Notes) -> None:
         self._notes = notes
         self._last = _Heartbeat(0)
 
     def beat(self, now: int) -> None:
-        """Finality is up. now: ms UTC."""
+        """Record that Finality is up. `now` is in ms UTC."""
         if now - self._last.at < _EVERY_MS:
             return
         before = _HEARTBEATS.get(self._notes, _ID, now * 10**6) or _Heartbeat(now)

@@ -1,7 +1,7 @@
-"""Signs of life: the `livenessProbe.httpGet` of contracts, asked while a job of the contract is open.
+"""Runs a contract's `livenessProbe.httpGet` while one of its jobs is open.
 
-An answer below 400 is one, as Kubernetes has it; a redirect is not followed. Contracts come from many people, so only
-addresses on the list of the configuration are asked. A probe that fails makes no outcome.
+As in Kubernetes, a status below 400 is a success. Redirects are not followed. Many people write contracts, so only URLs
+on the configured allowlist are requested. A failing probe does not affect outcomes.
 
 Source: Kubernetes, "Configure Liveness, Readiness and Startup Probes", section on HTTP probes.
 """
@@ -25,7 +25,7 @@ _TIMEOUT_S = 5.0
 
 
 class Probed(NamedTuple):
-    """A contract whose probe has begun to fail, or to answer again. trouble: what came, "" when it answers."""
+    """A contract whose probe has started to fail or has recovered. `trouble` is the error, or "" after a recovery."""
 
     tenant: str
     contract: str
@@ -54,7 +54,11 @@ def _ask(url: str, route: Route) -> str:
 
 
 class Probes:
-    """allowed: URL prefixes that may be probed. pool: sends the requests. Raises `UsageError` for a bad ca_file."""
+    """Schedules liveness probes.
+
+    `allowed` lists the URL prefixes that may be probed, and `pool` sends the requests. Raises `UsageError` for an
+    unusable `ca_file`.
+    """
 
     def __init__(self, allowed: Sequence[str], pool: Executor, proxy: str = DIRECT, ca_file: str = "") -> None:
         self._allowed = allowed
@@ -64,8 +68,10 @@ class Probes:
         self._probes: dict[tuple[str, str], _Probe] = {}
 
     def watch(self, contracts: Iterable[Contract]) -> list[Probed]:
-        """From now on these are asked, where they name a probe on the list; those that answer again, or are not
-        asked any more, when they had failed."""
+        """Probe these contracts from now on, if their URL is allowed.
+
+        Return a recovery for each failing probe that was replaced or removed.
+        """
         wanted = {
             (contract.tenant, contract.name): contract.probe
             for contract in contracts
@@ -82,7 +88,7 @@ class Probes:
         ]
 
     def step(self, now: int) -> list[Probed]:
-        """Ask what is due, and take answers. now: ns, of a clock that never goes back."""
+        """Send the probes that are due, and return the changes of state. `now` is in monotonic ns."""
         found = []
         for key, probe in self._probes.items():
             if probe.asked is not None and probe.asked.done():

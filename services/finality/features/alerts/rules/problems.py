@@ -45,7 +45,7 @@ from finality.runtime.set_aside import SetAside
 __all__ = ["Problems", "problem_of", "said_of"]
 
 _LINKS = 3  # upstream runs that a miss remembers
-_MAX_BATCHES_MS = 1_200  # one beat of ingest and one of the index
+_MAX_BATCHES_MS = 1_200  # one batch interval of ingest and one of the index
 _MAX_ADOPTED = 2_000
 _COUNTING_NS = 5 * 10**9  # Another partition has this long to count a failed rerun as an attempt.
 _OVERDUE_NS = 5 * 10**9  # Misses that have no new entry are looked up this often.
@@ -53,12 +53,12 @@ ContractOf = Callable[[str, str, str], Contract | None]  # by tenant, name and v
 
 
 def said_of(row: Row) -> Run:
-    """The latest word on a job."""
+    """Return a job's latest entry."""
     return row.run
 
 
 def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = None) -> Problem:
-    """What is wrong with a job, by its latest entry. rules: those of its contract."""
+    """Describe a job's problem from its latest entry. `rules` are the alert rules of its contract."""
     run = _as_failed(said_of(row))
     rules = rules or AlertRules()
     chain = f", chain {row.chain.hex()[:16]}…" if row.chain is not None else ""
@@ -91,9 +91,12 @@ def problem_of(cause: str, row: Row, text: str = "", rules: AlertRules | None = 
 
 
 class Problems:
-    """See the module's head. is_history: whether a run that ended and arrived at these times (ms) is too old.
-    delayed_until: the earliest time at which a job's end could have been collected. downstream: the contracts that
-    depend on a series."""
+    """Feeds misses and successes from the job index to the outbox.
+
+    `is_history` returns whether a run that ended and arrived at the given times (ms) is too old. `delayed_until`
+    returns the earliest time at which a job's end could have been collected. `downstream` returns the contracts that
+    depend on a series.
+    """
 
     def __init__(
         self,
@@ -149,7 +152,9 @@ class Problems:
         return len(rows)
 
     def _take_misses_without_entry(self) -> None:
-        """These are overdue attempts, and runs whose outcome waits for an action that cannot repair them."""
+        """Pass on the misses that have no entry: overdue attempts, and runs that wait for an action that
+        cannot help.
+        """
         if (now_ns := self._clock.monotonic_ns()) < self._overdue_at_ns:
             return
         self._overdue_at_ns = now_ns + _OVERDUE_NS
@@ -219,7 +224,7 @@ class Problems:
             outbox.end([miss for miss in failing if miss.member in aged], "aged", now)
 
     def _await_unread_entries(self, failing: Collection[Miss], member: str, started: int) -> None:
-        """A later entry can move the time of a miss, so a success that is read first must not recover it yet."""
+        """Hold back the recovery of misses with unread entries, because a later entry can move the time of a miss."""
         for miss in [miss for miss in failing if miss.missed <= started and overlaps(member, miss.member)]:
             row = self._jobs.job(miss.run.job)
             if row is not None and self._cursor.is_new(row) and (row.run.ended or 0) // 10**6 > started:
@@ -238,23 +243,25 @@ class Problems:
         )
 
     def _is_quiet(self, run: Run) -> bool:
-        """Whether a run notifies nobody, because it was imported or excused, or its series was switched off."""
+        """Whether a run causes no notification, because it was imported or excused, or its series was switched off."""
         return bool(self._registry.dismissal(run)) or self.is_history(run)
 
     def _contract(self, run: Run) -> Contract | None:
-        """A missed slot that reached the log just after its contract's removal still belongs to that contract."""
+        """Return a run's contract. A missed slot that reached the log just after the contract's removal still
+        has it.
+        """
         tenant = parse_job_key(run.job).tenant
         if run.contract[1]:
             return self._contract_of(tenant, *run.contract)
         return self._contract_of(tenant, contract_of_slot(run.job), "") if is_placeholder_key(run.job) else None
 
     def _rules(self, run: Run) -> AlertRules:
-        """Jobs without a contract are grouped by series. The built-in contract has no version."""
+        """Return a run's alert rules. Runs under the built-in contract, which has no version, are grouped by series."""
         contract = self._contract(run)
         return (contract.alerts if contract else None) or AlertRules("contract" if run.contract[1] else "series")
 
     def is_history(self, run: Run) -> bool:
-        """Whether a run was imported, so that it notifies nobody."""
+        """Whether a run was imported, and therefore causes no notification."""
         if HISTORY in run.marks:
             return True
         if not run.stored:
@@ -342,7 +349,7 @@ def _time_in_batches(row: Row, run: Run, now: int) -> int:
 
 
 def _repeats_result(run: Run, outbox: Outbox) -> bool:
-    """Whether an entry is about an attempt that has changed nothing. The outbox has had the result that stands."""
+    """Whether an entry is about an attempt that left the result unchanged. The outbox already has that result."""
     if run.carried_miss == "":
         return True
     if (failure := run.standing_failure) is None or not failure.was_miss:
@@ -352,7 +359,7 @@ def _repeats_result(run: Run, outbox: Outbox) -> bool:
 
 
 def _add_error(run: Run, outbox: Outbox) -> None:
-    """An overdue run has failed. Its outcome may wait for an action, but messages show its error from now on."""
+    """Add the error of an overdue run that has failed to its miss, even while its outcome waits for an action."""
     miss = outbox.misses.latest("subject", run.job)
     if miss is None or not miss.is_settling or not run.message:
         return
@@ -364,14 +371,17 @@ def _add_error(run: Run, outbox: Outbox) -> None:
 
 
 def _as_failed(run: Run) -> Run:
-    """A message describes the attempt that failed, not a later one that has left the failure standing."""
+    """Return the run as of its failed attempt. Messages describe that one, not a later one that did not repair it."""
     if (failure := run.standing_failure) is None:
         return run
     return replace(run, phase=failure.phase, reason=failure.reason, delta=failure.delta, actual=failure.actual)
 
 
 def _drop_miss_of_earlier_run(run: Run, outbox: Outbox) -> None:
-    """The record of a miss can outlive its job in the state machine. A new run with the same key needs its own."""
+    """Drop the ended miss of an earlier run with the same key, because the new run needs its own record.
+
+    The record of a miss can outlive its job in the state machine.
+    """
     known = outbox.misses.latest("subject", run.job)
     if known is None or not known.why or run.kind == "amendment" or is_placeholder_key(run.job):
         return
@@ -383,7 +393,10 @@ def _drop_miss_of_earlier_run(run: Run, outbox: Outbox) -> None:
 
 
 def _is_slot_of(other: Miss, miss: Miss, run: Run) -> bool:
-    """A slot whose miss was over before the run appeared is linked to an earlier run with the same key."""
+    """Whether `other` is the missed slot of this run.
+
+    A slot whose miss ended before the run appeared is linked to an earlier run with the same key.
+    """
     if other.why and other.ended < run.appeared // 10**6:
         return False
     return other.series == miss.series and other.run.job != miss.run.job and is_placeholder_key(other.run.job)

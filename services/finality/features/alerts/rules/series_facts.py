@@ -27,17 +27,17 @@ def arrival_bound(row: Row, run: Run, time_ns: int) -> int:
 
 
 def recovery_time(run: Run) -> int:
-    """A success recovers the misses before this time, in ns. A rerun for an old slot says nothing about later ones."""
+    """Return the time before which a success recovers misses, in ns. A rerun of an old slot recovers no later one."""
     return int((run.reruns and run.slot) or run.start or run.ended or 0)
 
 
 def can_recover(run: Run, slot: int) -> bool:
-    """A backfill for an earlier period says nothing about the miss of this slot, which is in ms or 0."""
+    """Whether a run can recover the miss of `slot` (ms, or 0). A backfill for an earlier period cannot."""
     return run.labels.get(TRIGGER) != "backfill" or not run.slot or run.slot_ns // 10**6 >= slot
 
 
 class SeriesFacts:
-    """The answers are kept, so one object serves one batch of entries."""
+    """Looks up the other runs of a series. Results are cached, so use one object for each batch of entries."""
 
     def __init__(self, jobs: IndexReader) -> None:
         self._jobs = jobs
@@ -57,7 +57,7 @@ class SeriesFacts:
         )
 
     def missed_slot(self, tenant: str, subject: Run) -> str:
-        """The job that stands for this run's slot, if the run was reported only after that slot had been missed."""
+        """The placeholder job of this run's slot, if the run was reported only after that slot had been missed."""
         for _, run in self._runs(_peers(tenant, subject, _MORE_RUNS)) if subject.group else ():
             if run.reason == "NEVER_BEGAN" and run.job != subject.job and run.slot:
                 is_within = run.slot_ns <= subject.began <= (run.ended or 0)
@@ -101,7 +101,7 @@ class SeriesFacts:
                 if run.job == subject.job:
                     sides = judged[at + 1 :], judged[:at][::-1]
                     return 1 + sum(len(list(takewhile(lambda run: run.miss, side))) for side in sides)
-        return needed  # The index cannot tell, and a notification is better than silence.
+        return needed  # The index is inconclusive, and an extra notification is better than a lost one.
 
     def _runs(self, query: RunQuery) -> list[tuple[Row, Run]]:
         if query not in self._answers:

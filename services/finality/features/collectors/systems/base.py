@@ -46,8 +46,11 @@ class Run(NamedTuple):
 
 
 class System(Protocol):
-    """max_window_s: the longest window that it is asked for, or 0 for any. lists_late: its listing comes from a
-    database that receives a backlog of changes after an outage."""
+    """A system that can be polled.
+
+    `max_window_s` is the longest window to query, or 0 for any. `lists_late` means that its listing comes from a
+    database that receives a backlog of changes after an outage.
+    """
 
     max_window_s: int
     lists_late: bool

@@ -33,7 +33,7 @@ class _Jobs(msgspec.Struct):
 
 
 class GitHub:
-    """A `System`."""
+    """Polls GitHub Actions; see `System`."""
 
     max_window_s = 0
     lists_late = False
@@ -83,7 +83,7 @@ class GitHub:
         try:
             return [self._api.get(f"repos/{repository}/actions/runs/{number}", {}, Box)]
         except NotFound:
-            return []  # Somebody deleted the run.
+            return []  # The run was deleted.
 
     def _run(self, repository: str, box: Box) -> Run:
         version = repr([box.get(name) for name in ("run_attempt", "status", "conclusion", "updated_at")])
@@ -106,6 +106,6 @@ class GitHub:
         if not self._with_jobs:
             return
         path = f"repos/{repository}/actions/runs/{number_text(box.get('id'))}/jobs"
-        with suppress(NotFound):  # Somebody deleted the run.
+        with suppress(NotFound):  # The run was deleted.
             for page in self._api.pages(path, {"filter": "all", "per_page": 100}, _Jobs):
                 yield from (json_record({"workflow_job": job, **home}) for job in page.jobs)

@@ -37,7 +37,7 @@ class _Listed(msgspec.Struct):
 
 
 class GitLab:
-    """A `System`."""
+    """Polls GitLab CI; see `System`."""
 
     max_window_s = 0
     lists_late = False
@@ -63,7 +63,7 @@ class GitLab:
             pages = self._api.pages(f"{path}/jobs", {"include_retried": "true", "per_page": 100}, list[Box])
             jobs: list[Box] = [_reduced(job) for page in pages for job in page]
         except NotFound:
-            return  # Somebody deleted the pipeline.
+            return  # The pipeline was deleted.
         if branch := self._source_branch(project, text_at(pipeline, "ref")):
             for box in (pipeline, *jobs):
                 box[SOURCE_BRANCH] = branch

@@ -43,7 +43,7 @@ class _Builds(msgspec.Struct, rename="camel"):
 
 
 class Jenkins:
-    """A `System`. It builds all URLs from names, because those in responses may name another host."""
+    """Polls Jenkins; see `System`. It builds all URLs from names, because those in responses may name another host."""
 
     max_window_s = 0
     lists_late = False
@@ -68,7 +68,7 @@ class Jenkins:
             try:
                 yield _run(job, self._api.get(f"{_path(job)}{number}/api/json", {"tree": _BUILD}, Box))
             except NotFound:
-                continue  # Somebody deleted the build.
+                continue  # The build was deleted.
         self._search_s = 0
 
     def _jobs(self, name: str, oldest_ms: int, depth: int) -> Iterator[str]:

@@ -38,7 +38,7 @@ _IDS_PER_CALL = 500
 
 
 class Slurm:
-    """A `System`. The rows are those of whole jobs, without steps."""
+    """Polls Slurm; see `System`. The rows are those of whole jobs, without steps."""
 
     max_window_s = 3_600
     lists_late = True
@@ -68,7 +68,7 @@ class Slurm:
             yield Run(ident, version, partial(_records, rows, runs.get(ident, {})), latest[3] in _WAITING)
 
     def _recurring_runs(self, jobs: dict[str, list[list[bytes]]]) -> dict[str, dict[bytes, str]]:
-        """The run of each submission, for jobs that may come from `scrontab`. Telling needs the preceding row."""
+        """Identify the run of each submission of jobs that may come from `scrontab`. That needs the preceding row."""
         suspects: dict[str, dict[str, int]] = {}
         for ident, rows in jobs.items():
             if submitted := [int(cells[4]) for cells in rows if cells[4].isdigit() and has_cron_start(_named(cells))]:

@@ -80,7 +80,7 @@ _P = TypeVar("_P", bound=_Paged)
 
 
 class Temporal:
-    """A `System`. It reports a run when it starts and when it closes."""
+    """Polls Temporal; see `System`. It reports a run when it starts and when it closes."""
 
     max_window_s = 3_600
     lists_late = True
@@ -145,7 +145,7 @@ def _fitted(events: list[Box]) -> RawRecord:
 
 
 def _summary(row: _Listed) -> RawRecord:
-    """The first and the last event of a run, as far as the listing tells them."""
+    """Build the first and the last event of a run from its entry in the listing."""
     run, word = row.execution, row.status.removeprefix("WORKFLOW_EXECUTION_STATUS_")
     is_child = bool(row.parent_execution)
     started = {

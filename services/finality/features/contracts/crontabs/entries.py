@@ -32,9 +32,10 @@ _TAKE_PATHS = re.compile(
 
 
 class Entry(NamedTuple):
-    """head: the line up to its command. zone: that of `CRON_TZ`. delay_s: by how much cron may delay the start.
+    """A crontab entry.
 
-    remarks: sentences on how the line was read.
+    `head` is the line up to its command, and `zone` the value of `CRON_TZ`. `delay_s` is by how much cron may delay the
+    start. `remarks` are sentences on how the line was read.
     """
 
     number: int
@@ -48,14 +49,14 @@ class Entry(NamedTuple):
 
 
 class Unread(NamedTuple):
-    """A line that is no entry."""
+    """A line that is not a valid entry."""
 
     number: int
     reason: str
 
 
 def read_entries(path: Path, has_users: bool) -> Iterator[Entry | Unread]:
-    """has_users: the lines are known to name a user. Raises `UsageError` for a bad file."""
+    """Parse a crontab. `has_users` means that its lines have a user column. Raises `UsageError` for a bad file."""
     lines = [line.removesuffix("\r").lstrip(" \t") for line in _read(path).split("\n")]
     commands = [entry[3] for entry in map(_ENTRY.fullmatch, lines) if entry]
     has_users = has_users or path.parent.name == "cron.d" or path.parts[-2:] == ("etc", "crontab")

@@ -11,14 +11,14 @@ __all__ = ["Launched", "is_launcher", "launched_by"]
 
 
 class _Launcher(NamedTuple):
-    """valued: the options that take a value. operands: how many other words precede the command."""
+    """A launcher's syntax: the options that take a value, and how many other `operands` precede the command."""
 
     valued: str = ""
     operands: int = 0
 
 
 class Launched(NamedTuple):
-    """words: the program and its arguments. code: shell code that runs instead. place: its container or host."""
+    """What a launcher runs: a program and its arguments (`words`) or shell `code`, and its container or host."""
 
     words: Sequence[str]
     code: str = ""

@@ -1,4 +1,4 @@
-"""Tells the commands that do a line's work from those that prepare, test or report."""
+"""Distinguishes the commands that do a line's work from those that prepare, test or report."""
 
 from __future__ import annotations
 

@@ -76,7 +76,10 @@ def _has_job(steps: list[Command], jobs: set[Command]) -> bool:
 
 
 def _side_steps(commands: list[Command], jobs: set[Command], is_needed: bool) -> Iterator[Command]:
-    """is_needed: whether a job depends on the exit code of these commands, which is that of their last list."""
+    """Yield the steps that no job depends on.
+
+    `is_needed` is whether a job depends on the exit code of these commands, which is that of their last list.
+    """
     for steps in _lists(commands):
         for at, step in enumerate(steps):
             if step.then == "||":

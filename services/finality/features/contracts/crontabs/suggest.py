@@ -34,7 +34,10 @@ _UNITS_S = {"": 1, "s": 1, "m": 60, "h": 3_600}
 
 
 def suggest_from_crontab(path: Path, tenant: str, zone: str, has_users: bool = False) -> Suggestions:
-    """zone: that of the machine, or "". has_users: the lines name a user. Raises `UsageError` for a bad file."""
+    """Suggest contracts for a crontab. Raises `UsageError` for a bad file.
+
+    `zone` is the machine's time zone, or "". `has_users` means that the lines have a user column.
+    """
     found = Suggestions(contracts=[], skipped=[], notes=[])
     taken: set[tuple[str, str]] = set()
     drafts: dict[str, Draft] = {}

@@ -28,9 +28,10 @@ _SIGPIPE = 141
 
 
 class Wrapped(NamedTuple):
-    """hidden_by: what may still hide a failure, or "". note: a sentence on how the line keeps the exit code, or "".
+    """A command line with the wrapper added.
 
-    checks: comments on results that the user may not expect.
+    `hidden_by` is what may still hide a failure, or "". `note` is a sentence on how the line keeps the exit code, or
+    "". `checks` are comments on results that the user may not expect.
     """
 
     code: str
@@ -40,7 +41,10 @@ class Wrapped(NamedTuple):
 
 
 def wrap(code: str, shell: str, wrapper: Sequence[str]) -> Wrapped:
-    """code: what cron passes to the shell. wrapper: the words of `finality exec`, up to and including `--`."""
+    """Add the wrapper to `code`, which cron passes to the shell.
+
+    `wrapper` has the arguments of `finality exec`, up to and including `--`.
+    """
     whole = shlex.join([*wrapper, shell, "-c", code])
     try:
         commands = parse_line(code)

@@ -1,4 +1,4 @@
-"""`report.html` of a drill: the figures of `report.json` for people, in one file that loads nothing."""
+"""Renders a drill's `report.json` as `report.html`, a single file that loads no other resources."""
 
 from finality.features.drills.page.whole_page import page_of
 

@@ -1,4 +1,4 @@
-"""What the drill found out about the data: not copied, lost, ended otherwise; and what it left behind."""
+"""Renders the report's sections on unreplicated data, job outcomes, settings and clean-up."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ __all__ = ["clean_up", "jobs", "not_copied", "settings"]
 
 
 def not_copied(report: Mapping[str, Any]) -> Element:
-    """What the old site had and the new one did not, and whether it came back."""
+    """Render the section on records that were not replicated, and whether they were recovered."""
     lost = report["lost"]
     if lost is None:
         said = "It is unknown whether all of these records were recovered."
@@ -40,7 +40,7 @@ def not_copied(report: Mapping[str, Any]) -> Element:
 
 
 def jobs(report: Mapping[str, Any]) -> Element:
-    """The outcome of each job against what the load was known to do."""
+    """Render the section that compares job outcomes with the expected ones."""
     wrong, doubled, all_jobs = report["wrong"], report["doubled"], plural(report["load"]["jobs"], "job")
     if report["ground"]["real"]:
         said = "The drill used real jobs, so their expected outcomes are not known."
@@ -82,7 +82,7 @@ def settings(report: Mapping[str, Any]) -> Element:
 
 
 def clean_up(report: Mapping[str, Any]) -> Element:
-    """What is left of the drill, and whether it touched what was not its own."""
+    """Render the section on leftover resources, and on changes outside the drill's namespace."""
     real, space = report["ground"]["real"], users(report["ground"]["namespace"])
     if real:
         where: list[Part] = [
@@ -104,5 +104,5 @@ def clean_up(report: Mapping[str, Any]) -> Element:
 
 
 def _see(said: str, line: str) -> list[Part]:
-    """A failure, and which lines of the journal have the rest."""
+    """Describe a failure, and refer to the journal lines that have the details."""
     return [element("strong", said), " See the lines ", element("code", line), " in raw/journal.ndjson."]

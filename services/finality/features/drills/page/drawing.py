@@ -1,7 +1,7 @@
-"""What the drawings of the page share: a frame as wide as the page lets it be, and a line of times below it.
+"""Shared parts of the report's SVG charts: a full-width frame and a time axis.
 
-Places across are parts of the width, and places down and letters are in pixels. So a drawing fills a telephone, a
-screen and a sheet of paper, and its letters have the same size on all of them.
+Horizontal positions are percentages, and vertical positions and font sizes are in pixels. A chart therefore fills a
+phone, a screen or a sheet of paper with the same font size.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ _STEPS += [ms * 1000 for ms in (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 180
 
 
 def share(part: float, whole: float) -> str:
-    """A place across, inside of the part of a drawing that has the times."""
+    """Return a horizontal position as a percentage of the time axis."""
     return f"{100 * min(max(part / whole, 0), 1):.3f}".rstrip("0").rstrip(".") + "%"
 
 
@@ -28,7 +28,7 @@ def label(text: str, x: object, y: float, anchor: str = "start", kind: str = "la
 
 
 def time_line(span_ms: int, top: int, bottom: int, most: int = 4) -> list[Element]:
-    """Lines down at round times, with what they mean below. most: how many there may be."""
+    """Draw vertical grid lines at round times, with labels below. `most` limits their number."""
     step = next((step for step in _STEPS if span_ms / step <= most), span_ms)
     shown = []
     for at in range(0, span_ms + 1, step):
@@ -40,7 +40,10 @@ def time_line(span_ms: int, top: int, bottom: int, most: int = 4) -> list[Elemen
 
 
 def drawing(name: str, title: str, says: str, height: int, *parts: Element) -> Element:
-    """The frame. Its edges are padding, so places across begin at 0, and what is left of them is below 0."""
+    """Return a chart's SVG frame.
+
+    Its margins are padding, so the plot starts at x = 0 and labels to its left are below 0.
+    """
     return element(
         "svg",
         element("title", title, id=f"{name}-name"),
