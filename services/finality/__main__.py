@@ -1,6 +1,6 @@
-"""`python -m finality`."""
+"""The entry point of `python -m finality`."""
 
 from finality.cli.main import run
 
-if __name__ == "__main__":  # processes that the command spawns load this file too
+if __name__ == "__main__":  # Processes that the command spawns also import this file.
     run()

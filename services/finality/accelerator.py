@@ -12,7 +12,7 @@ _INTERFACE = 4
 
 
 class Accelerator:
-    """module: the extension, or None if it is not in use. status: why, in a few words."""
+    """The optional extension. `module` is None if it is not in use, and `status` gives the reason."""
 
     def __init__(self) -> None:
         self.module: Any = None

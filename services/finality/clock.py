@@ -1,4 +1,4 @@
-"""The machine's clocks, and moments as people write them."""
+"""Reads the system clocks, and parses and formats timestamps."""
 
 from __future__ import annotations
 
@@ -19,24 +19,24 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 class SystemClock:
-    """The machine's clocks. Monotonic time runs on while the machine sleeps, where the platform has such one."""
+    """The system clocks. Monotonic time includes suspended time if the platform has such a clock."""
 
     def __init__(self) -> None:
         self._which = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 
     def wall_ns(self) -> int:
-        """Wall clock, ns UTC."""
+        """Return the wall-clock time in ns UTC."""
         return time.time_ns()
 
     def monotonic_ns(self) -> int:
-        """A clock that never goes back, ns."""
+        """Return the monotonic time in ns."""
         return time.clock_gettime_ns(self._which)
 
 
 def moment_of(text: str, now: int, *, forwards: bool = False) -> int:
-    """A moment in ns UTC: a duration back from `now`, such as `2h`, or a date or time, UTC where it names no zone.
+    """Parse a date, a time or a duration before `now`, such as `2h`, and return the timestamp in ns UTC.
 
-    With `forwards`, a duration counts into the future. Raises `UsageError`.
+    A time without a zone is in UTC. With `forwards`, a duration counts into the future. Raises `UsageError`.
     """
     try:
         return now + parse_written_duration(text) * (1 if forwards else -1)
@@ -59,8 +59,8 @@ def rfc3339(nanoseconds: int, precision: Literal["seconds", "milliseconds"] = "s
 
 
 def show_moment(nanoseconds: int) -> str:
-    """A moment for people, to the second, UTC."""
+    """Format a timestamp for display, in UTC and to the second."""
     try:
         return datetime.fromtimestamp(nanoseconds // 1_000_000_000, UTC).strftime("%Y-%m-%d %H:%M:%SZ")
-    except (ValueError, OverflowError, OSError):  # a source may name any year
+    except (ValueError, OverflowError, OSError):  # A source can report any year.
         return f"{nanoseconds} ns"

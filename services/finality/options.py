@@ -1,4 +1,4 @@
-"""Tables of the configuration file that one service reads; what they mean stands in docs/reference/CONFIGURATION.md."""
+"""Defines the service-specific tables of the configuration file. docs/reference/CONFIGURATION.md describes them."""
 
 from __future__ import annotations
 
@@ -60,10 +60,11 @@ class RedactOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class SourceOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Options of one source: tenant, instance, zone of times without one, and what decides the input partition.
+    """The options of one source.
 
-    topics: further raw topics that are pinned to it, by the part of their names behind `raw.`.
-    url_template: the URL of a job whose record has none. redact: applies in addition to the top-level table.
+    `zone` applies to timestamps without a time zone, and `partition_by` selects the input partition. `topics` lists
+    further source topics for this source, by the part of their names after `raw.`. `url_template` gives the URL of a
+    run whose record has none. `redact` applies in addition to the top-level table.
     """
 
     tenant: str = "default"
@@ -145,7 +146,7 @@ class KubernetesOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True)
 
 
 class ReloadOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """How a running process takes new settings; see docs/operate/RELOAD.md."""
+    """How a running process reloads its settings; see docs/operate/RELOAD.md."""
 
     watch: bool = True
     drain: str = "30s"
@@ -154,7 +155,7 @@ class ReloadOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class WatchdogOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """timeout: how long a step of a component may take; see docs/operate/SERVICES.md."""
+    """The watchdog's options. `timeout` limits one step of a component; see docs/operate/SERVICES.md."""
 
     enabled: bool = True
     timeout: str = "1m"
@@ -210,7 +211,7 @@ class ArchiveOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class CollectorOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One system to poll; docs/sources/COLLECTORS.md describes the settings. tenant, instance: "" = the source's."""
+    """One system to poll; see docs/sources/COLLECTORS.md. An empty `tenant` or `instance` defaults to the source's."""
 
     kind: Literal["slurm", "temporal", "github", "gitlab", "jenkins"]
     tenant: str = ""
@@ -238,11 +239,18 @@ class GroupOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class IssuerOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """An OpenID Connect issuer. issuer: as its tokens name it, "" = there is none. audience: whom they must be for.
-    role_claim, tenants_claim: what in them says who may do what. client_id, client_secret, callback: of this API at the
-    issuer, where people sign in there; callback: our address, ending in /api/v1/sign-in/callback. proxy, ca_file: see
-    `outbound/route.py`. targets: URL prefixes that may be requested; () allows every endpoint that the issuer lists.
-    The names of claims may be dotted paths. session: how long a sign-in at the issuer lasts."""
+    """The options of an OpenID Connect issuer.
+
+    `issuer` must equal the `iss` claim of its tokens, and is empty if there is no issuer. `audience` is the required
+    `aud` claim. `role_claim` and `tenants_claim` name the claims that grant permissions. Claim names may be dotted
+    paths.
+
+    `client_id`, `client_secret` and `callback` identify this API at the issuer for browser sign-in. `callback` is the
+    API's own URL, ending in /api/v1/sign-in/callback. `session` is how long such a sign-in lasts.
+
+    `targets` lists the URL prefixes that may be requested; () allows every endpoint that the issuer lists. For `proxy`
+    and `ca_file`, see `outbound/route.py`.
+    """
 
     issuer: str = ""
     audience: str = ""
@@ -293,13 +301,18 @@ _Cause = Literal[
 
 
 class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Who is told of alerts. url: "" = PagerDuty's own. key, or what stands in key_file: PagerDuty's routing key, or
-    the secret that signs a webhook. tenants, contracts (patterns), causes: which alerts, () = all. For email, url is
-    the SMTP server, the key is its password, and sender and recipients are addresses. Only a receiver that names the
-    cause CHANGE gets the audit trail. A series must have one of the owners, and all of the labels.
+    """A receiver of alert notifications.
 
-    For Slack, the key is a bot token, and recipients has at most one channel. allow: by tenant, the channels or the
-    mail domains that its teams may choose as destinations. The filters do not apply to those."""
+    An empty `url` means PagerDuty's default endpoint. The key comes from `key` or `key_file`. It is PagerDuty's routing
+    key, or the secret that signs a webhook. For email, `url` is the SMTP server, the key is its password, and `sender`
+    and `recipients` are addresses. For Slack, the key is a bot token, and `recipients` has at most one channel.
+
+    `tenants`, `contracts` (patterns) and `causes` filter the alerts, and () matches all. Only a receiver that lists the
+    cause CHANGE gets the audit trail. A series must have one of the `owners` and all of the `labels`.
+
+    `allow` lists, by tenant, the channels or mail domains that its teams may choose as destinations. The filters do not
+    apply to those.
+    """
 
     kind: Literal["pagerduty", "alertmanager", "slack", "webhook", "teams", "email", "plugin"]
     url: str = ""
@@ -327,11 +340,17 @@ class ReceiverOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class AlertOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Alerts on jobs. link: where the dashboard is, "" = messages have no links. probes: what probes of contracts may
-    ask: scheme, host and port are equal, the path begins so. quiet: how long nothing may end badly before an alert on
-    outcomes is over. proxy, probe_proxy: for receivers and for probes. ca_file: for both. targets: URL prefixes that
-    receivers may have; () allows all. max_age: a run that ended longer ago when it arrived opens no alert.
-    heartbeat_url: called every minute while Finality works."""
+    """The options of job alerts.
+
+    `link` is the dashboard's URL. If it is empty, notifications have no links. `probes` lists the URLs that contract
+    probes may request: scheme, host and port must be equal, and the path is a prefix. `targets` lists the URL prefixes
+    that receivers may have; () allows all.
+
+    An alert on outcomes closes after `quiet` has passed without a miss. A run that ended more than `max_age` before it
+    arrived opens no alert. `heartbeat_url` is called every minute while Finality is healthy.
+
+    `proxy` applies to receivers, `probe_proxy` to probes, and `ca_file` to both.
+    """
 
     link: str = ""
     probes: tuple[str, ...] = ()
@@ -346,10 +365,15 @@ class AlertOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class ActionOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What orders may do. folder: of the action files, seen from this file. targets: how addresses may begin. commands:
-    programs that may run, as actions name them. at_once: orders under way; a_minute: of a tenant, for one action;
-    tenant_a_minute: for all of its actions; target_a_minute: at one host or program, whoever asks. proxy,
-    ca_file: see `outbound/route.py`."""
+    """The limits on action requests.
+
+    `folder` holds the action files, and is relative to the configuration file. `targets` lists the allowed URL
+    prefixes, and `commands` the allowed programs, as actions name them. For `proxy` and `ca_file`, see
+    `outbound/route.py`.
+
+    `at_once` limits the concurrent requests. The rate limits are `a_minute` for one action of a tenant,
+    `tenant_a_minute` for all actions of a tenant, and `target_a_minute` for one host or program across all tenants.
+    """
 
     folder: str = "actions"
     targets: tuple[str, ...] = ()
@@ -363,18 +387,21 @@ class ActionOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class FleetOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Workers of one kind. tenants, sources, contracts: patterns of the jobs that they do, () = all. least, most: how
-    many there may be; places: jobs that one does at once; comes: until one that is asked for is there. advise: only say
-    how many there should be.
+    """The autoscaling options of one fleet of workers.
 
-    service: they are workers of Finality itself, one for each so many unread records.
+    `tenants`, `sources` and `contracts` are patterns that select the fleet's runs; () selects all. If `service` is set,
+    the fleet consists of Finality's own workers, one for every `records` unread records.
 
-    window: over which met contracts are counted, in log time. out_below, in_above: percent; out_falling: points a
-    minute; in_for: how long it must be good. few: fewer ended jobs say nothing. cooldown: between a change and a
-    smaller size.
+    `least` and `most` bound the fleet's size. `places` is the number of concurrent runs per worker, and `comes` is a
+    worker's startup time. With `advise`, Finality only recommends a size.
 
-    command: `finality run fleet` keeps processes of it; folder: where they run, seen from this file; grace: from
-    SIGTERM to SIGKILL.
+    The share of met contracts is measured over `window`, in log time. The fleet scales out below `out_below` percent,
+    or when the share falls by `out_falling` points a minute. It scales in after the share has been above `in_above`
+    percent for `in_for`. A window with fewer than `few` finished runs is ignored. `cooldown` is the time between a
+    change and the next scale-in.
+
+    `finality run fleet` starts `command` for each worker, in `folder`, which is relative to the configuration file.
+    `grace` is the time between SIGTERM and SIGKILL.
     """
 
     tenants: tuple[str, ...] = ()

@@ -1,4 +1,4 @@
-"""The HTTP API: what is known of jobs, for whoever has no way to Kafka.
+"""The HTTP API, which gives clients access to runs without a connection to Kafka.
 
 `routes/` parses requests and formats responses. It calls `operations/`, which holds the rules and reads the site
 through `backend/`. `declarations/` and `documents/` define the requests and responses, and `access/` authenticates the

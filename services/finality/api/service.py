@@ -64,7 +64,7 @@ class HttpService:
         except IndexPending:
             if self._index.shared is None:
                 raise
-            time.sleep(_IDLE_S)  # Events are still accepted, and queries are told why they fail.
+            time.sleep(_IDLE_S)  # Events are still accepted, and queries fail with the reason.
             return 0
 
     def lacks_readiness(self) -> str:

@@ -1,4 +1,4 @@
-"""Computes a partition again in a process of its own: it takes a core for minutes, and requests must not wait."""
+"""Verifies a partition in a subprocess, because that uses a core for minutes and must not delay other requests."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ __all__ = ["VerifyBeside"]
 
 
 class VerifyBeside:
-    """The caller limits how many run at once. most_s: for a partition."""
+    """Runs verifications in subprocesses. The caller limits their number, and `most_s` is the timeout per partition."""
 
     def __init__(self, context: Context, site: str, most_s: float) -> None:
         self._context = context
@@ -24,8 +24,8 @@ class VerifyBeside:
         self._processes: set[BaseProcess] = set()
 
     def __call__(self, partition: int) -> dict[str, Any]:
-        """The verdict. Raises `Retry` when it takes too long, and what went wrong there."""
-        spawning = get_context("spawn")  # not by fork: a child would inherit Kafka's client, but not its threads
+        """Return the partition's verdict. Raises `Retry` on a timeout, and re-raises the subprocess's error."""
+        spawning = get_context("spawn")  # A forked child would inherit the Kafka client without its threads.
         receive, send = spawning.Pipe(duplex=False)
         process = spawning.Process(target=_verify, args=(send, self._context, self._site, partition), daemon=True)
         process.start()
@@ -50,7 +50,7 @@ class VerifyBeside:
         return found
 
     def close(self) -> None:
-        """End what is under way."""
+        """Kill the running verifications."""
         for process in self._processes.copy():
             process.kill()
 

@@ -1,4 +1,4 @@
-"""Who asks, and what that one may see and do."""
+"""Defines the identity of an API caller, with its role and tenants."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _SERVICE_NAME = re.compile(r"^\W*(finality|site)\s|\bin\s+cluster\s", re.IGNOREC
 
 
 class Visitor(NamedTuple):
-    """name: for the log, never a secret. tenants: whose jobs exist for this one, None = everybody's."""
+    """An API caller. `name` is logged and is never a secret. `tenants` limits the visible runs; None means all."""
 
     name: str
     role: Role
@@ -38,11 +38,11 @@ class Visitor(NamedTuple):
         return self is not EVERYBODY
 
     def may(self, role: Role) -> bool:
-        """Has this role, or a higher one."""
+        """Whether the caller has this role or a higher one."""
         return _RANKS[self.role] >= _RANKS[role]
 
     def sees(self, tenant: str) -> bool:
-        """The jobs of a tenant exist for this one."""
+        """Whether the caller may see the tenant's runs."""
         return self.tenants is None or tenant in self.tenants
 
     def sees_job(self, key: str) -> bool:
@@ -50,15 +50,18 @@ class Visitor(NamedTuple):
         return self.tenants is None or unquote(key.partition("/")[0]) in self.tenants
 
     def shown_trouble(self, reason: str) -> str:
-        """Why the job table was not used. The reason can name servers and other tenants' jobs."""
+        """Return why the job table was not used, without details if the caller is limited to some tenants.
+
+        The full reason can name servers and other tenants' runs.
+        """
         return reason if self.tenants is None or not reason else "it is unavailable"
 
 
-EVERYBODY = Visitor("local", "admin", None)  # on 127.0.0.1, while there are no tokens
+EVERYBODY = Visitor("local", "admin", None)  # The anonymous caller on 127.0.0.1, while no tokens exist.
 
 
 class Access(Protocol):
-    """Knows visitors by what their requests carry."""
+    """Authenticates callers from the headers and cookies of their requests."""
 
     def visitor(self, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Visitor | None:
-        """Who asks; None for who shows nothing that is known. headers: names in lower case."""
+        """Return the caller, or None if the request has no valid credentials. Header names are in lower case."""

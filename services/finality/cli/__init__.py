@@ -1,1 +1,1 @@
-"""One file for each group of commands: words for people and scripts. Nothing is found out or decided here."""
+"""The command line, with one file for each group of commands. It only parses arguments and formats results."""

@@ -1,4 +1,4 @@
-"""`finality actions`: what orders do, a rehearsal of it, their record, and a pause for all of them."""
+"""`finality actions`: validate and test actions, and list, approve and pause action requests."""
 
 from __future__ import annotations
 

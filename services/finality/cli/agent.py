@@ -1,4 +1,4 @@
-"""`finality agent`."""
+"""`finality agent`: run the node agent."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`finality alerts`: which alerts on jobs are open, whether receivers can be reached, and silences."""
+"""`finality alerts`: manage job alerts and silences, and test receivers."""
 
 from __future__ import annotations
 
@@ -332,7 +332,7 @@ def _send_test_alerts(client: Finality, receiver: str) -> list[Tried]:
 
 
 def _when(row: Silence) -> str:
-    """In words."""
+    """Describe a silence's period for display."""
     ends = f"until {iso(row.ends)}" if row.ends else ""
     if not row.every:
         return f"from {iso(row.begins)} {ends}"

@@ -1,4 +1,4 @@
-"""`finality api`: who may use the HTTP API."""
+"""`finality api`: manage the tokens of the HTTP API."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document.")
 
 
 class Role(StrEnum):
-    """What a token is good for; each may do what the one before may, but `producer`, who only sends events."""
+    """The role of a token. Each role includes the one before it, except `producer`, which can only send events."""
 
     READER = "reader"
     OPERATOR = "operator"

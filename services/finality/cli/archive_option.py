@@ -1,4 +1,4 @@
-"""Which archive a command works on."""
+"""Selects the archive that a command uses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Prints what the versions in a bucket say about an archive."""
+"""Prints the deleted and replaced archive files that a bucket's object versions reveal."""
 
 from __future__ import annotations
 

@@ -57,7 +57,10 @@ class Offline(NamedTuple):
     mapping: Path | None
 
     def recording(self, ctx: typer.Context, site: str, api: str) -> Recording | None:
-        """The folded files, or None if there are none. Raises `UsageError` for options that would have no effect."""
+        """Evaluate the event files, or return None if there are none.
+
+        Raises `UsageError` for options without effect.
+        """
         if sum(map(bool, (self.files, site, api))) > 1:
             raise UsageError("event files, --site and --api exclude each other; give only one of them")
         if not self.files:

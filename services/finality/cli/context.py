@@ -1,4 +1,4 @@
-"""The configuration that a command was given."""
+"""Loads the configuration of a command."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ __all__ = ["context_of", "with_plugins"]
 
 
 def context_of(ctx: typer.Context) -> Context:
-    """The configuration that this command was given or finds."""
+    """Load the configuration that was given to this command, or else the default one."""
     context = load_context((ctx.obj or {}).get("config"))
     configure_scrubber(context)
     return with_plugins(context)

@@ -54,7 +54,7 @@ EventFiles = Annotated[
 ]
 History = Annotated[str, typer.Option(help="Use a site's stored runs instead of files: a duration (30d) or a time.")]
 Source = Annotated[str, typer.Option(help="Use this source instead of detecting it.", autocompletion=source_names)]
-MOST_RUNS = 500_000  # of a history that a command reads from the log
+MOST_RUNS = 500_000  # The most runs of a history that a command reads from the log.
 MOST_S = 3_600.0
 _NAMES = 20  # rows that a dry run shows if it selects nothing
 
@@ -119,7 +119,7 @@ def check_input(files: Sequence[Path] | None, history: str, names_site: bool, de
 
 
 def _outcomes(text: str) -> list[str]:
-    """The outcomes that an option names. Raises `UsageError` for one that there is not."""
+    """Parse the outcomes of `--fail-on`. Raises `UsageError` for an unknown one."""
     known = (*OUTCOMES, OPEN)
     names = [name.strip().upper() for name in text.split(",") if name.strip()]
     for name in names:
@@ -256,7 +256,7 @@ def _print_results(
 
 
 def unmet_text(row: Mapping[str, Any]) -> str:
-    """What a job lacks: item, what was owed, what was there."""
+    """Describe a job's unmet requirements, each with its expected and actual value."""
     if row.get("reason") == "NEVER_BEGAN" or ("reason" not in row and is_placeholder_key(row.get("key", ""))):
         return "the run did not start"
     items = [f"{item} {row['expected'][item]}, got {row['actual'].get(item, 'MISSING')}" for item in row["delta"]]

@@ -1,7 +1,7 @@
-"""`finality contracts`: look at contracts, try them on recorded data, apply them.
+"""`finality contracts`: validate, dry-run, apply and inspect contracts.
 
-`check` and `dry-run` need nothing but files: no broker. Faults are one line each, in the form that editors
-and CI systems jump to (`FILE:LINE: PATH: reason; what to write instead`).
+`check` and `dry-run` work on files and need no broker. Each fault is one line, in the format that editors and CI
+systems can link (`FILE:LINE: PATH: reason; what to write instead`).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""`finality dead-letters`: records that could not be folded, with bytes and cause, and a way to send them again."""
+"""`finality dead-letters`: list, inspect and replay the records that could not be processed."""
 
 from __future__ import annotations
 

@@ -88,7 +88,7 @@ def _placements(sites: dict[str, KafkaSettings], names: Names, job: str, tenant:
 
 
 def _picture(name: str, at: int, row: Decision) -> str:
-    """As a small tree."""
+    """Format a scaling decision as a small tree."""
     size = f"{row.before} → {row.after}" if row.before != row.after else f"stays at {row.after}"
     seen = {
         "busy": row.busy,

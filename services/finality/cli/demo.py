@@ -1,4 +1,4 @@
-"""`finality demo`: the main job end to end, on a local stack of its own, with real data."""
+"""`finality demo`: run the whole pipeline on real data, on a temporary local stack."""
 
 from __future__ import annotations
 
@@ -46,13 +46,13 @@ from finality.site.verify import check_records
 __all__ = ["demo"]
 
 _PARTITIONS = 4
-_TELL_S = 2.0  # between two lines about the marks, where no live line can be drawn
+_TELL_S = 2.0  # The time between two progress lines if the output is not a terminal.
 _SITE = "primary"
 _DRILL = "quick"
 
 
 class _Wires:
-    """The demo's ports on the real stack."""
+    """Implements the demo's ports with the real stack."""
 
     def __init__(self, context: Context, site: OpenSite, home: Path) -> None:
         self._context = context
@@ -69,7 +69,7 @@ class _Wires:
         self._taken = 0
 
     def ports(self, before_verify: Callable[[], None]) -> DemoPorts:
-        """All of them. before_verify: frees the foot of the terminal, since the verifier shows a bar of its own."""
+        """Return the ports. `before_verify` removes the progress bar, because the verifier shows its own."""
 
         def verify() -> list[dict[str, Any]]:
             before_verify()
@@ -90,19 +90,22 @@ class _Wires:
         )
 
     def start(self, name: str) -> ServerProcess:
-        """A service as a process of the stack, so that whatever ends the stack ends it too."""
+        """Start a service as a process of the stack, so that stopping the stack also stops it."""
         service = ServerProcess(name, self._home)
         command = [sys.executable, "-m", "finality", "--config", self._context.path, "run", name, "--site", _SITE]
         service.launch(command, os.environ, self._home)
         return service
 
     def close(self) -> None:
-        """Free the connections."""
+        """Close the Kafka readers."""
         self._log.close()
         self._input.close()
 
     def _poll_log(self, wait_s: float) -> list[Record]:
-        """New records of the log; none while no broker answers, since the next call goes on at the same place."""
+        """Return new log records, or none while the brokers are unreachable.
+
+        The next call resumes at the same offset.
+        """
         with suppress(DependencyError):
             return self._log.poll(5_000, wait_s)
         return []
@@ -122,7 +125,7 @@ class _Wires:
 
 
 def _lose_a_site() -> dict[str, Any]:
-    """The second act: a drill on servers of its own. Its part of the figures."""
+    """Run a failover drill on separate servers, and return its measurements."""
     typer.echo("\nNext is a failover drill: the active site is killed under load. It takes about a minute.")
     with Bar("drill") as bar:
         document, folder = conduct(_DRILL, None, "", DRILLS, None, lambda line: bar.show(0, line), bar.show)
@@ -151,14 +154,14 @@ def _in_seconds(time_ms: int | None) -> float | None:
 
 
 class _Screen:
-    """What is seen while it runs: lines about what has happened, and the marks of each stage."""
+    """Shows the demo's progress through each stage of the pipeline."""
 
     def __init__(self, bar: Bar) -> None:
         self._bar = bar
         self._told = self._began = 0.0
 
     def show(self, marks: Marks) -> None:
-        """Live on a terminal, a line now and then elsewhere."""
+        """Update the progress bar on a terminal, and otherwise print a line periodically."""
         if not marks.sent:
             return
         now = time.monotonic()
@@ -190,7 +193,7 @@ def demo(
 
     Example: finality demo --json figures.json
     """
-    began = time.monotonic() - time.process_time()  # this process did nothing but load until now
+    began = time.monotonic() - time.process_time()  # Until now, this process has only imported modules.
     with _own_stack(keep) as stack:
         context = load_context(str(stack.context_path))
         apply_setup(context, _PARTITIONS, "events", _SITE, memory_days=3650)
@@ -221,12 +224,12 @@ def demo(
 
 @contextmanager
 def _own_stack(keep: bool) -> Iterator[Stack]:
-    """A stack for this run alone, so that two demos never meet; one that is kept is where 'finality stack' finds it."""
+    """Start a private stack, so that two demos never collide. A kept one is stored where `finality stack` finds it."""
     with ended_by_signals():
         folder, name = DIRECTORY if keep else Path(".finality/demo"), f"demo-{secrets.token_hex(3)}"
         try:
             stack = Stack.start(folder, name, with_dr=False, tied=not keep, progress=note)
-        except KeyboardInterrupt:  # a start that fails leaves its logs; nobody asks for those of one that was stopped
+        except KeyboardInterrupt:  # A failed start keeps its logs, but an interrupted one does not need them.
             stop_stack(folder / name, delete=True)
             raise
         try:
@@ -237,7 +240,7 @@ def _own_stack(keep: bool) -> Iterator[Stack]:
         finally:
             if not keep:
                 stack.delete()
-                stack.home.with_suffix(".lock").unlink(missing_ok=True)  # the name never comes back
+                stack.home.with_suffix(".lock").unlink(missing_ok=True)  # The name is never reused.
 
 
 def _linger(stack: Stack, keep: bool, dashboard: ExampleSite | None) -> None:

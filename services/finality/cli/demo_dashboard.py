@@ -31,7 +31,7 @@ from finality.site.replay import send_files
 __all__ = ["ExampleSite", "start_example_site"]
 
 _PATIENCE_S = 180
-_NOTICE_S = 20  # The validator must see the schedule before its slot, because a new contract owes no earlier runs.
+_NOTICE_S = 20  # The validator must see the schedule before its slot, because a new contract expects no earlier runs.
 
 
 class ExampleSite:

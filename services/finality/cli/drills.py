@@ -1,4 +1,4 @@
-"""`finality drills`: failover drills, their reports, and the proof of those."""
+"""`finality drills`: run failover drills, and list and verify their reports."""
 
 from __future__ import annotations
 
@@ -133,7 +133,7 @@ def _show(document: dict[str, Any], folder: Path) -> None:
 
 
 def verify_command(document: dict[str, Any], folder: Path) -> str:
-    """What computes a report again."""
+    """Return the command that verifies a drill report."""
     return f"finality drills verify {folder} --key {document['key']}"
 
 
@@ -187,7 +187,7 @@ def key(
 
 
 def _key_of(text: str) -> str:
-    """A public key, from the words themselves or from a file."""
+    """Return the public key that is given directly as hex digits, or read it from the named file."""
     found = text
     if len(text) != 64 or text.strip("0123456789abcdef"):
         try:

@@ -1,4 +1,4 @@
-"""`finality drills run --for-real`: what it will do is said first, and begins only with the typed name of a site."""
+"""`finality drills run --for-real`: print the plan, and start only after the user confirms the final active site."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ __all__ = ["run_for_real"]
 def run_for_real(
     scenario: str, context: Context, first: str, confirm: str, out: Path, key: Path | None
 ) -> tuple[dict[str, Any], Path]:
-    """The report and its folder. confirm: the site that will lead afterwards, "" = ask for it."""
+    """Run the drill, and return the report and its folder.
+
+    `confirm` is the site that will be active afterwards. If it is empty, the user is prompted for it.
+    """
     from finality.features.drills.real.conduct import conduct_real
     from finality.features.drills.real.kept import require_room
     from finality.features.drills.real.plan import plan_of, require_harmless

@@ -1,4 +1,4 @@
-"""`finality exec`. This module gives its help and its usage errors; `main.run` starts a valid call without Typer."""
+"""The help and usage errors of `finality exec`. `main.run` starts a valid call without Typer."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`finality fleets`: how many workers there should be, and an end to those of this machine."""
+"""`finality fleets`: show the desired size of each fleet, and stop the workers on this machine."""
 
 from __future__ import annotations
 

@@ -150,7 +150,7 @@ def _follow_api(target: Target, selection: JobSelection, limit: int) -> Iterator
 
 
 def _follow_log(target: Target, selection: JobSelection, limit: int) -> Iterator[ListedJob]:
-    """With Kafka at hand, the command follows the log itself and needs no job index."""
+    """Follow the certified log directly, which needs Kafka access but no job index."""
     from finality.api.operations.jobs import job_document
     from finality.site.jobs import JobFeed, latest_entries
 
@@ -170,7 +170,7 @@ def _follow_log(target: Target, selection: JobSelection, limit: int) -> Iterator
 
 
 def _standing(job: Mapping[str, Any]) -> str:
-    """How a job ended, for people."""
+    """Return a job's outcome for display, or else "quarantined" or "open"."""
     return job["outcome"] or ("quarantined" if "QUARANTINED" in job["marks"] else "open")
 
 
@@ -265,7 +265,7 @@ def _with_excess(item: str, expected: str, actual: str) -> str:
         return actual
     try:
         late = parse_duration(actual) - parse_duration(expected.removeprefix("<= "))
-    except ValueError:  # beyond ten years, which only a wrong clock gives
+    except ValueError:  # The duration exceeds ten years, which only a wrong clock causes.
         return actual
     return f"{actual}, {format_duration(late)} late"
 

@@ -1,7 +1,7 @@
-"""The `finality` command: sub-commands, global options, and the one place where errors become lines and exit codes.
+"""The `finality` command: its subcommands and global options, and the conversion of errors to exit codes.
 
-Exit codes: 0 done; 1 failed as reported; 2 wrong usage or settings; 3 a dependency cannot be reached; 4 integrity
-fault, never restart automatically; 5 fenced.
+The exit codes are 0 for success, 1 for a reported failure, 2 for invalid usage or settings, 3 for an unreachable
+dependency, 4 for an integrity fault (never restart automatically), and 5 if the process was fenced.
 """
 
 from __future__ import annotations
@@ -102,7 +102,7 @@ def command_line(only: str = "", subcommand: str = "") -> typer.Typer:
 
 
 def run() -> None:
-    """Entry point of the `finality` script. Never returns; see the exit codes above. Ctrl-C: 130, as shells have it."""
+    """Run the `finality` script, and exit with a code from the module's docstring, or with 130 after Ctrl-C."""
     _exec_directly(sys.argv[1:])
     import typer
 
@@ -121,9 +121,10 @@ def run() -> None:
         code = _say("stopped", 130)
     except KeyboardInterrupt:
         code = 130
-    except SystemExit as end:  # completion ends so; and a pipe that broke within a command, whose code would be 1
+    # Shell completion exits this way. So does a broken pipe within a command, whose code would be 1.
+    except SystemExit as end:
         code = 0 if isinstance(end.__context__, BrokenPipeError) else _code_of(end)
-    except BrokenPipeError:  # the reader, such as `head`, has seen enough
+    except BrokenPipeError:  # The reader, such as `head`, has closed the pipe.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         code = 0
     except Exception as error:
@@ -152,8 +153,11 @@ def _exec_directly(words: Sequence[str]) -> None:
 
 
 def _loaded(only: str, subcommand: str) -> typer.Typer:
-    """The command line. What is imported stays to the end, so nobody searches it for garbage: not while it is loaded,
-    and not at the exit. That is a fifth of a short command's time."""
+    """Load the command line with garbage collection disabled, and freeze the imported objects.
+
+    They live until the process exits, so scanning them during the import or at exit would waste a fifth of a short
+    command's time.
+    """
     gc.disable()
     try:
         return command_line(only, subcommand)
@@ -163,7 +167,7 @@ def _loaded(only: str, subcommand: str) -> typer.Typer:
 
 
 def _escaped(error: UnicodeError) -> tuple[str, int]:
-    """What a terminal or pipe cannot hold, as JSON escapes it: so a document stays the same document."""
+    """Replace characters that the output cannot encode with JSON escapes, so that a JSON document keeps its meaning."""
     if not isinstance(error, UnicodeEncodeError):
         raise error
     units = error.object[error.start : error.end].encode("utf-16-be", "surrogatepass").hex()
@@ -182,7 +186,7 @@ def _command_words(words: Sequence[str]) -> tuple[str, str]:
 
 
 def _say(line: str, code: int) -> int:
-    """One line for people; with --debug the trace before it."""
+    """Print an error line, preceded by the stack trace with --debug, and return the exit code."""
     if "--debug" in sys.argv or os.environ.get("FINALITY_DEBUG"):
         import traceback
 
@@ -192,9 +196,9 @@ def _say(line: str, code: int) -> int:
 
 
 def _say_usage(error: typer.TyperException) -> int:
-    """What was wrong in the words of the command line, and where its help is; a bare group shows its help."""
+    """Print a usage error with a pointer to the help. A group without a subcommand shows its help instead."""
     context = getattr(error, "ctx", None)
-    if type(error).__name__ == "NoArgsIsHelpError":  # it has printed the help when it was made
+    if type(error).__name__ == "NoArgsIsHelpError":  # Its constructor has already printed the help.
         return error.exit_code
     command = context.command_path if context is not None else "finality"
     words = _line(error.format_message()).replace("Value error, ", "").rstrip(".")

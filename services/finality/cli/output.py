@@ -1,6 +1,6 @@
-"""What commands print: tables for people, one JSON document for scripts, one line for an error.
+"""Formats command output: tables for people, one JSON document for scripts, and one line for an error.
 
-With `--json` standard output holds the document and nothing else. Notes and progress go to standard error.
+With `--json`, standard output holds only the document. Notes and progress go to standard error.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _GAP = 2
 _LEAST_CELL = 24
 _LEAST_REMARK = 12
 _LEAST = 6
-_COLOURS = {  # of words that are a whole cell; on terminals only, never with NO_COLOR or --no-color
+_COLOURS = {  # These colour whole cells, only on a terminal, and never with NO_COLOR or --no-color.
     **dict.fromkeys(("SATISFIED", "SUCCEEDED", "equal", "ready"), "green"),
     **dict.fromkeys(("VIOLATED", "EXPIRED", "FAILED", "DIFFERS", "stopped"), "red"),
     **dict.fromkeys(("UNPROVEN", "INCONCLUSIVE", "silent"), "yellow"),
@@ -42,10 +42,11 @@ def show_notes(lines: Sequence[str]) -> None:
 
 
 def show_table(columns: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
-    """Print a table. Whole numbers stand to the right.
+    """Print a table, with integers right-aligned.
 
-    On a terminal it fits: cells are cut in their middle, never wrapped. The first column gives way last, since people
-    copy keys of jobs from it, and not at all where two different cells would look alike. Elsewhere nothing is cut.
+    On a terminal, cells are shortened in the middle to fit, and are never wrapped. The first column is shortened last,
+    because users copy job keys from it, and not at all if two different cells would then look alike. Other outputs are
+    not shortened.
     """
     cells = [[plain(str(cell)) for cell in row] for row in rows]
     widths = [max(map(cell_len, column)) for column in zip(columns, *cells, strict=True)]
@@ -67,8 +68,11 @@ def show_table(columns: Sequence[str], rows: Sequence[Sequence[object]]) -> None
 
 
 def _fitted(widths: list[int], room: int, names: Collection[str]) -> list[int]:
-    """Narrower columns: the last one down to 12, since it holds remarks; the others down to 24, widest first; the first
-    one likewise; then all. names: what stands in the first one, and must stay apart."""
+    """Shrink the column widths to fit `room`.
+
+    The last column holds remarks, and shrinks first, down to 12. The middle ones shrink to 24, widest first, then the
+    first one does, and then all do. `names` are the cells of the first column, which must stay distinguishable.
+    """
     if len(widths) > 1:
         widths[-1] -= max(0, min(sum(widths) - room, widths[-1] - _LEAST_REMARK))
     while sum(widths) > room and max(widths[1:], default=0) > _LEAST_CELL:
@@ -89,5 +93,5 @@ def _cut(cell: str, width: int) -> str:
 
 
 def plain(text: str) -> str:
-    """Text of a foreign record, safe on a terminal: what is not printable is shown as its escape."""
+    """Make untrusted text safe for a terminal by escaping its unprintable characters."""
     return text if text.isprintable() else "".join(c if c.isprintable() else ascii(c)[1:-1] for c in text)

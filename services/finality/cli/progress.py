@@ -1,7 +1,7 @@
-"""Progress of long work: one live line at the foot of a terminal, gone when the work is done.
+"""Shows the progress of a long task as a live line on the terminal, which disappears when the task ends.
 
-Where standard error is no terminal, or one that cannot move its cursor, nothing is drawn; what must be seen there
-too is said as a line of its own. Nothing goes to standard output, which belongs to the answer.
+Nothing is drawn if standard error is not a terminal or cannot move its cursor, so essential messages must be printed as
+separate lines. Nothing goes to standard output, which is reserved for the result.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ __all__ = ["Bar"]
 
 
 class Bar:
-    """A live line about one piece of work. total: how much there is to do, None = unknown. A context manager."""
+    """A context manager that shows a progress bar. `total` is the amount of work, or None if it is unknown."""
 
     def __init__(self, what: str, total: int | None = None) -> None:
         console = Console(stderr=True, highlight=False)
@@ -32,15 +32,15 @@ class Bar:
         self._task = self._progress.add_task(what, total=total, text="")
 
     def show(self, done: int, text: str = "", total: int | None = None) -> None:
-        """How much is done, and in words; without words the number itself. total: when it has become known."""
+        """Update the progress. `text` defaults to the number, and `total` can be set once it is known."""
         self._progress.update(self._task, completed=done, total=total, text=text or f"{done:,}")
 
     def say(self, line: str) -> None:
-        """A line that stays, above the live one."""
+        """Print a permanent line above the progress bar."""
         self._progress.console.print(Text(line), soft_wrap=True)
 
     def stop(self) -> None:
-        """Take the live line away; what is said later stands by itself."""
+        """Remove the progress bar."""
         self._progress.stop()
 
     def __enter__(self) -> Bar:

@@ -1,4 +1,4 @@
-"""`finality replay`: recorded data through a raw topic, as its producers would have sent it."""
+"""`finality replay`: send recorded events to a source topic, as their producers would have."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Prints rollouts and the consumers of bundles for people."""
+"""Formats rollouts and the consumers of bundles for the terminal."""
 
 from __future__ import annotations
 

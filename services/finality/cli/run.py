@@ -28,14 +28,14 @@ Service = StrEnum("Service", {name.upper(): name for name in COMPONENTS})  # typ
 
 
 class LogFormat(StrEnum):
-    """How a service's lines look."""
+    """The format of a service's log lines."""
 
     TEXT = "text"
     JSON = "json"
 
 
 class LogLevel(StrEnum):
-    """What it leaves out: everything below."""
+    """The minimum level that a service logs."""
 
     DEBUG = "debug"
     INFO = "info"

@@ -13,7 +13,8 @@ from finality.settings.local_server import Recorder
 
 __all__ = ["LocalSettings"]
 
-_STAND_IN = '[sites.primary]\nkafka = {"bootstrap.servers" = "127.0.0.1:9092"}\n'  # until the stack has its ports
+# A placeholder until the stack has its ports.
+_STAND_IN = '[sites.primary]\nkafka = {"bootstrap.servers" = "127.0.0.1:9092"}\n'
 _IN_USE = f"using the settings in {FOLDER_FILE}"
 _ABSENT = f"there is no {FOLDER_FILE} in this folder, so the default settings apply until one appears"
 
@@ -49,7 +50,7 @@ class LocalSettings:
         return context
 
     def record_url(self, url: str) -> None:
-        """Tell other commands where the API listens."""
+        """Record the API's URL for other commands."""
         self._record(url=url)
 
     def _record(self, **fields: str) -> None:

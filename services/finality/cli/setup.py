@@ -1,4 +1,4 @@
-"""`finality setup`: topics and genesis at every site of the configuration."""
+"""`finality setup`: create and check the topics, the genesis record and the permissions at every configured site."""
 
 from __future__ import annotations
 
@@ -42,11 +42,11 @@ Principals = Annotated[
 ]
 
 
-_TABLE_USERS = ("projector", "reader")  # of the table of jobs
+_TABLE_USERS = ("projector", "reader")  # The Redis users of the job table.
 
 
 class LogTime(StrEnum):
-    """How log time is told."""
+    """What advances log time: clock ticks, or the timestamps of events."""
 
     TICKS = "ticks"
     EVENTS = "events"
@@ -164,7 +164,8 @@ def redis_users(
         raise UsageError(f"{passwords}: each line must have the form 'VOTER PASSWORD'")
     handle = open_site(context_of(ctx), site)
     names, voters = vote_store_names(handle), dict(rows)
-    free = voters.keys() - set(handle.context.site(site).voters)  # a voter may be called so as well
+    # A voter may have the same name as a user of the job table.
+    free = voters.keys() - set(handle.context.site(site).voters)
     others = {name: voters.pop(name) for name in _TABLE_USERS if name in free}
     if len(others) == 1:
         raise UsageError(f"{passwords}: add a line for both {' and '.join(_TABLE_USERS)}, or for neither")
@@ -200,7 +201,8 @@ def check(
         try:
             found += admin.check(site)
             found += check_servers(context, name)
-        except UsageError as error:  # mostly nothing is set up: what was found is told, and the servers are looked at
+        # Usually the site is not set up yet. Report the findings so far, and still check the servers.
+        except UsageError as error:
             absent = absent or error
             found += told_limits(context, name)
         rows += [(name, *difference) for difference in found]

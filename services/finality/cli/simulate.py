@@ -1,4 +1,4 @@
-"""`finality simulate`: the services on models of Kafka and Redis, with faults that a seed decides."""
+"""`finality simulate`: run the services on simulated Kafka and Redis, with faults chosen by a seed."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def _numbers_of(text: str) -> tuple[int, ...]:
 
 
 def _again(report: Report, faults: str) -> str:
-    """The command that repeats a report with the fewest faults."""
+    """Return the command that reproduces a failure with the fewest faults."""
     keep = ",".join(map(str, report.kept))
     return f"finality simulate --seed {report.case.seed} --faults {faults}" + (f" --keep {keep}" if keep else "")
 
@@ -129,7 +129,7 @@ def _document(summary: Summary, faults: str) -> dict[str, Any]:
 
 
 def _commit() -> str:
-    """The commit of a working copy, else the version."""
+    """Return the Git commit of a working copy, or else the package version."""
     folder = Path(__file__).parent
     asked = subprocess.run(["git", "rev-parse", "--short", "HEAD"], cwd=folder, capture_output=True, check=False)
     return asked.stdout.decode().strip() or __version__

@@ -1,4 +1,4 @@
-"""`finality site`: how the sites stand, and commands that change who rules at them."""
+"""`finality site`: show the status of the sites, and change their voters, fold version and roles."""
 
 from __future__ import annotations
 
@@ -142,7 +142,7 @@ def fold(
         return
     if version < tip.fold:
         raise UsageError(f"fold version {tip.fold} is in effect and cannot be downgraded; see docs/operate/RELEASES.md")
-    for rule in () if blind else tip.sites:  # standbys fold the same log
+    for rule in () if blind else tip.sites:  # Standby sites process the same log.
         ready = _living(open_site(handle.context, rule.site), rule.voters)
         late = [name for name in rule.voters if min(map(known_fold, ready.get(name, [""]))) < version]
         if late:
@@ -155,7 +155,7 @@ def fold(
 
 
 def _keys_of(handle: OpenSite, rule: Voters | None, names: list[str]) -> tuple[str, ...]:
-    """Public keys for the new voters: of the configuration, else the known ones. None where votes are not signed."""
+    """Return the public keys of the new voters, or () if votes are not signed. Configured keys override known ones."""
     given = handle.context.site(handle.name).keys
     if rule is None or not (rule.keys or given):
         return ()
@@ -169,7 +169,7 @@ def _keys_of(handle: OpenSite, rule: Voters | None, names: list[str]) -> tuple[s
 
 
 def _living(site: OpenSite, names: tuple[str, ...]) -> dict[str, list[str]]:
-    """Boot ids of the voters whose clocks move, by partition. Raises `DependencyError` when Redis cannot say."""
+    """Return each live voter's boot IDs, one per partition. Raises `DependencyError` if Redis is unreachable."""
     troubles: list[str] = []
     views, lives = rows_of(site, names, troubles)
     if not views:

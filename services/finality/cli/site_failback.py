@@ -1,4 +1,4 @@
-"""`finality site failback`: the site that lost its place gets it back."""
+"""`finality site failback`: make the original site active again."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`finality site fork`: what a takeover left behind at the site that led before."""
+"""`finality site fork`: list the records that a failover left unreplicated at the previously active site."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def fork(
 
 
 def _judge(report: dict[str, Any]) -> None:
-    """Raise what is still owed."""
+    """Raise `Failed` if records or commands are still to be recovered."""
     old, new = report["from"]["site"], report["to"]["site"]
     commands = sum(row["fate"] == "OPEN" and row["kind"] == "command" for row in report["orphans"])
     records, unread = report["sums"]["fates"]["OPEN"] - commands, report["sums"]["unread"]
@@ -99,7 +99,7 @@ def _line_of(record: Record) -> str:
 
 
 def _show(report: dict[str, Any]) -> None:
-    """The report for people."""
+    """Print the report as text."""
     old, new = report["from"]["site"], report["to"]["site"]
     fenced = f" ({old}: {plain(report['ordered']['fenced'])})" if report["ordered"]["fenced"] else ""
     typer.echo(

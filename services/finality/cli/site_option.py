@@ -1,4 +1,4 @@
-"""`--site` of commands that ask or order something: without it, the site that leads."""
+"""Resolves the `--site` option, which defaults to the active site."""
 
 from __future__ import annotations
 
@@ -12,6 +12,6 @@ __all__ = ["chosen_site"]
 
 
 def chosen_site(ctx: typer.Context, site: str) -> OpenSite:
-    """The site that was named, or the one that leads. Raises as `open_site` does."""
+    """Open the named site, or else the active one. Raises as `open_site` does."""
     context = context_of(ctx)
     return open_site(context, site) if site else leading_site(context)

@@ -52,7 +52,7 @@ def status(
 
 
 def judge(found: list[dict[str, Any]]) -> None:
-    """Raise what the documents of sites amount to, the gravest first."""
+    """Raise the error for the most severe problem in the sites' status documents, if there is one."""
     alerts = [alert for document in found for alert in document["alerts"]]
     away = [line for document in found for line in document["unreachable"]]
     problems = [*filter(None, map(idle_line, found)), *(line for row in found for line in row.get("problems", ()))]
@@ -76,7 +76,7 @@ def judge(found: list[dict[str, Any]]) -> None:
 
 
 def _show(document: dict[str, Any]) -> None:
-    """One site for people."""
+    """Print the status of one site as text."""
     role = document["role"]
     if document["active"] is None:
         typer.echo(f"{document['site']}: {role}")

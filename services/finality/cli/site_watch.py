@@ -1,4 +1,4 @@
-"""`finality site watch`: takes over by itself, where people want that."""
+"""`finality site watch`: fail over automatically when the active site is down."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`finality sources`: what formats are understood, and what your own file says. No broker is needed."""
+"""`finality sources`: list the supported formats, check event files without a broker, and manage Sources."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ from finality.sources.unordered_endings import UnorderedEndings
 __all__ = ["Zone", "app", "check_files", "name_gap", "source_names"]
 
 app = typer.Typer(no_args_is_help=True, help="List the supported source formats and check files against them.")
-# shown to people
+# How many of each the text output shows.
 _CODES = 5
 _KINDS = 5
 _METRICS = 6
@@ -47,7 +47,7 @@ Zone = Annotated[str, typer.Option(help="Time zone for times that have none, suc
 
 
 def source_names(begin: str) -> list[str]:
-    """Names of sources that begin so, for the shell's completion."""
+    """Return the source names with this prefix, for shell completion."""
     return [kind.name for kind in SOURCES if kind.name.startswith(begin)]
 
 
@@ -156,19 +156,19 @@ def close_gap(
 
 
 def name_gap(ctx: typer.Context, site: str, source: str, partition: int) -> dict[str, Any]:
-    """The document that `close-gap --json` prints. Errors as `finality.site.close_gap`."""
+    """Close a gap, and return the document of `close-gap --json`. Raises as `finality.site.close_gap` does."""
     gap = Target(ctx, site).run(close_source_gap, source, partition)
     return dict(gap)
 
 
 def check_files(files: list[Path], source: str = "", zone: str = "") -> dict[str, Any]:
-    """The document that `--json` prints. Errors as `FileRecords`."""
+    """Check event files, and return the document of `check --json`. Raises as `FileRecords` does."""
     return _check(FileRecords(files, source, zone))
 
 
 def _check(records: FileRecords) -> dict[str, Any]:
     words: Counter[str] = Counter()
-    seen: set[bytes] = set()  # hashes, for a file may be larger than the memory
+    seen: set[bytes] = set()  # Only hashes are kept, because a file may be larger than memory.
     unknown = duplicates = 0
     fold = _rehearsal()
     position = 1
@@ -221,7 +221,7 @@ def _merged_warnings(merged: dict[str, str]) -> list[str]:
 
 
 def _evidence(jobs: list[Job]) -> list[dict[str, Any]]:
-    """What contracts can judge, by source and kind: how many jobs ended, and of how many of them an item is known."""
+    """Count, by source and kind, the finished jobs and how many of them have each value that a contract can require."""
     rows: dict[tuple[str, str], dict[str, Any]] = {}
     for job in jobs:
         parts = parse_job_key(job.key)
@@ -243,13 +243,13 @@ def _evidence(jobs: list[Job]) -> list[dict[str, Any]]:
 
 
 def _rehearsal() -> Fold:
-    """A fold in which nothing becomes final, so that the last word on each job is seen."""
+    """Return a state machine in which nothing becomes final, so that every job shows its latest state."""
     parameters = Parameters(log_time="events", memory=str(2**62), settle=str(2**62))
     return Fold(Genesis(1, "0", "rehearsal", parameters, 1, "here", (Voters(1, "here", ("r1",)),), FOLD_VERSION))
 
 
 def _fold(fold: Fold, position: int, event: Event) -> list[str]:
-    """Fold an event; the codes with which it was refused."""
+    """Process an event, and return the codes with which it was rejected."""
     made = fold.step(position, EVENT, None, encode_event(event), ())
     return [msgspec.json.decode(entry.entry)["code"] for entry in made if entry.kind == "rejected"]
 

@@ -1,4 +1,4 @@
-"""`finality stack`: the local stack for people. Progress goes to standard error, answers to standard output."""
+"""`finality stack`: manage the local stack. Progress goes to standard error, and results to standard output."""
 
 from __future__ import annotations
 
@@ -164,8 +164,11 @@ def _follow(places: dict[Path, int], out: Callable[[str], Any]) -> None:
 
 @contextmanager
 def ended_by_signals(line: str = "stopped; nothing of the stack was left running") -> Iterator[None]:
-    """SIGTERM and SIGHUP end the work within as Ctrl-C does: what it began is ended too. A second signal does not
-    disturb the cleaning up; SIGKILL does, and then the guard of a stack cleans up. line: said then."""
+    """Treat SIGTERM and SIGHUP like Ctrl-C within the block, so that it stops what it has started.
+
+    A second signal does not interrupt the cleanup. After SIGKILL, the stack's guard process cleans up instead. `line`
+    is printed after an interruption.
+    """
 
     numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 

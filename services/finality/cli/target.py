@@ -61,7 +61,7 @@ class Target:
         self.site = site
         self.api = api
         self.token_file = token_file
-        self.stale_s: int | None = None  # This is the age of the oldest stale answer that the API has given.
+        self.stale_s: int | None = None  # This is the age of the oldest stale response that the API has returned.
         self.resources = ExitStack()
 
     @property

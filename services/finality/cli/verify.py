@@ -1,7 +1,7 @@
-"""`finality verify`: refold the input with an independent implementation and compare with what was attested.
+"""`finality verify`: recompute the certified log from its input with an independent implementation.
 
-The refold shares no module with the fold that the services run. It proves, entry by entry, that the accepted log is
-exactly what the input says, or names the first difference.
+The verifier shares no module with the state machine that the services run. It confirms, entry by entry, that the
+certified log follows from the input, or reports the first difference.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ __all__ = ["check_records", "compare_sites", "show_comparison", "verify", "verif
 
 
 def verify_site(context: Context, site: str, partitions: list[int]) -> list[dict[str, Any]]:
-    """Verdicts of several partitions, computed on all usable cores."""
+    """Verify several partitions on all usable cores, and return their verdicts."""
     return _on_all_cores(site, partial(verify_partition, context, site), partitions)
 
 

@@ -1,4 +1,4 @@
-"""Prints the results of `finality verify`, and says how much of each log was actually checked."""
+"""Prints the results of `finality verify`, including how much of each log was actually checked."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""A client of the HTTP API for other people's programs: `Finality("https://…", token=…)`.
+"""The Python client of the HTTP API: `Finality("https://…", token=…)`.
 
-It needs the standard library and msgspec alone, so a scheduler can import it beside its own packages. `airflow` has a
-sensor on top of it, and `job` reports a block of code as a run.
+It needs only the standard library and msgspec, so a scheduler can import it alongside its own packages. `airflow`
+provides a sensor on top of it, and `job` reports a block of code as a run.
 """
 
 from finality.api.documents import (

@@ -1,8 +1,8 @@
-"""An Airflow sensor that waits until a job meets its contract, for Airflow 3.
+"""An Airflow 3 sensor that waits until a job meets its contract.
 
-While it waits, it is a trigger: no worker is taken. The trigger keeps nothing but the job's key and where to ask, so it
-begins anew wherever Airflow puts it. The token stays in Airflow's connection: what an operator or a trigger is given is
-shown in pages and logs.
+It defers to a trigger while it waits, so it occupies no worker. The trigger's only state is the job key and the API's
+location, so Airflow can restart it anywhere. The token stays in the Airflow connection, because the arguments of
+operators and triggers appear in pages and logs.
 """
 
 from __future__ import annotations
@@ -37,13 +37,14 @@ __all__ = ["ContractSensor", "ContractTrigger", "lineage_key"]
 
 
 class ContractSensor(BaseSensorOperator):  # type: ignore[misc]  # Airflow is not installed where types are checked
-    """Succeeds when the job is SATISFIED, and fails at once, without another try, when it ended otherwise.
+    """Succeeds when the job is SATISFIED, and fails at once, without a retry, if it has another outcome.
 
-    job: its key, templated. conn_id: a connection of type HTTP; its host is the API's address, or one for each site
-    with a comma between, and its password the token. url: in place of a connection, where the API asks for no token.
-    poke_interval: seconds between two questions. timeout and all else: as every sensor has them.
+    `job` is the job key, and is templated. `conn_id` names an HTTP connection. Its host is the API's URL, or a
+    comma-separated list with one for each site, and its password is the token. `url` replaces the connection if the API
+    needs no token. `poke_interval` is the polling interval in seconds. `timeout` and the other options are those of
+    every sensor.
 
-    Gives what `Finality.contract_state` says, as XCom.
+    The result of `Finality.contract_state` is returned as XCom.
     """
 
     template_fields = ("job",)
@@ -65,7 +66,7 @@ class ContractSensor(BaseSensorOperator):  # type: ignore[misc]  # Airflow is no
         self.deferrable = deferrable
 
     def execute(self, context: Any) -> Any:
-        """Hand over to a trigger, or ask again and again where it may not defer."""
+        """Defer to a trigger, or poll in the worker if the sensor is not deferrable."""
         if not self.deferrable:
             return super().execute(context)
         trigger = ContractTrigger(self.job, self.conn_id, self.url, self.poke_interval)
@@ -74,13 +75,13 @@ class ContractSensor(BaseSensorOperator):  # type: ignore[misc]  # Airflow is no
         )
 
     def execute_complete(self, context: Any, event: dict[str, Any]) -> Any:
-        """Go on with what the trigger found."""
+        """Resume with the trigger's result."""
         if "refused" in event:
             raise AirflowException(event["refused"])
         return _met(msgspec.convert(event["state"], ContractState))
 
     def poke(self, context: Any) -> Any:
-        """Ask once."""
+        """Poll the API once."""
         from airflow.sdk.bases.sensor import PokeReturnValue
 
         connection = None if self.url else BaseHook.get_connection(self.conn_id)
@@ -93,7 +94,7 @@ class ContractSensor(BaseSensorOperator):  # type: ignore[misc]  # Airflow is no
 
 
 class ContractTrigger(BaseTrigger):  # type: ignore[misc]
-    """Waits in Airflow's triggerer until the job has an outcome, whichever."""
+    """Waits in Airflow's triggerer until the job has any outcome."""
 
     def __init__(self, job: str, conn_id: str, url: str, every: float) -> None:
         super().__init__()
@@ -103,12 +104,12 @@ class ContractTrigger(BaseTrigger):  # type: ignore[misc]
         self.every = every
 
     def serialize(self) -> tuple[str, dict[str, Any]]:
-        """How another triggerer makes the same one."""
+        """Return the class path and the arguments from which a triggerer recreates this trigger."""
         given = {"job": self.job, "conn_id": self.conn_id, "url": self.url, "every": self.every}
         return f"{type(self).__module__}.{type(self).__qualname__}", given
 
     async def run(self) -> AsyncIterator[Any]:
-        """One event: the state that the job ended in, or why the API does not say it."""
+        """Yield one event, with the job's final state or the reason why the request was rejected."""
         try:
             client = _client(self.url, None if self.url else await _connection(self.conn_id))
             while True:
@@ -129,10 +130,10 @@ class ContractTrigger(BaseTrigger):  # type: ignore[misc]
 def lineage_key(
     dag_run: Any, task_id: str = "", map_index: int = -1, tenant: str = "default", instance: str = "default"
 ) -> str:
-    """The key of the job that a task of this DAG run is, or the run itself, where Airflow reports by OpenLineage.
+    """Return the job key of a DAG run or of one of its tasks, if Airflow reports through OpenLineage.
 
-    For templates: `user_defined_macros={"lineage_key": lineage_key}`, then `{{ lineage_key(dag_run, "load") }}`.
-    tenant, instance: as the source `openlineage` is configured.
+    To use it in templates, set `user_defined_macros={"lineage_key": lineage_key}`, and write `{{ lineage_key(dag_run,
+    "load") }}`. `tenant` and `instance` must match the configuration of the source `openlineage`.
     """
     from airflow.providers.openlineage.plugins.adapter import OpenLineageAdapter
 
@@ -166,12 +167,12 @@ def _client(url: str, connection: Any) -> Finality:
 
 @lru_cache(maxsize=16)
 def _shared(urls: tuple[str, ...], token: str) -> Finality:
-    """One for all sensors of a process that ask the same: who leads is found out once for all of them."""
+    """Return a client that a process's sensors share, so that the active site is looked up only once."""
     return Finality(*urls, token=token)
 
 
 def _ended(client: Finality, job: str) -> ContractState | None:
-    """The state of a job that has an outcome, None while it is open or has not begun."""
+    """Return the state of a job that has an outcome, or None while it is open or has not started."""
     try:
         state = client.contract_state(job)
     except Refused as error:
@@ -182,7 +183,7 @@ def _ended(client: Finality, job: str) -> ContractState | None:
 
 
 def _met(state: ContractState) -> dict[str, Any]:
-    """The state for XCom. Raises for a job that did not meet its contract."""
+    """Return the state for XCom. Raises if the job did not meet its contract."""
     if state.outcome != "SATISFIED":
         lacks = [
             f"{item} {state.expected.get(item, '')}, got {state.actual.get(item, 'MISSING')}" for item in state.delta

@@ -1,4 +1,4 @@
-"""The live stream of jobs, as an iterator that goes on where it broke off, at whichever site leads."""
+"""An iterator over the live stream of job changes, which reconnects to the active site and resumes there."""
 
 from __future__ import annotations
 
@@ -17,20 +17,20 @@ from finality.client.server import Server
 
 __all__ = ["Changes"]
 
-_SILENCE_S = 45.0  # the server says something every 15 s
+_SILENCE_S = 45.0  # The server sends a keep-alive every 15 s.
 _PAUSE_S = 1.0
 
 
 class _Event(NamedTuple):
-    kind: str = ""  # "" for a sign of life
+    kind: str = ""  # This is "" for a keep-alive.
     id: str = ""
     data: bytes = b""
 
 
 class Changes(Iterator[Job]):
-    """Each job that changes, without an end. Close it, or use it in a `with`, to end it sooner.
+    """An endless iterator over changed jobs. Close it, or use it in a `with` block, to release the connection.
 
-    place: how far it is. Kept somewhere and given to `Finality.changes`, it lets another process go on there.
+    `place` is its current position. Save it and pass it to `Finality.changes` to resume in another process.
     """
 
     def __init__(self, leader: Leader, place: str, patience: float) -> None:
@@ -43,7 +43,7 @@ class Changes(Iterator[Job]):
         self._events: Iterator[_Event] = iter(())
 
     def __next__(self) -> Job:
-        """Waits for the next one. Raises `LostPlace`, `Refused`, and `Unavailable` when no site answered for long."""
+        """Wait for the next changed job. Raises `LostPlace`, `Refused`, or `Unavailable` after a long outage."""
         while True:
             try:
                 if self._server is None:
@@ -59,7 +59,7 @@ class Changes(Iterator[Job]):
             before, self.place = self.place, event.id or self.place
             if event.kind == "job":
                 return msgspec.json.decode(event.data, type=Job)
-            if event.kind == "here" and before:  # the server could not go on at the place that it was told
+            if event.kind == "here" and before:  # The server could not resume at the requested position.
                 raise LostPlace("the server now reads a different log; list the jobs again, then resume the stream")
 
     def __enter__(self) -> Changes:
@@ -69,7 +69,7 @@ class Changes(Iterator[Job]):
         self.close()
 
     def close(self) -> None:
-        """End the connection; asked for more, it makes another one."""
+        """Close the connection. Further iteration opens a new one."""
         self._server = None
         self._open.close()
 
@@ -88,7 +88,7 @@ class Changes(Iterator[Job]):
 
 
 def _events(lines: Iterable[bytes]) -> Iterator[_Event]:
-    """By the rules of server-sent events; a comment is a sign of life, and comes as an event without a kind."""
+    """Parse server-sent events. A comment is a keep-alive, and is yielded as an event without a kind."""
     kind = place = ""
     data: list[bytes] = []
     try:
@@ -104,6 +104,7 @@ def _events(lines: Iterable[bytes]) -> Iterator[_Event]:
             elif not name:  # the end of an event, or a comment
                 yield _Event(kind if data else "", place if data else "", b"\n".join(data))
                 kind, place, data = "", "", []
-    except (OSError, http.client.HTTPException, ValueError) as error:  # ValueError: it was closed meanwhile
+    # A ValueError means that the response was closed meanwhile.
+    except (OSError, http.client.HTTPException, ValueError) as error:
         raise Unavailable(f"the stream was interrupted: {error}") from None
     raise Unavailable("the stream ended")

@@ -1,4 +1,4 @@
-"""What a call may raise. Each message is one line: what, where, what to do. None holds a token."""
+"""The client's exceptions. Each message is one line with the cause and the next step, and never contains a token."""
 
 from __future__ import annotations
 
@@ -8,9 +8,10 @@ __all__ = ["LostPlace", "NotEnded", "Refused", "Unavailable"]
 
 
 class Refused(FinalityError):
-    """The API says no, and would again. status: of HTTP. detail: in its own words.
+    """The API rejected the request, and a retry will not help.
 
-    `command_exit_code` is the exit code that the command line has for this error, or 0 if the API did not specify one.
+    `status` is the HTTP status, and `detail` is the API's message. `command_exit_code` is the exit code that the
+    command line has for this error, or 0 if the API did not specify one.
     """
 
     command_exit_code = 0
@@ -22,8 +23,11 @@ class Refused(FinalityError):
 
 
 class Unavailable(DependencyError):
-    """No answer now; the same call may have one later. status: of HTTP, 0 where nobody answered. retry_after: how long
-    the API wants to be left alone, in seconds. `was_sent` is false if the request certainly had no effect."""
+    """The request failed, but a later retry may succeed.
+
+    `status` is the HTTP status, or 0 if there was no response. `retry_after` is the delay in seconds that the API
+    requested. `was_sent` is false if the request certainly had no effect.
+    """
 
     was_sent = True
 
@@ -34,9 +38,11 @@ class Unavailable(DependencyError):
 
 
 class NotEnded(FinalityError, TimeoutError):
-    """The time for which somebody wanted to wait is over, and the job has no outcome."""
+    """The wait timed out before the job had an outcome."""
 
 
 class LostPlace(FinalityError):
-    """A stream cannot go on where it broke off: the server reads another log now. List the jobs anew; the same stream
-    goes on from here."""
+    """A stream cannot resume at its position, because the server now reads a different log.
+
+    List the jobs again. The same stream then continues from the current position.
+    """

@@ -1,4 +1,4 @@
-"""The calls. Each asks the site that leads, or another one while that one is away; see `leader`."""
+"""The client class. Each call goes to the active site, or to another one while that is unreachable; see `leader`."""
 
 from __future__ import annotations
 
@@ -39,10 +39,10 @@ __all__ = ["Finality"]
 
 T = TypeVar("T")
 Wanted = Literal["", "SATISFIED", "VIOLATED", "EXPIRED", "CANCELLED", "UNPROVEN", "OPEN"]
-_PAGE = 200  # jobs that are asked for at once
+_PAGE = 200  # The number of jobs in one request.
 _LIMITED_S = 3_600.0  # the longest wait for a rate limit between two requests of one call
-_BODY = 4_000_000  # bytes of events that are sent at once; the API takes twice that
-_VERIFY_S = 620.0  # the API gives up after ten minutes
+_BODY = 4_000_000  # The most bytes of events in one request. The API accepts twice that.
+_VERIFY_S = 620.0  # The API times out after ten minutes.
 _IN_KEYS = "-._~:@!$'()*+,;=/%"
 _DOTS = re.compile(r"(?<![^/])\.{1,2}(?![^/])")
 
@@ -56,13 +56,16 @@ _CHANGE_S = 3_900.0  # A change can wait for the partitions for an hour.
 
 
 class Finality(Operations):
-    """The API at one address, or at one for each site: `Finality("https://one:8443", "https://two:8443", token=…)`.
+    """A client of the API, with one URL for each site: `Finality("https://one:8443", "https://two:8443", token=…)`.
 
-    token: as `finality api token add` gave it. tls: for certificates of a CA of your own. timeout: seconds for each
-    step of a connection. patience: seconds for which `wait` and `changes` go on while no site answers. on_stale: gets
-    the age in seconds of each answer that the API could not refresh; by default, that is logged as a warning.
+    - `token`: a token from `finality api token add`.
+    - `tls`: an SSL context, such as one that trusts your own CA.
+    - `timeout`: seconds for each step of a connection.
+    - `patience`: seconds for which `wait` and `changes` keep retrying while no site responds.
+    - `on_stale`: receives the age in seconds of each response that the API could not refresh. By default, that is
+      logged as a warning.
 
-    A call raises `Refused` when the API says no, `Unavailable` when nobody answers now. Threads may share it.
+    A call raises `Refused` if the API rejects it, and `Unavailable` if no site responds. Threads may share a client.
     """
 
     def __init__(
@@ -95,8 +98,11 @@ class Finality(Operations):
         labels: Mapping[str, str] | None = None,
         order: Literal["change", "time"] = "change",
     ) -> Iterator[Job]:
-        """Jobs that meet all conditions, newest change first, page by page. since, until: when they ended, with a zone.
-        text: any part of the key, name, series or message. order: "time" lists the newest by event time first."""
+        """Yield the jobs that match all filters, most recently changed first, fetching them page by page.
+
+        `since` and `until` bound the end time, and need a time zone. `text` matches any part of the key, name, series
+        or message. With `order="time"`, the newest by event time come first.
+        """
         asked = {"tenant": tenant, "source": source, "contract": contract, "outcome": outcome, "text": text}
         asked |= {"owing": "" if owing is None else str(owing).lower(), "since": _time(since), "until": _time(until)}
         asked |= {"series": series, "order": "" if order == "change" else order}
@@ -145,11 +151,11 @@ class Finality(Operations):
             question["cursor"] = page.next
 
     def contract_state(self, key: str) -> ContractState:
-        """What a job owes, shows and lacks, and the proof. `Refused` with status 404: no job has this key."""
+        """Return a job's requirements, actual values, delta and proof. Raises `Refused` (404) for an unknown key."""
         return self._ask(f"{_path(key)}/contract-state", ContractState)
 
     def history(self, key: str) -> list[HistoryEntry]:
-        """Every certified entry on a job, the first one first."""
+        """Return every certified entry of a job, oldest first."""
         return self._ask(f"{_path(key)}/history", list[HistoryEntry])
 
     def explain(self, key: str, drift_threshold_ms: int = 500) -> Explanation:
@@ -196,22 +202,22 @@ class Finality(Operations):
         return self._ask(f"/contracts/suggestions?{question}", Suggestions, _REPORT_S)
 
     def verify(self, key: str) -> Verdict:
-        """Have the job's partition computed again by separate code. May take minutes."""
+        """Have the API recompute the job's partition with an independent implementation. This may take minutes."""
         return self._ask(f"{_path(key)}/verify", Verdict, max(self._timeout, _VERIFY_S), "POST")
 
     def summary(self) -> Summary:
-        """What is broken now, what ended in the last 24 hours, and how the sites stand."""
+        """Return the current problems, the outcomes of the last 24 hours, and the status of the sites."""
         return self._ask("/summary", Summary)
 
     def sites(self) -> list[SiteRow]:
-        """How each site stands."""
+        """Return the status of each site."""
         return self._ask("/sites", list[SiteRow])
 
     def send(self, events: Mapping[str, Any] | Iterable[Mapping[str, Any]], source: str = "canonical") -> int:
-        """Send events, as docs/sources has them; how many. When this returns, Kafka has them. After an error all may be
-        sent again: repeats change nothing.
+        """Send events in a format from docs/sources, and return their number once Kafka has stored them.
 
-        Many events need several requests. After the first one, this waits whenever a rate limit asks it to.
+        After an error, all of them may be sent again, because duplicates change nothing. Many events need several
+        requests. After the first one, this waits whenever it reaches a rate limit.
         """
         sent = 0
         lines: list[bytes] = []
@@ -226,13 +232,13 @@ class Finality(Operations):
         return sent + (self._send_in_turn(source, lines, sent) if lines else 0)
 
     def changes(self, place: str = "") -> Changes:
-        """Each job that changes from now on, or from a place that an earlier stream had."""
+        """Return a stream of the jobs that change from now on, or from the `place` of an earlier stream."""
         return Changes(self._leader, place, self._patience)
 
     def wait(self, key: str, timeout: float = 3600.0, every: float = 2.0) -> ContractState:
-        """Until a job has an outcome, whichever; it may not have begun yet. Raises `NotEnded` after `timeout` seconds.
+        """Wait until a job has any outcome, and return its state. The job need not have started yet.
 
-        every: seconds between two questions.
+        `every` is the polling interval in seconds. Raises `NotEnded` after `timeout` seconds.
         """
         began = answered = time.monotonic()
         while True:
@@ -297,7 +303,10 @@ class Finality(Operations):
         return self._leader.ask(ask)
 
     def _send_in_turn(self, source: str, lines: list[bytes], sent: int) -> int:
-        """A caller who started over after each 429 would spend the whole limit on the first request every time."""
+        """Send one batch, and wait out a rate limit unless it is the first.
+
+        A caller who started over after each 429 would spend the whole limit on the first batch every time.
+        """
         deadline = time.monotonic() + _LIMITED_S
         while True:
             try:
@@ -332,7 +341,7 @@ def _read(server: Server, answer: bytes, kind: type[T]) -> T:
 
 
 def _path(key: str) -> str:
-    """A key is percent-encoded, and its `%` once more. `..` would lead to another address: it is written `%2E%2E`."""
+    """Return a job's path. The key's `%` is encoded again, and `..` becomes `%2E%2E` to survive normalisation."""
     encoded = _DOTS.sub(lambda dots: "%2E" * len(dots[0]), quote(key, safe=_IN_KEYS))
     return f"/jobs/{encoded.replace('%', '%25')}"
 

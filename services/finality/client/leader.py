@@ -1,7 +1,8 @@
-"""Which server to ask, where several sites have one: the API at the site that leads knows most.
+"""Chooses among the APIs of several sites, preferring the active site, which has the most recent data.
 
-Each is asked now and then whether its own site leads. One that was cut off may still believe so: the greater epoch
-wins. Where nobody knows, the last order stands, and who gave no answer comes last.
+Each server is polled periodically for whether its site is active. A site that was cut off may wrongly report that it
+is, so the greatest epoch wins. If no site reports that it is active, the order stays as it is. A server that did not
+respond moves to the end.
 """
 
 from __future__ import annotations
@@ -20,13 +21,14 @@ from finality.core.errors import FinalityError
 __all__ = ["Leader"]
 
 T = TypeVar("T")
-_FRESH_S = 10.0  # who leads is asked again after this
-_RARELY = 10  # times as long as the question took: a server that is away must not hold up the others
-_PATIENCE_S = 5.0  # for each server; the next one may know
+_FRESH_S = 10.0  # The active site is looked up again after this time.
+# The interval is at least this multiple of a lookup's duration, so that an unreachable server delays few calls.
+_RARELY = 10
+_PATIENCE_S = 5.0  # The timeout of a lookup at each server.
 
 
 class Leader:
-    """See the module's head."""
+    """Orders the servers so that the active site comes first, and falls back to the others."""
 
     def __init__(self, servers: Sequence[Server], clock: Callable[[], float] = time.monotonic) -> None:
         self._order = tuple(servers)
@@ -34,17 +36,17 @@ class Leader:
         self._until = -1.0
 
     def order(self) -> Sequence[Server]:
-        """All servers, the one to be asked first."""
+        """Return all servers in the order in which to try them."""
         began = self._clock()
         if len(self._order) > 1 and began >= self._until:
-            first = max(self._order, key=_epoch)  # of equals the first
+            first = max(self._order, key=_epoch)  # On a tie, the current order wins.
             self._order = (first, *[server for server in self._order if server is not first])
             now = self._clock()
             self._until = now + max(_FRESH_S, _RARELY * (now - began))
         return self._order
 
     def ask(self, what: Callable[[Server], T], repeatable: bool = True) -> T:
-        """The first answer. Raises what a server refuses, and `Unavailable` when none of them answers.
+        """Return the first server's response. Raises its rejection, or `Unavailable` if no server responds.
 
         A request that is not `repeatable` goes to another server only if it certainly had no effect.
         """
@@ -64,12 +66,12 @@ class Leader:
         raise Unavailable("no site is reachable: " + "; ".join(map(str, troubles)), retry_after=troubles[0].retry_after)
 
     def avoid(self, server: Server) -> None:
-        """It gave no answer: ask the others first, until one of them says who leads."""
+        """Move a server that did not respond to the end, until the next lookup of the active site."""
         self._order = (*[other for other in self._order if other is not server], server)
 
 
 def _epoch(server: Server) -> int:
-    """Of a site that leads; -1 for all others, and where nobody knows."""
+    """Return the epoch of the server's site if that is active, or -1 if it is not or the request fails."""
     try:
         rows = msgspec.json.decode(server.ask("/sites", _PATIENCE_S), type=list[SiteRow])
     except (FinalityError, msgspec.DecodeError):

@@ -1,7 +1,7 @@
-"""One address of the API, asked over HTTP with what the standard library has.
+"""Sends HTTP requests to one API URL, using only the standard library.
 
-Proxies are those of `urllib.request`: `https_proxy`, `no_proxy` and so on. A redirect is never followed, so the token
-reaches no server but the one that was named.
+Proxies are configured as for `urllib.request`, with `https_proxy`, `no_proxy` and so on. Redirects are never followed,
+so the token is sent only to the configured server.
 """
 
 from __future__ import annotations
@@ -24,18 +24,18 @@ from finality.core.errors import UsageError
 
 __all__ = ["Server", "stale_text"]
 
-_MOST_ERROR = 1_000_000  # bytes that are read of an error
+_MOST_ERROR = 1_000_000  # The most bytes that are read of an error response.
 _NONE: Mapping[str, str] = {}
-_PASSING = (429, 500, 502, 503, 504)  # may be otherwise in a moment
+_PASSING = (429, 500, 502, 503, 504)  # These statuses are transient.
 
 
 class _NoRedirects(HTTPRedirectHandler):
     def redirect_request(self, *_: Any, **__: Any) -> None:
-        """A redirect is an answer like any other error."""
+        """Do not follow the redirect, so that it is raised as an HTTP error."""
 
 
 class Server:
-    """Raises `UsageError` for an address or a token that cannot be one."""
+    """The API at one URL. Raises `UsageError` for an invalid URL or token."""
 
     def __init__(
         self, url: str, token: str, tls: ssl.SSLContext | None, on_stale: Callable[[int], None] | None = None
@@ -56,8 +56,10 @@ class Server:
     def ask(
         self, path: str, timeout: float, method: str = "GET", body: bytes | None = None, media: str = "application/json"
     ) -> bytes:
-        """The answer to a path under `/api/v1`. timeout: for each step of the connection. Raises `Refused`,
-        `Unavailable`."""
+        """Request a path below `/api/v1`, and return the response body.
+
+        `timeout` applies to each step of the connection. Raises `Refused` or `Unavailable`.
+        """
         headers = {"Content-Type": media} if body is not None else {}
         with self.opened(path, timeout, method, body, headers) as answer:
             content: bytes = answer.read()
@@ -72,7 +74,7 @@ class Server:
         body: bytes | None = None,
         headers: Mapping[str, str] = _NONE,
     ) -> Iterator[http.client.HTTPResponse]:
-        """The same, to be read bit by bit."""
+        """Like `ask`, but yield the open response for streaming."""
         request = Request(f"{self.url}/api/v1{path}", body, {**self._headers, **headers}, method=method)
         try:
             with self._opener.open(request, timeout=timeout) as answer:
@@ -80,7 +82,8 @@ class Server:
                 yield answer
         except HTTPError as error:
             with error:
-                if error.code in (400, 404):  # What the API does not know may have happened since.
+                # The missing object may have been created since the API's data went stale.
+                if error.code in (400, 404):
                     self._report_age(error.headers.get(STALE_HEADER))
                 raise self._refused(error) from None
         except URLError as error:
@@ -99,7 +102,8 @@ class Server:
         try:
             said = msgspec.json.decode(error.read(_MOST_ERROR), type=Problem)
             detail = said.detail or said.title
-        except (msgspec.DecodeError, OSError, http.client.HTTPException):  # something between here and the API
+        # The response came from a proxy or another intermediary.
+        except (msgspec.DecodeError, OSError, http.client.HTTPException):
             detail = f"{self.url}: {http.client.responses.get(error.code, 'not a Finality response')}"
         if 300 <= error.code < 400:
             detail = f"{self.url} redirects to {error.headers.get('Location', '')[:200]!r}; use that URL directly"
@@ -117,7 +121,7 @@ class Server:
 
 
 def stale_text(age_s: int) -> str:
-    """Return the warning about an answer that the API could not refresh."""
+    """Return the warning about a response that the API could not refresh."""
     minutes, seconds = divmod(age_s, 60)
     age = f"{minutes}m{seconds}s" if minutes else f"{seconds}s"
     return f"the API cannot refresh its data, so this answer is from {age} ago; check 'finality site status'"
@@ -128,7 +132,7 @@ def _log_stale(age_s: int) -> None:
 
 
 def _checked(url: str) -> str:
-    """Without a slash at its end. What is wrong is said without the address, which may hold a password."""
+    """Validate a URL, and return it without a final slash. Errors omit the URL, which may contain a password."""
     try:
         parts = urlsplit(url)
         is_good = parts.scheme in ("http", "https") and bool(parts.hostname) and (parts.port or 1) > 0

@@ -13,7 +13,7 @@ __all__ = ["build", "check"]
 
 
 def check(context: Context) -> None:
-    """Raise `UsageError` if the component is not enabled, or has no usable login for the cluster."""
+    """Raise `UsageError` if the component is not enabled, or has no usable credentials for the cluster."""
     if not context.kubernetes.enabled:
         raise UsageError(f"{context.path} does not enable this component; add [kubernetes] with enabled = true")
     login_of(context.kubernetes.kubeconfig, context.kubernetes.context)

@@ -13,7 +13,7 @@ __all__ = ["build", "check"]
 
 
 def check(context: Context) -> None:
-    """Raise `UsageError` if the component is not enabled, or has no usable login for a cluster."""
+    """Raise `UsageError` if the component is not enabled, or has no usable credentials for a cluster."""
     if not context.placement.enabled:
         raise UsageError(f"{context.path} does not enable this component; add [placement] with enabled = true")
     logins_of(context)

@@ -1,4 +1,4 @@
-"""Keeps a site able to take over: it replicates the commands, completes Sources, and finishes the site's own takeover.
+"""Keeps a site ready for a failover: replicates commands, completes Sources, and finishes the site's own takeover.
 
 The validator that holds the site's lease runs this, because it has the Kafka permissions for it (ADR 46).
 """
@@ -64,7 +64,7 @@ class _Background:
 
 
 class SiteUpkeep:
-    """Used by the thread that owns `notes`."""
+    """Schedules the upkeep tasks. Only the thread that owns `notes` may use it."""
 
     def __init__(self, shared: Shared, notes: Notes, clock: Clock, pool: Executor) -> None:
         self._context, self._site, self._active = shared.context, shared.site, shared.active_site()
@@ -76,7 +76,7 @@ class SiteUpkeep:
         self._waiting_since = inf
 
     def step(self) -> None:
-        """Never waits."""
+        """Start the background tasks that are due, and collect their results. This never blocks."""
         if (epoch := self._active.epoch()) is None:
             return
         now, wall = self._clock.monotonic_ns() / 1e9, self._clock.wall_ns()

@@ -1,4 +1,4 @@
-"""One row for each component. To add a component, write its factory and add its row here."""
+"""The table of components. To add a component, write its factory and add its row here."""
 
 from __future__ import annotations
 

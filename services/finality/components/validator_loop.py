@@ -1,10 +1,10 @@
 """The validator: its loop follows the job index, and runs the tasks in `validator_tasks.py`.
 
-No task can hold up a notification. One thread delivers the job alerts. Another follows the index and reads the new
+No task can delay a notification. One thread delivers the job alerts. Another follows the index and reads the new
 outcomes in place of the loop while that is stuck in a task.
 
 One validator of each site holds that site's lease. Only the holder at the active site sends job alerts, and the others
-learn from the notes what was sent.
+read from the notes what was sent.
 """
 
 from __future__ import annotations
@@ -126,7 +126,7 @@ class Validator:
 
     @property
     def holds_lease(self) -> bool:
-        """Whether this process holds the lease of its site, which may be a standby. Any thread may ask."""
+        """Whether this process holds the lease of its site, which may be a standby. Any thread may call this."""
         return self._lease.is_held()
 
     @property
@@ -197,7 +197,7 @@ class Validator:
             thread.close()
 
     def _check_lease(self) -> bool:
-        """While the lease is only in doubt, the tasks rest and keep their state."""
+        """Return whether the lease is held. While it is only in doubt, the tasks pause and keep their state."""
         is_held = self._lease.is_held()
         if not self._lease.is_owner:
             self._stand_by()

@@ -162,7 +162,7 @@ class ActiveTasks:
             return self._problems.step()
 
     def commands_changed(self) -> None:
-        """Read the contracts again soon, because new runs may be waiting for what their schedule says."""
+        """Read the contracts again soon, because new runs may be waiting for their schedule."""
         self._is_outdated = True
         self._changes.commands_changed()
         self._rollouts.commands_changed()

@@ -1,8 +1,8 @@
-"""Elements of a page, and the one way by which text gets into them.
+"""Builds HTML pages from elements in which all text is escaped.
 
-A tree of the standard library's elements is written out by its own code, which escapes every text and attribute; so no
-caller can forget to, and a template library would save nothing. What is left to do here is what escaping leaves as it
-is: characters that turn the direction of the text around them, and those that no page may hold, are shown as codes.
+The standard library serialises the element tree and escapes every text and attribute, so no caller can forget to, and a
+template library would add nothing. This module handles what escaping leaves unchanged: bidirectional controls and
+characters that are invalid in HTML are shown as escape codes.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from xml.etree.ElementTree import Element, tostring
 __all__ = ["Part", "element", "items", "plain", "section", "table", "users", "written"]
 
 Part = Element | str
-_SHORT = 12  # letters that fit even into a narrow column; longer words may be broken anywhere
+_SHORT = 12  # A word of this length fits a narrow column. Longer words may be broken anywhere.
 _HIDDEN = re.compile(
     "[\x00-\x08\x0b-\x1f\x7f-\x9f\u00ad\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb\ufffe\uffff"
     "\ud800-\udfff]"
@@ -22,12 +22,12 @@ _HIDDEN = re.compile(
 
 
 def plain(text: str) -> str:
-    """The text with a code such as `\\u202e` for each character that would not be seen, or would change others."""
+    r"""Replace each invisible or direction-changing character with an escape code such as `\\u202e`."""
     return _HIDDEN.sub(lambda found: f"\\u{ord(found[0]):04x}", text)
 
 
 def element(name: str, /, *parts: Part, **attributes: object) -> Element:
-    """An element of HTML or SVG. An attribute `kind` becomes `class`, and `_` a hyphen."""
+    """Create an HTML or SVG element. The attribute `kind` becomes `class`, and `_` in a name becomes a hyphen."""
     names = {key: "class" if key == "kind" else key.replace("_", "-") for key in attributes}
     made = Element(name, {names[key]: plain(str(value)) for key, value in attributes.items()})
     for part in parts:
@@ -41,24 +41,26 @@ def element(name: str, /, *parts: Part, **attributes: object) -> Element:
 
 
 def users(text: str) -> Element:
-    """Text that a user chose, whose direction of writing ends with it."""
+    """Wrap user-supplied text in `<bdi>`, so that its writing direction does not affect the text around it."""
     return element("bdi", text, kind="long" if any(len(word) > _SHORT for word in text.split()) else "short")
 
 
 def section(name: str, title: str, *parts: Part) -> Element:
-    """A section of the page with its heading. name: for links to it."""
+    """Create a section with a heading. `name` is its anchor."""
     return element(
         "section", element("h2", title, id=f"{name}-title"), *parts, id=name, aria_labelledby=f"{name}-title"
     )
 
 
 def items(rows: Iterable[Part]) -> Element:
-    """A list."""
+    """Create an unordered list."""
     return element("ul", *[element("li", row) for row in rows])
 
 
 def table(caption: Part, heads: Sequence[str], rows: Iterable[Sequence[Part]], kind: str = "") -> Element:
-    """A table; the first cell of a row is its header. Columns whose head begins with `#` hold numbers."""
+    """Create a table. Each row's first cell is its header, and a heading that starts with `#` marks a numeric
+    column.
+    """
     numbers = [head.startswith("#") for head in heads]
     top = [
         element("th", head.lstrip("#"), scope="col", kind="number" if number else "text")
@@ -77,5 +79,5 @@ def table(caption: Part, heads: Sequence[str], rows: Iterable[Sequence[Part]], k
 
 
 def written(page: Element) -> str:
-    """The page as HTML."""
+    """Serialise a page as HTML."""
     return "<!DOCTYPE html>\n" + tostring(page, encoding="unicode", method="html") + "\n"

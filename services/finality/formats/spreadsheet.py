@@ -1,4 +1,4 @@
-"""CSV whose cells no spreadsheet evaluates."""
+"""Writes CSV in which no cell is evaluated as a formula by a spreadsheet."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Module paths and names of earlier releases, which programs may still import.
+"""Keeps the module paths and names of earlier releases importable.
 
-An old path gives the very module that took its place; an old name gives what it stands for now. One line for each; a
-test imports them all.
+An old path imports the same module object as its replacement, and an old name resolves to its current object. Each has
+one row in `modules.py` or `names.py`, and a test imports them all.
 """
 
 from __future__ import annotations
@@ -31,10 +31,10 @@ def _current_path(name: str) -> str:
 
 
 class _Moved(MetaPathFinder, Loader):
-    """Stands before Python's own finder, which would load a file a second time, with classes of its own."""
+    """Resolves old module paths. It precedes Python's finder, which would load a second copy with distinct classes."""
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        """The spec of an old path, or of a module with old names; None for all others."""
+        """Return the spec for an old path or for a module with old names, and None for any other module."""
         if not name.startswith("finality."):
             return None
         if name in SPLIT_PACKAGES:
@@ -47,11 +47,11 @@ class _Moved(MetaPathFinder, Loader):
         return spec
 
     def create_module(self, spec: ModuleSpec) -> ModuleType:
-        """The module that took the old one's place."""
+        """Return the module that replaced the old one."""
         return import_module(_current_path(spec.name))
 
     def exec_module(self, module: ModuleType) -> None:
-        """It runs already; only its own spec has to come back."""
+        """Restore the module's own spec. The module has already been executed."""
         spec = module.__spec__
         assert spec is not None
         module.__spec__ = spec.loader_state
@@ -67,7 +67,7 @@ def _with_old_keyword(function: Callable[..., Any], old: str, new: str) -> Calla
 
 class _Renamed(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
-        """Run the module, and let it answer to its old names."""
+        """Execute the module, and make its old names and keyword arguments work."""
         super().exec_module(module)
         places = NAMES.get(module.__name__, {})
         for function, (old, new) in PARAMETERS.get(module.__name__, {}).items():

@@ -1,4 +1,4 @@
-"""`Given` of earlier releases: a backend whose stores call the functions that a program hands in."""
+"""`Given` of earlier releases: a backend whose stores call the functions that a program passes in."""
 
 from __future__ import annotations
 
@@ -163,7 +163,7 @@ class _Commands(CommandStore):
 
     def change_rollout(self, build: Build) -> CommandPlace:
         self._parts.change_rollout(build)
-        return 0, 0  # The function does not return the command's place, and only a caller that waits needs it.
+        return 0, 0  # The function does not return the command's position, which only a waiting caller needs.
 
     def rerun(self, command: CommandRecord, wait_s: float) -> None:
         self._parts.rerun(command)

@@ -1,4 +1,4 @@
-"""Whether an address that somebody else wrote, or that a job's values are part of, may be asked."""
+"""Checks a URL against an allow-list. The URL may be written by a user, or contain a job's values."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def _place(parts: SplitResult) -> tuple[str, str, int | None]:
 
 
 def is_allowed(url: str, allowed: Sequence[str]) -> bool:
-    """An address of the list begins it: the same scheme, host and port, and a path at or below its own."""
+    """Whether an entry of the list has the URL's scheme, host and port, and a path at or above the URL's path."""
     try:
         asked = urlsplit(url)
         if asked.username is not None or not {".", ".."}.isdisjoint(re.split(r"[/\\]", unquote(asked.path))):
@@ -25,6 +25,6 @@ def is_allowed(url: str, allowed: Sequence[str]) -> bool:
             folder = row.path.rstrip("/")
             if _place(row) == _place(asked) and (asked.path == folder or asked.path.startswith(f"{folder}/")):
                 return True
-    except ValueError:  # a port that is none
+    except ValueError:  # The port is invalid.
         pass
     return False

@@ -25,7 +25,7 @@ class Retry(Exception):
 
 @dataclass(frozen=True, kw_only=True)
 class JobEvent:
-    """What a record says about one job. Finality builds the job key from the source's settings, `kind` and `id`.
+    """One job event from a record. Finality builds the job key from the source's settings, `kind` and `id`.
 
     `phase` is one of the phases in docs/sources/canonical.md. Times need a time zone.
     """

@@ -30,9 +30,10 @@ _REPORT_S = 60.0
 
 
 class ManagedPlugin:
-    """Safe to use from any thread; concurrent calls get a process each. trouble: why the last call failed, or "".
+    """A plugin and its processes. Any thread may use it, and concurrent calls get a process each.
 
-    regressions: records that it could not map although its predecessor could.
+    `trouble` is the error of the last call, or "". `regressions` counts the records that it could not map although its
+    predecessor could.
     """
 
     def __init__(

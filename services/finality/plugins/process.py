@@ -86,7 +86,7 @@ class PluginProcess:
         return self._child.wait()
 
     def _interrupt(self, name: str, timeout_s: float) -> Reply:
-        """Ask for the stack, raise an exception in the plugin so that it can clean up, and then kill it."""
+        """Dump the plugin's stack, raise an exception in it so that it can clean up, and then kill it."""
         self._child.send_signal(signal.SIGUSR1)
         dump = b""
         with suppress(OSError, EOFError, ValueError):

@@ -18,7 +18,7 @@ __all__ = ["PLUGINS", "Plugins", "require_free_names"]
 
 
 class Plugins:
-    """report: receives log events. called: is told after each call that the calling thread is making progress.
+    """The registry of plugins. `report` receives log events, and `called` signals progress after each call.
 
     A reload calls `configure`, and `settle` once its outcome is known. In between, the replaced plugins keep running.
     """

@@ -1,46 +1,11 @@
-"""The configuration of every command: which sites there are, how to reach them, and the options of the services.
+"""Loads the configuration: the sites, how to reach them, and the options of the services.
 
-One TOML file, chosen in this order: `--config`, `FINALITY_CONFIG`, the file of the `finality serve --local` that runs
-in this folder, `.finality/stack/current.toml`. It is checked as a whole before anything connects, and is then frozen.
-Unknown keys are errors. Secrets never appear in a message or fingerprint.
+It is one TOML file, chosen in this order: `--config`, `FINALITY_CONFIG`, the file of the `finality serve --local` that
+runs in this folder, `.finality/stack/current.toml`. It is validated as a whole before anything connects, and is then
+frozen. Unknown keys are errors. Secrets never appear in a message or fingerprint.
 
-```toml
-namespace = "finality"
-max_source_lag_s = 30      # log time is held while a source has unread records older than this
-log_format = "auto"        # of services: text on a terminal, json elsewhere
-log_level = "info"
-[sites.primary]
-kafka = {"bootstrap.servers" = "127.0.0.1:9092"}      # and every TLS and SASL option of librdkafka
-redis = {url = "redis://127.0.0.1:6379/0"}            # redis://A,B/0: one of them is in charge, or a cluster;
-                                                      # sentinel://A,B/NAME; urls = [...]: all written, read as a union
-voters = ["r1"]
-keys = {r1 = "…"}                                     # optional: public keys, then votes are signed
-signing_key = "r1.pem"                                # this machine's own; see 'finality setup key'
-fed_by = "copier"                                     # a standby's input and log; or "mirror": MirrorMaker 2
-[sources.openlineage]
-tenant = "default"
-instance = "prod"
-partition_by = "root"                                 # default: job
-topics = ["lineage-eu"]                               # raw.lineage-eu is of this source too; else shape tells
-[api]
-webhooks = {github = ["…"]}                           # secrets by source: each of them counts, so they can be changed
-oidc = {issuer = "https://…", audience = "finality"}  # whose tokens are believed, beside those of `finality api token`
-[alerts]
-link = "https://finality.example.com"                 # the dashboard, for links in messages
-probes = ["http://model/"]                            # what probes of contracts may ask
-quiet = "1h"                                          # so long must nothing end badly before an alert is over
-[alerts.receivers.oncall]
-kind = "pagerduty"                                    # or alertmanager, slack, webhook
-key = "…"                                             # or key_file
-tenants = ["acme"]                                    # and contracts, causes: which alerts it gets, default all
-[actions]
-folder = "actions"                                    # what orders do; seen from this file, as all paths
-targets = ["https://airflow.example.com"]             # how addresses in actions may begin
-commands = ["/usr/bin/scontrol"]                      # programs that actions may run
-[fleets.etl]                                          # workers whose number follows from met contracts
-contracts = ["nightly-*"]                             # what they do; also tenants, sources
-max_workers = 50                                      # of them
-```
+`tables.py` defines the top-level tables, and `finality.options` those of the services. docs/reference/CONFIGURATION.md
+describes every setting.
 """
 
 from __future__ import annotations
@@ -154,7 +119,7 @@ def _read_default() -> tuple[Path, dict[str, Any], str]:
     """The file of the local server, or else that of the stack that came up last."""
     server = local_server_of(str(CURRENT))
     if server is not None and server.config and (path := Path(server.config)).exists():
-        with suppress(IgnoredFile):  # The server has reported it, and runs on with its last good settings.
+        with suppress(IgnoredFile):  # The server has reported it, and keeps its last good settings.
             if found := _read(path) if server.is_named else _read_folder_file():
                 return path, *found
     return CURRENT, *_read(CURRENT)

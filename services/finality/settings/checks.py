@@ -39,8 +39,8 @@ _MOST_ALLOWED = 1_000
 _PREFIX = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]{0,62}){0,8}")
 _OWN_PATHS = ("api", "assets", "contracts", "drills", "fleets", "jobs", "series", "sites")
 _LONGEST_SESSION_NS = 30 * 86_400 * 10**9
-_LEAST_SECRET = 16  # characters; a shorter one can be guessed from a delivery that somebody saw
-_LEAST_LAG_S = 2.0  # ingest commits a few times a second, and the watch asks as often
+_LEAST_SECRET = 16  # In characters. A shorter secret could be guessed from an observed delivery.
+_LEAST_LAG_S = 2.0  # Ingest commits a few times a second, and the lag is polled as often.
 
 
 def check_context(context: Context) -> None:
@@ -89,7 +89,7 @@ def _check_index(context: Context) -> None:
 
 
 def is_protected(address: str) -> bool:
-    """An address of HTTP where nobody can listen or speak in between: by TLS, or on this machine."""
+    """Whether an HTTP URL is safe from interception, because it uses TLS or the loopback interface."""
     return _PROTECTED.match(address) is not None
 
 
@@ -261,7 +261,7 @@ def _check_fleets(context: Context) -> None:
 
 
 def _wrong_receiver(name: str, row: ReceiverOptions) -> str:
-    """What is wrong with it, ""; never a part of its address, which may be a secret."""
+    """Return a receiver's error, or "". It never quotes the URL, which may be a secret."""
     if not _NAME.fullmatch(name):
         return "the name may contain only letters, digits, '-' and '_'"
     if row.allow and (wrong := _wrong_allow(row)):
@@ -335,7 +335,7 @@ def _wrong_email(row: ReceiverOptions) -> str:
 
 
 def _parts(address: str) -> SplitResult | None:
-    """An address of HTTP in its parts, None where it is none."""
+    """Split an HTTP URL into its parts, or return None if it is invalid."""
     try:
         parts = urlsplit(address)
         is_one = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
@@ -345,7 +345,9 @@ def _parts(address: str) -> SplitResult | None:
 
 
 def is_private(host: str) -> bool:
-    """A host that only its own network can reach: by address, or by a name that no public server answers."""
+    """Whether a host is on a private network, judged by its IP address or by a name that public DNS does not
+    resolve.
+    """
     try:
         return ip_address(host).is_private
     except ValueError:

@@ -51,7 +51,7 @@ _fields_of = cache(msgspec.structs.fields)  # It evaluates the annotations of th
 
 
 def shared_settings(settings: Flat, with_defaults: bool = True) -> dict[Key, Any]:
-    """The settings that count, with nothing secret in their values."""
+    """Return the settings that must be equal in all processes, with their secrets masked."""
     found = {}
     for key, value in settings.items():
         is_login = (key[0] == "sites" and key[2] in ("kafka", "redis")) or key[:2] == ("topics", "clusters")
@@ -63,7 +63,7 @@ def shared_settings(settings: Flat, with_defaults: bool = True) -> dict[Key, Any
 
 
 def fingerprint_of(settings: Flat) -> str:
-    """Twelve hex digits over all settings that count."""
+    """Return a hash of the shared settings, as twelve hex digits."""
     return _digest(shared_settings(settings))
 
 

@@ -1,6 +1,7 @@
-"""The `finality.toml` that `finality serve --local` finds in its folder.
+"""Reads the `finality.toml` that `finality serve --local` finds in its folder.
 
-No option has named this file, and it can name programs to run. It therefore counts only if the user alone can write it.
+No option has named this file, and it can name programs to run. It is therefore used only if the user alone can write
+it.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """What a running `finality serve --local` records for the other commands in its folder.
 
-The server holds a lock while it runs, so the record of a server that was killed counts for nothing.
+The server holds a lock while it runs, so the record of a server that was killed is ignored.
 """
 
 from __future__ import annotations
@@ -26,9 +26,10 @@ _RELOAD_S = 5.0  # The server reads a changed file within about two seconds, and
 
 
 class LocalServer(msgspec.Struct, frozen=True):
-    """config: the file that it uses, or "". is_named: the user named that file. url: of its API, once that listens.
+    """The record of a running local server.
 
-    problem: why it has not taken the folder's file as that is now, or "".
+    `config` is the file that it uses, or "", and `is_named` is true if the user named that file. `url` is set once its
+    API listens. `problem` explains why the current contents of the folder's file are not in use, or is "".
     """
 
     config: str = ""

@@ -43,12 +43,12 @@ _READERS: Mapping[Key, tuple[str, ...]] = {  # The first matching prefix counts.
 
 
 def is_connection(key: Key) -> bool:
-    """Whether a setting says how to connect to Kafka or Redis."""
+    """Whether a setting configures a connection to Kafka or Redis."""
     return key[0] == "sites" or key[:2] == ("topics", "clusters")
 
 
 def readers_of(keys: Iterable[Key], *contexts: Context) -> set[str]:
-    """The components that read any of these reloadable settings. `EVERY` stands for all."""
+    """Return the components that read any of these reloadable settings. `EVERY` means all of them."""
     found: set[str] = set()
     for key in keys:
         found.update(_readers(key) or ())

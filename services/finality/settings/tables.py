@@ -38,10 +38,11 @@ _FINGERPRINTED = ("sites", "namespace", "max_source_lag_s", "sources")  # the se
 
 
 class RedisTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, repr_omit_defaults=True):
-    """Where the vote store is. url or urls; user and password may stand in them or beside.
+    """The connection to the Redis that stores the votes. Set `url` or `urls`.
 
-    ca_file, cert_file, key_file: PEM, for `rediss://` and `sentinels://`. sentinel_username, sentinel_password: where
-    the Sentinels want them.
+    The user name and password may be in the URLs or in their own settings. `ca_file`, `cert_file` and `key_file` are
+    PEM files for `rediss://` and `sentinels://`. `sentinel_username` and `sentinel_password` are for Sentinels that
+    require authentication.
     """
 
     url: str = ""
@@ -56,13 +57,17 @@ class RedisTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, repr_o
 
     @property
     def all(self) -> tuple[str, ...]:
-        """Every address, in the order in which the lease is looked for."""
+        """All URLs, in the order in which they are searched for the lease."""
         return self.urls or ((self.url,) if self.url else ())
 
 
 class Site(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One site. kafka: options of the client, by librdkafka's names. keys: public ones of all voters, or none.
-    signing_key: file of the private key of the voter that runs here. fed_by: who fills it while another is active."""
+    """The configuration of one site.
+
+    `kafka` has client options under librdkafka's names. `keys` has the public keys of all voters, or none.
+    `signing_key` is the private key file of the voter on this machine. `fed_by` names what replicates to the site while
+    it is a standby.
+    """
 
     kafka: dict[str, Any]
     redis: RedisTable = RedisTable()
@@ -73,7 +78,7 @@ class Site(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Context(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The whole file. path: where it was read from. max_source_lag_s: see `kafka/source_lag.py`."""
+    """The whole configuration. `path` is its file. For `max_source_lag_s`, see `kafka/source_lag.py`."""
 
     sites: dict[str, Site]
     namespace: str = "finality"

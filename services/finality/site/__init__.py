@@ -1,1 +1,1 @@
-"""What one can ask of a site, or do to it. Nothing here speaks to a terminal, so that any front can use it."""
+"""Queries and operations on a site. Nothing here prints, so that both the command line and the API can use it."""

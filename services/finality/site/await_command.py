@@ -1,4 +1,4 @@
-"""Waits until a command that control has taken is folded: each partition answers by an entry of its certified log."""
+"""Waits until the partitions have processed a command, which each confirms with an entry in its certified log."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ from finality.site.open_site import OpenSite
 __all__ = ["Answers", "await_command"]
 
 _BLOCKS = 100
-_SHORT = 4  # records; a longer log is read from its saved state on
-_LONG = 2_000  # records; loading a whole state is worthwhile only for a longer log
+_SHORT = 4  # A log with more records than this is read from its saved state on.
+_LONG = 2_000  # Loading a whole state is worthwhile only for a log with more records than this.
 Answers = Mapping[int, dict[str, Any]]
 
 
@@ -38,10 +38,11 @@ class _Saved(NamedTuple):
 def await_command(
     site: OpenSite, place: tuple[int, int], wait: float, enough: Callable[[Answers], bool] = lambda answers: False
 ) -> Answers:
-    """The entries of the command at a (epoch, number), by partition, after at most `wait` seconds (0: none at once).
+    """Wait for the command at `place`, an (epoch, number), and return its entries by partition.
 
-    A partition that went on to a later epoch answers with that entry. enough: ends the wait before all have answered.
-    For a command from long before the saved state, the answer has only the fields `kind`, `epoch` and `number`.
+    This waits at most `wait` seconds, and returns nothing if that is 0. `enough` can end the wait before all partitions
+    have an entry. A partition that has moved to a later epoch reports that epoch's entry. For a command from long
+    before the saved state, the result has only the fields `kind`, `epoch` and `number`.
     """
     deadline = time.monotonic() + wait
     partitions = range(site.genesis.partitions)
@@ -93,7 +94,7 @@ def _saved(site: OpenSite, partition: int, first: int, end: int) -> _Saved | Non
 
 
 def _by_commit(site: OpenSite, partition: int, first: int, end: int) -> _Saved | None:
-    """This reads only the state's commit record, and believes it if the log has the entry that it names."""
+    """Read only the state's commit record, and trust it if the log has the entry that it names."""
     with suppress(UsageError, IntegrityFault):
         commit = last_commit(site.kafka, site.names, partition)
         if commit is None or commit.tip is None or not first <= commit.block_offset < end:
@@ -108,6 +109,6 @@ def _by_commit(site: OpenSite, partition: int, first: int, end: int) -> _Saved |
 
 
 def _some_blocks_earlier(site: OpenSite, partition: int, saved: _Saved) -> LogStart:
-    """The state already includes the command, so its entry may lie shortly before."""
+    """Return a start that includes some earlier blocks, because the saved state already includes the command."""
     before = blocks_before(site.kafka, site.names.topic("log"), partition, saved.offset, saved.tip)
     return LogStart(saved.tip, saved.offset, frozenset([entries[0].offset for entries in islice(before, _BLOCKS)]))

@@ -1,4 +1,4 @@
-"""What of a site's servers would fail later, beside its topics: limits and age of brokers; Redis: age, clock."""
+"""Checks a site's servers for later failures: broker limits and versions, and Redis's version and clock."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ __all__ = ["check_servers", "judge", "told_limits"]
 
 _PATIENCE_S = 2.0
 _OLDEST = (7, 0)
-_APART_S = 5.0  # as voters tell it of one another
+_APART_S = 5.0  # The tolerated clock skew, which is the same as between voters.
 
 
 def check_servers(context: Context, name: str, wall: Callable[[], float] = time.time) -> list[Difference]:
-    """Everything that is not as services need it at one site; empty when all is well. wall: this machine's clock."""
+    """Return the problems of one site's servers, including its vote store. `wall` is this machine's clock."""
     site = open_site(context, name)
     found: list[Difference] = []
     if site.redis.all:
@@ -38,8 +38,10 @@ def check_servers(context: Context, name: str, wall: Callable[[], float] = time.
 
 
 def told_limits(context: Context, name: str, wall: Callable[[], float] = time.time) -> list[Difference]:
-    """What brokers and Redis of a site say of themselves that will not do, also before anything is set up. Whoever is
-    silent is believed to be well."""
+    """Return the problems in the settings that a site's brokers and Redis report. This works before setup.
+
+    A value that a server does not report is assumed to be correct.
+    """
     site = context.site(name)
     found = broker_limits(KafkaSettings.of(site.kafka))
     for url in site.redis.all:
@@ -48,7 +50,7 @@ def told_limits(context: Context, name: str, wall: Callable[[], float] = time.ti
 
 
 def judge(facts: ServerFacts, now_s: float) -> list[Difference]:
-    """What is wrong with a Redis by its own words. What it does not say is believed to be well."""
+    """Return the problems in the version and clock that Redis reports. A missing value is assumed to be correct."""
     found = []
     if () < facts.version < _OLDEST:
         found.append(Difference("redis", "version", ".".join(map(str, facts.version)), "7.0 or newer"))

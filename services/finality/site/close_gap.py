@@ -1,4 +1,4 @@
-"""Closing a gap that retention made in a source: the loss becomes a command, and so an entry in every chain."""
+"""Closes a gap that retention left in a source topic, with a command that every partition's log records."""
 
 from __future__ import annotations
 
@@ -30,16 +30,17 @@ def _gap_of(site: OpenSite, topic: str, partition: int) -> tuple[dict[str, Any],
     """The gap, which may be empty, and the topic's id."""
     stood = partial(offset_behind, site.kafka, site.names)
     standing = progress_of(site.kafka, site.names.group("ingest"), topic, partition, stood)
-    closed = read_control(site.kafka, site.names)  # perhaps ingest has not passed a gap that was closed already
+    closed = read_control(site.kafka, site.names)  # Ingest may not yet have passed a gap that is already closed.
     since = closed.over_gaps(standing.topic_id, partition, standing.committed)
     gap = {"closed": False, "partition": partition, "since": since, "topic": topic, "upto": standing.first}
     return gap, standing.topic_id
 
 
 def close_gap(site: OpenSite, source: str, partition: int) -> dict[str, Any]:
-    """Append the command that names what ingest can no longer read, if anything. since, upto: the lost offsets.
+    """Append a command with the offsets that ingest can no longer read, if there are any, and return the gap.
 
-    Raises `UsageError` for a source or partition that does not exist.
+    The lost offsets run from `since` to just before `upto`. Raises `UsageError` for a source or partition that does not
+    exist.
     """
     return record_gap(site, *_gap_of(site, site.names.raw(source), partition))
 

@@ -13,13 +13,16 @@ KUBERNETES = "kubernetes:cluster"  # the name under which the Kubernetes compone
 
 
 class Position(msgspec.Struct, frozen=True):
-    """All times are ms UTC.
+    """A collector's checkpoint. All times are ms UTC.
 
-    until: Kafka has acknowledged every change that the system listed before this time. saved: when that was known.
-    epoch: of the active site that wrote the records. unfinished: runs that the collector must ask for by ID.
-    gaps: the start and end of the latest periods in which the collector was behind. ahead: for each watched item that
-    has been read beyond `until`, how far. ahead_saved: when that was known. failing: since when each item has failed
-    while another could be read.
+    - `until`: Kafka has acknowledged every change that the system listed before this time.
+    - `saved`: when that was confirmed.
+    - `epoch`: that of the active site that wrote the records.
+    - `unfinished`: the runs that the collector must request by ID.
+    - `gaps`: the start and end of the latest periods in which the collector was behind.
+    - `ahead`: how far each watched item has been read, if that is beyond `until`.
+    - `ahead_saved`: when that was confirmed.
+    - `failing`: since when each item has failed while another could be read.
     """
 
     until: int

@@ -1,4 +1,4 @@
-"""Two sites compared: do they hold the same certified log, and if not, from which index on."""
+"""Compares the certified logs of two sites, and finds the first index at which they differ."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ __all__ = ["compare_sites"]
 
 
 def compare_sites(site: OpenSite, other: OpenSite, partitions: list[int]) -> list[dict[str, Any]]:
-    """A verdict for each partition, as a document. All that `other` retains is read, but few records of `site`.
+    """Return a verdict document for each partition. This reads all that `other` retains, but few records of `site`.
 
-    Raises `IntegrityFault` (GENESIS_DIFFERS) for sites of different histories.
+    Raises `IntegrityFault` (GENESIS_DIFFERS) if the sites belong to different installations.
     """
     if site.genesis_value != other.genesis_value:
         raise IntegrityFault("GENESIS_DIFFERS", f"{site.name} and {other.name} belong to different installations")

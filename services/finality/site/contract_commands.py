@@ -1,6 +1,6 @@
-"""The commands about each contract in a site's control topic.
+"""Reads the commands about each contract from a site's control topic.
 
-The control topic is kept forever, and services ask every few seconds. A process therefore reads each record once.
+The control topic is kept forever, and services poll it every few seconds. A process therefore reads each record once.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from finality.site.open_site import OpenSite
 
 __all__ = ["ContractChange", "ContractHistory", "contract_history", "last_commands"]
 
-_SITES = 8  # whose progress is kept
+_SITES = 8  # The number of sites whose progress is cached.
 
 
 class _Metadata(msgspec.Struct):
@@ -91,7 +91,7 @@ def contract_history(site: OpenSite, upto: tuple[int, int] | None = None) -> Con
 @contextmanager
 def _advanced(site: OpenSite) -> Iterator[_Progress]:
     key = (site.name, site.names.control, site.genesis_value)
-    progress = _kept.pop(key, None) or _Progress()  # A concurrent caller finds none, and reads by itself.
+    progress = _kept.pop(key, None) or _Progress()  # A concurrent caller finds no entry, and reads on its own.
     progress.advance(site)
     yield progress
     if len(_kept) >= _SITES:

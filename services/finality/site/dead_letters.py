@@ -1,4 +1,4 @@
-"""Records of a site that could not be folded."""
+"""Reads a site's dead letters, which are the records that could not be processed."""
 
 from __future__ import annotations
 

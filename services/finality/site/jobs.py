@@ -1,11 +1,10 @@
-"""What is known of jobs now: the table of jobs as far as it is true, and the certified log from there on.
+"""Reads the latest state of jobs from the job table, and from the certified log after the table's checkpoint.
 
-The answer is the same with a whole model, half of one, or none: only the part that is read from the log differs. The
-mark says where the model ends, and acceptance goes on at its tip. A model is left aside when finished jobs had to leave
-it, when it was begun anew meanwhile, or when it says more than the log.
+The result is the same with a complete table, a partial one or none. Only the amount that is read from the log differs.
+The table is not used if it has evicted finished jobs, was reset during the read, or is ahead of the log.
 
-Where retention took the log's first records and no model stands for them, the fold's flushed state does: it remembers
-all open jobs, and the finished ones of its memory.
+If retention has deleted the log's first records and no table covers them, the reconciler's saved state is used instead.
+It has all open jobs, and the finished ones within its memory period.
 """
 
 from __future__ import annotations
@@ -54,8 +53,12 @@ _NONE = "it does not exist; start 'finality run projector' to maintain one"
 
 
 class Coverage(NamedTuple):
-    """One partition. true_to: index up to which the table of jobs was true, 0 = not used. end: of the certified log.
-    since: jobs that were finished and forgotten before this index are not known any more, 0 = all are."""
+    """How one partition was read.
+
+    `true_to` is the index up to which the job table was current, or 0 if it was not used. `end` is the last index of
+    the certified log. Jobs that had finished and left the state before the index `since` are missing; 0 means that none
+    are.
+    """
 
     partition: int
     true_to: int
@@ -64,8 +67,11 @@ class Coverage(NamedTuple):
 
 
 class LatestEntries(NamedTuple):
-    """The latest word on every job, with its partition. trouble: why no table of jobs was used, "" when one was.
-    resume: where each partition's log goes on from there."""
+    """The latest entry of every job, with its partition.
+
+    `trouble` explains why the job table was not used, or is "". `resume` has the position at which to continue each
+    partition's log.
+    """
 
     jobs: dict[str, tuple[int, LatestEntry]]
     coverage: list[Coverage]
@@ -74,7 +80,7 @@ class LatestEntries(NamedTuple):
 
     @property
     def notes(self) -> list[str]:
-        """Lines for people: when more than a moment's worth came out of the log itself, and when that is not all."""
+        """Messages for the user if the job table was unusable or behind, or if the listing is incomplete."""
         cut = [row for row in self.coverage if row.since]
         more = [
             f"the certified log has lost its first records, so jobs that finished long before index {row.since} of "
@@ -105,12 +111,12 @@ class LatestEntries(NamedTuple):
 
 
 def certified_entries(site: OpenSite, partition: int, mark: Checkpoint | None = None) -> Iterator[CertifiedEntry]:
-    """Every certified entry of a partition, in index order. mark: begin there."""
+    """Yield a partition's certified entries in index order, starting at the checkpoint `mark` if one is given."""
     yield from PartitionScan(site, partition, start_at(mark)).entries()
 
 
 def entries_left(site: OpenSite, partition: int) -> Iterator[CertifiedEntry]:
-    """Every certified entry that a partition still holds. In index order while none is gone."""
+    """Yield every certified entry that a partition retains. They are in index order only if none has been deleted."""
     origin = origin_of(site, partition)
     if origin is None:
         yield from certified_entries(site, partition)
@@ -153,7 +159,7 @@ def latest_entries(site: OpenSite, is_wanted: Callable[[str], bool] = lambda key
 
 
 def _remembered(site: OpenSite, partition: int) -> tuple[Checkpoint | None, dict[str, tuple[int, LatestEntry]]]:
-    """What the flushed state says of jobs, and the place in the log where it does; nothing while the log is whole."""
+    """Return the saved state's position and jobs, or nothing if the log is still complete."""
     origin = origin_of(site, partition)
     if origin is None:
         return None, {}
@@ -192,7 +198,10 @@ def saved_job(site: OpenSite, key: str, order: list[int]) -> dict[str, Any] | No
 
 
 def speaks_of(attested: CertifiedEntry, name: bytes) -> bool:
-    """True for an entry about a job. name: `"job":"KEY"`. Partitions that do not know it say so of each command."""
+    """Whether an entry is about the job in `name`, which has the form `"job":"KEY"`.
+
+    The NO_SUCH_JOB entries with which the other partitions respond to a command do not count.
+    """
     if name not in attested.entry:
         return False
     entry = attested.decoded()  # Labels can be named `job` and `error` too.
@@ -200,7 +209,7 @@ def speaks_of(attested: CertifiedEntry, name: bytes) -> bool:
 
 
 class _Unfit(Exception):
-    """The model cannot answer."""
+    """The job table cannot be used for this query."""
 
 
 def _copy(
@@ -210,8 +219,10 @@ def _copy(
     into: dict[str, tuple[int, LatestEntry]],
     is_wanted: Callable[[str], bool],
 ) -> Checkpoint:
-    """Rows of a partition, true at least up to the mark that is returned. Rows that are newer do no harm: the log says
-    the same of those jobs, later."""
+    """Copy a partition's rows into `into`, and return the checkpoint up to which they are current.
+
+    Newer rows are harmless, because the log after the checkpoint repeats their entries.
+    """
     mark = _fit(site, partition, model.heads((partition,))[partition], whole=True)
     for job, text in model.rows(partition):
         if not is_wanted(job.decode("utf-8", "replace")):
@@ -227,7 +238,7 @@ def _copy(
 
 
 def _fit(site: OpenSite, partition: int, head: Head, whole: bool) -> Checkpoint:
-    """The mark of a model that can be used. whole: no job may be missing."""
+    """Return the job table's checkpoint, or raise `_Unfit`. With `whole`, no job may have been evicted."""
     if not head.mark:
         raise _Unfit(_NONE)
     mark = decode_checkpoint(head.mark, view_of(site, partition).tip.stream)
@@ -243,10 +254,9 @@ def _fit(site: OpenSite, partition: int, head: Head, whole: bool) -> Checkpoint:
 
 
 def history_of(site: OpenSite, key: str, order: list[int]) -> tuple[int, list[CertifiedEntry], str]:
-    """Certified entries that name a job, the partition where they lie, and why no table of jobs was used ("" = one
-    was).
+    """Return a job's partition, its certified entries, and why the job table was not used ("" if it was).
 
-    order: partitions, the likeliest first.
+    `order` lists the partitions to search, the most likely first.
     """
     name = f'"job":"{key}"'.encode()
     trouble = "" if site.context.outputs.job_table else _OFF
@@ -269,14 +279,17 @@ def history_of(site: OpenSite, key: str, order: list[int]) -> tuple[int, list[Ce
 def _history_by_model(
     site: OpenSite, model: RedisReadModel, key: str, name: bytes, order: list[int]
 ) -> tuple[int, list[CertifiedEntry]] | None:
-    """None: this job is in so many blocks that reading the log is as good, or the model may not know of it."""
+    """Find a job's entries through the job table.
+
+    Returns None if the job spans so many blocks that scanning the log is as fast, or if the table may not have it.
+    """
     heads = model.heads(order)
     stored = model.find(key, order)
     for partition in [row for row in order if row in stored] or order:
         mark = _fit(site, partition, heads[partition], whole=partition not in stored)
         rows = {row.number: row for row in certified_entries(site, partition, mark) if speaks_of(row, name)}
         if partition not in stored and mark.since:
-            return None  # it may have been forgotten before the model began
+            return None  # The job may have left the state before the table was started.
         if partition in stored:
             row = read_row(stored[partition])
             if row is None or row[0] is None:
@@ -306,15 +319,17 @@ def _entries_at(
 
 
 class JobFeed:
-    """Goes on where a listing ended: what is said of jobs from then on."""
+    """Follows the certified log from the end of a listing, and returns the changes of jobs."""
 
     def __init__(self, site: OpenSite, listed: LatestEntries) -> None:
         views, self.reader = open_log(site, listed.resume)
         self._log = LogReader(views, self.reader)
 
     def poll(self, timeout_s: float) -> list[FoundJob]:
-        """New words, in the order in which each partition says them. Raises `DependencyError` while brokers are away:
-        the next call goes on."""
+        """Return the new job entries, in order within each partition.
+
+        Raises `DependencyError` while the brokers are unreachable. The next call resumes at the same position.
+        """
         found = []
         for record, entries, _ in self._log.poll(1_000, timeout_s):
             for attested in entries:
@@ -324,5 +339,5 @@ class JobFeed:
         return found
 
     def close(self) -> None:
-        """Free the connection."""
+        """Close the connection."""
         self._log.close()

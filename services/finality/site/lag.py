@@ -1,4 +1,4 @@
-"""What a site lacks of another one."""
+"""Measures the replication lag between two sites."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ __all__ = ["lag_of"]
 
 
 def lag_of(source: OpenSite, target: OpenSite) -> list[dict[str, Any]]:
-    """By topic and partition, what the target lacks, asked of both clusters."""
+    """Return the target's lag for each topic and partition, by querying both clusters."""
 
     def lag(place: tuple[str, int]) -> dict[str, Any]:
         kind, partition = place

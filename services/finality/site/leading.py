@@ -1,7 +1,7 @@
-"""Which site leads, and giving commands to it.
+"""Finds the active site, and sends commands to it.
 
-A command that another site's control topic takes is never folded. So whoever gives one asks first who leads, and the
-control topic of a site that has just taken over gets the order for that before anything else.
+A command in a standby's control topic is never processed, so a sender first checks which site is active. After a
+takeover, the new site's control topic gets the takeover command before any other.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ __all__ = ["give_command", "give_commands", "leading_site"]
 
 
 def leading_site(context: Context) -> OpenSite:
-    """The site that leads, by what the control topics say that can be read. Raises as `open_site` does."""
+    """Return the active site according to the reachable control topics. Raises as `open_site` does."""
     names = list(context.sites)
     if len(names) == 1:
         return open_site(context, names[0])
@@ -47,8 +47,10 @@ def leading_site(context: Context) -> OpenSite:
 
 
 def give_command(site: OpenSite, build: Build) -> Numbered:
-    """Append a command to the control topic of a site, see `append_command`. Raises `UsageError` where another one
-    leads, `Retry` while it is taking over."""
+    """Append a command to a site's control topic; see `append_command`.
+
+    Raises `UsageError` if another site is active, and `Retry` while this one is taking over.
+    """
     return give_commands(site, [build])[0]
 
 
@@ -72,7 +74,7 @@ def give_commands(
 
 
 def _said_at(context: Context, name: str) -> ActiveSite | None:
-    """Who leads by another site's control topic, None where it does not answer."""
+    """Return the active site according to another site's control topic, or None if that is unreachable."""
     try:
         site = open_site(context, name)
         return read_control(site.kafka, site.names).leads

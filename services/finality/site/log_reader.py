@@ -44,12 +44,12 @@ class LogRecord(NamedTuple):
 
 
 def start_at(checkpoint: Checkpoint | None) -> LogStart | None:
-    """The position of a checkpoint. In this module, None stands for the start of a partition."""
+    """Return the position of a checkpoint. In this module, None means the start of a partition."""
     return None if checkpoint is None else LogStart(checkpoint.tip, checkpoint.offset)
 
 
 def origin_of(site: OpenSite, partition: int, offset: int = 0) -> ReadModelStart | None:
-    """Where to begin with what is known of jobs when the log no longer holds an offset, None while it does.
+    """Return the saved state's position and jobs if the log no longer holds an offset, and None while it does.
 
     Raises as `last_state` does.
     """

@@ -1,8 +1,8 @@
-"""Tells where each partition's certified log stands, from its last records.
+"""Finds the tip of each partition's certified log from its last records.
 
-A process remembers the tips, so a partition that has not grown costs no read, and one that has grown a little costs
-its new records. Otherwise a short tail is enough if all its records follow from each other. Only if some do not is the
-long tail weighed. Nothing here is proof; `finality verify` gives that.
+A process caches the tips, so a partition that has not grown costs no read, and one that has grown a little costs only
+its new records. Otherwise, a short tail is enough if its records form an unbroken chain. Only if they do not is the
+long tail evaluated. The result is not a proof; `finality verify` gives that.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from finality.site.open_site import OpenSite
 __all__ = ["tails_of", "tips_of"]
 
 _TAIL, _SHORT_TAIL = 200, 12  # records
-_RULES = 4  # changes of voters that may lie within the tail
+_RULES = 4  # The number of voter changes that the tail may span.
 _MAX_LOGS = 16
 
 
@@ -44,7 +44,7 @@ _known: dict[tuple[object, ...], dict[int, _Known]] = {}
 
 
 def tips_of(site: OpenSite) -> dict[int, LogTip]:
-    """Where each partition's certified log stands, by its end and the commands that rule."""
+    """Return the tip of each partition's certified log, from its last records and the commands in effect."""
     log = _Log(site)
     ends = end_offsets(site.kafka, log.topic, range(site.genesis.partitions))
     before = _known.get(log.key, {})
@@ -64,7 +64,7 @@ def tails_of(site: OpenSite) -> dict[int, tuple[LogTip, list[Record]]]:
 
 
 class _Log:
-    """One look at a site's log. `key` has everything besides the records that the tips depend on."""
+    """One read of a site's log tips. `key` has everything besides the records that the tips depend on."""
 
     def __init__(self, site: OpenSite) -> None:
         self._site, self.topic = site, site.names.topic("log")
@@ -90,7 +90,7 @@ class _Log:
         return _known_at(*self.long_tail(partition))
 
     def long_tail(self, partition: int) -> tuple[LogTip, list[Record]]:
-        """The likeliest tip, and the records that tell it."""
+        """Return the most likely tip, and the records from which it was derived."""
         site = self._site
         records = last_records(site.kafka, self.topic, partition, _TAIL)
         if records and records[0].offset:
@@ -110,9 +110,9 @@ class _Log:
 
 
 def _ruling(site: OpenSite) -> tuple[dict[int, Home], list[tuple[Voters, ...]]]:
-    """The active site of each epoch, and the latest sets of voters.
+    """Return the active site of each epoch, and the latest sets of voters.
 
-    A standby's control topic does not get the commands that are given at the active site, so its saved state is asked.
+    A standby's control topic may lack the commands that were given at the active site, so its saved state is read too.
     """
     control = read_control(site.kafka, site.names)
     homes, rules = control.homes, control.rules[-_RULES:]

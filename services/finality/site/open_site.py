@@ -1,4 +1,4 @@
-"""A site as the configuration names it, and the way to its logs, its vote store and its table of jobs."""
+"""Opens a configured site, and gives access to its logs, its vote store and its job table."""
 
 from __future__ import annotations
 
@@ -33,8 +33,10 @@ __all__ = ["KnownSites", "OpenSite", "open_site", "read_model_of", "redis_option
 
 
 class OpenSite:
-    """One site of a configuration, with its genesis read from its control topic, and the generation that its topics
-    have. is_mirrored: a foreign mirror fills it."""
+    """A configured site, with the genesis from its control topic and the generation of its topics.
+
+    `is_mirrored` is true if an external mirror, such as MirrorMaker 2, replicates to it.
+    """
 
     def __init__(self, context: Context, site: str, generation: int = 0, patience_s: float = 8.0) -> None:
         self.context = context
@@ -53,14 +55,17 @@ class OpenSite:
         self.is_mirrored = context.site(site).fed_by == "mirror" and site != self.genesis.site
 
     def reader(self, kind: str, starts: dict[int, int]) -> KafkaReader:
-        """Follows partitions of `input` or `log`; at a site that a mirror feeds always from their beginning."""
+        """Return a reader that follows partitions of `input` or `log`.
+
+        A mirrored site is always read from the start.
+        """
         topic = self.names.topic(kind)
         if not self.is_mirrored:
             return KafkaReader(self.kafka, topic, starts, SystemClock(), dense=True)
         return MirrorReader(self.kafka, topic, starts, partial(self._mirrored, kind), SystemClock())
 
     def records(self, kind: str, partition: int, start: int = 0) -> Iterator[Record]:
-        """The records of a partition of `input` or `log` from an offset on, as far as it reaches now."""
+        """Return the records of a partition of `input` or `log`, from an offset to its current end."""
         topic = self.names.topic(kind)
         if not self.is_mirrored:
             return read_to_end(self.kafka, topic, partition, start)
@@ -70,7 +75,7 @@ class OpenSite:
         return (record for record in copies if record.offset >= start)
 
     def tail(self, kind: str, partition: int, home: Home | None = None) -> InputTail | LogTail:
-        """Acceptance at the beginning of a partition of `input` or `log`."""
+        """Return the acceptance state for the start of a partition of `input` or `log`."""
         home = home if home is not None else self.home
         if kind == "input":
             return InputTail(home)
@@ -81,10 +86,10 @@ class OpenSite:
 
 
 def open_site(context: Context, site: str, generation: int = 0, patience_s: float = 8.0) -> OpenSite:
-    """A site that is set up. generation: of its topics, to look at an earlier one; 0 = the newest that is all there.
-    patience_s: how long its Kafka may take to answer at all.
+    """Open a site that has been set up. Raises `UsageError` or `DependencyError`.
 
-    Raises `UsageError` or `DependencyError`.
+    `generation` selects an earlier generation of its topics; 0 means the newest complete one. `patience_s` is the
+    timeout for the first response from its Kafka.
     """
     return OpenSite(context, site, generation, patience_s)
 
@@ -97,7 +102,7 @@ class KnownSites:
         self._opened: dict[str, OpenSite] = {}
 
     def open(self, name: str, generation: int = 0) -> OpenSite:
-        """As `open_site`. With a generation, a site that was open before is not asked anything."""
+        """Like `open_site`. With a generation, a site that was opened before needs no request."""
         if name not in self._opened:
             self._opened[name] = open_site(self.context, name, generation)
             return self._opened[name]
@@ -111,12 +116,12 @@ class KnownSites:
 
 
 def vote_store_names(site: OpenSite) -> Names:
-    """Redis keys carry the genesis nonce: topics made anew under an old name must not meet old votes."""
+    """Return the names for Redis keys. They include the genesis nonce, so that recreated topics never see old votes."""
     return site.names._replace(namespace=f"{site.names.namespace}.{site.genesis.nonce[:8]}")
 
 
 def vote_store_of(site: OpenSite, replica: str, boot: str, timeout_s: float = 0.25) -> RedisVoteStore:
-    """The vote store of a site for one process. Nothing is asked yet, so it may be out of reach."""
+    """Return a site's vote store for one process. This does not connect, so it works while Redis is unreachable."""
     return RedisVoteStore(
         site.redis.all,
         vote_store_names(site),
@@ -128,7 +133,7 @@ def vote_store_of(site: OpenSite, replica: str, boot: str, timeout_s: float = 0.
 
 
 def redis_options(context: Context, name: str) -> RedisOptions:
-    """Login and certificates for a site's Redis."""
+    """Return the credentials and certificates for a site's Redis."""
     row = context.site(name).redis
     folder = Path(context.path).parent
     ca_file, cert_file, key_file = (
@@ -146,7 +151,7 @@ def redis_options(context: Context, name: str) -> RedisOptions:
 
 
 def read_model_of(site: OpenSite) -> RedisReadModel:
-    """The table of jobs of a site, as readers and writers have it. Raises `UsageError` where no Redis is named."""
+    """Return a site's job table, for readers and writers. Raises `UsageError` if no Redis is configured."""
     return RedisReadModel(
         next(iter(site.redis.all), ""), vote_store_names(site), site.name, redis_options(site.context, site.name)
     )

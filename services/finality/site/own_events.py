@@ -1,4 +1,4 @@
-"""Events that Finality itself sends to a site, by the topic of its own format, as any program may."""
+"""Sends Finality's own events to a site through the `canonical` source topic, like any other producer."""
 
 from __future__ import annotations
 
@@ -28,8 +28,10 @@ class OwnEvents:
         self._headers = ((ADMITTED, b"own"),) if site.context.tenants else ()
 
     def send(self, events: Sequence[Mapping[str, Any]]) -> None:
-        """Return when the brokers have all of them. Raises `DependencyError`: some may have arrived, so send all again,
-        which changes nothing."""
+        """Send the events, and return when the brokers have acknowledged all of them.
+
+        After a `DependencyError`, some may have arrived. Send all of them again, because duplicates change nothing.
+        """
         for event in events:
             value = msgspec.json.encode(event)
             older = older_record(_SOURCE, value)
@@ -39,5 +41,5 @@ class OwnEvents:
         self._writer.flush()
 
     def close(self) -> None:
-        """Free the connection."""
+        """Close the connection."""
         self._writer.close()

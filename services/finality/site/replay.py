@@ -1,4 +1,4 @@
-"""Recorded files sent to a site, as their producer would."""
+"""Sends recorded files to a site's source topics, as their producer would have."""
 
 from __future__ import annotations
 
@@ -20,19 +20,18 @@ from finality.sources.registry import source_by_name
 
 __all__ = ["send_files"]
 
-_STEP = 1_000  # records between two looks at what was acknowledged
+_STEP = 1_000  # The number of records between two checks of the delivery reports.
 _BATCH_S = 0.2  # With a rate, records are sent in batches that are this far apart.
 
 
 def send_files(
     site: OpenSite, source: str, files: Sequence[Path], rate: float = 0, history: bool = False
 ) -> Iterator[int]:
-    """Send every record of the files to the source's raw topic; gives how many there are so far, now and then, and the
-    whole number once all are acknowledged. rate: records a second, 0 = as fast as they are taken.
-    history: mark the runs as imported.
+    """Send the files' records to the source's topic, and yield the running count and finally the acknowledged total.
 
-    Raises `DependencyError` when one was not acknowledged; once all others are, `UsageError` for those that are longer
-    than the topic takes.
+    `rate` is in records per second, and 0 means no limit. `history` marks the runs as imported. Raises
+    `DependencyError` if a record was not acknowledged. Records that are too large for the topic are skipped, and raise
+    `UsageError` after all others are acknowledged.
     """
     if history and not FoldSwitch(site, version=4).is_done():
         raise UsageError("--history needs fold version 4; run 'finality site fold 4' first")
@@ -73,7 +72,7 @@ def send_files(
 
 
 def _append(appender: KafkaAppender, target: int, reading: Reading) -> None:
-    """Hand a record over, however long its queue is full. Raises `Rejected` for one that is too long."""
+    """Queue a record, and wait while the producer's queue is full. Raises `Rejected` if it is too large."""
     while True:
         try:
             appender.append(target, None, reading.value, reading.headers)
@@ -83,7 +82,7 @@ def _append(appender: KafkaAppender, target: int, reading: Reading) -> None:
 
 
 def _key_of(source: Source, reading: Reading) -> bytes:
-    """Producers send what belongs to one job to one partition; so the key is the job, where the record names one."""
+    """Return the partitioning key. It is the job key if the record has one, so that a job stays in one partition."""
     try:
         events = source.map(reading.value, reading.headers).events
     except Rejected:

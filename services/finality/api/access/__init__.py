@@ -1,7 +1,8 @@
-"""Who may use the HTTP API: our own tokens, sessions of browsers, and tokens of an OpenID Connect issuer.
+"""Authenticates API callers by API token, browser session or OpenID Connect token.
 
-`tokens.py` has what is kept of them, `register.py` knows whom a token or cookie belongs to, `issuer.py` reads foreign
-ones, `gate.py` decides, and `keeper.py` keeps all of it up to date. `session_routes.py` lets browsers in.
+`tokens.py` defines the stored records, `register.py` looks up a token or cookie, and `issuer.py` validates the issuer's
+tokens. `gate.py` authenticates requests, `keeper.py` refreshes the data in the background, and `session_routes.py`
+signs browsers in.
 """
 
 from finality.api.access.open_access import access_of

@@ -10,7 +10,7 @@ from finality.settings import IssuerOptions
 
 __all__ = ["claim_at", "visitor_in"]
 
-_ROLES = get_args(Role)  # the lowest first
+_ROLES = get_args(Role)  # The lowest role comes first.
 _MAX_NAME = 200
 
 
@@ -46,5 +46,5 @@ def visitor_in(claims: Mapping[str, Any], options: IssuerOptions) -> Visitor | N
 
 
 def _words(claim: Any) -> frozenset[str]:
-    """A claim that holds one word or a list of them."""
+    """Return the values of a claim that holds one string or a list of strings."""
     return frozenset([claim] if isinstance(claim, str) else map(str, claim) if isinstance(claim, list) else ())

@@ -1,10 +1,10 @@
-"""Sign-in at an OpenID Connect issuer: the browser goes there, comes back with a code, and that is exchanged here.
+"""Implements the OpenID Connect authorization code flow for browser sign-in.
 
-What belongs together is kept by the browser, in a cookie for ten minutes, so any process of the API can end what
-another one began. The code is of no use without the secret in that cookie (PKCE), and the token that comes for it must
-repeat a word of this very attempt.
+The browser keeps the state of an attempt in a cookie for ten minutes, so any API process can finish a sign-in that
+another one started. The code is useless without the PKCE verifier in that cookie, and the ID token must contain the
+attempt's nonce.
 
-Source: OpenID Connect Core 1.0, section 3.1; RFC 7636 (PKCE); RFC 9700, section 4.7 (the attempt's own words).
+Source: OpenID Connect Core 1.0, section 3.1; RFC 7636 (PKCE); RFC 9700, section 4.7 (state and nonce).
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _LARGEST = 1_000_000
 
 
 class Endpoints(NamedTuple):
-    """Addresses of an issuer, "" where it names none."""
+    """The issuer's endpoint URLs. An endpoint that the issuer does not list is ""."""
 
     authorization: str
     token: str
@@ -39,8 +39,11 @@ class Endpoints(NamedTuple):
 
 
 class Attempt(NamedTuple):
-    """One attempt to sign in. state: comes back with the code; nonce: in the token. verifier: PKCE. to: the page that
-    was asked for."""
+    """One sign-in attempt.
+
+    The issuer returns `state` with the code, and `nonce` in the ID token. `verifier` is the PKCE secret, and `to` is
+    the page that the user requested.
+    """
 
     state: str
     nonce: str
@@ -49,43 +52,43 @@ class Attempt(NamedTuple):
 
     @classmethod
     def new(cls, to: str) -> Attempt:
-        """With fresh words."""
+        """Create an attempt with a random state, nonce and verifier."""
         state, nonce, verifier = (secrets.token_urlsafe(32) for _ in range(3))
         return cls(state, nonce, verifier, to if is_own_place(to) else "/")
 
     @classmethod
     def of(cls, cookie: str) -> Attempt | None:
-        """What `cookie` gave."""
+        """Parse the value of `cookie`, or return None if it is invalid."""
         words = [unquote(word) for word in cookie.split(".", 3)]
         return cls(*words) if len(words) == 4 and all(words) and is_own_place(words[3]) else None
 
     @property
     def cookie(self) -> str:
-        """As the browser keeps it."""
+        """The attempt encoded as a cookie value."""
         return ".".join((self.state, self.nonce, self.verifier, quote(self.to)))
 
 
 class People(Protocol):
-    """An issuer where people sign in, see `Issuer`."""
+    """An issuer that supports browser sign-in; see `Issuer`."""
 
     @property
     def place(self) -> str:
-        """Its name for people, "" where nobody signs in there."""
+        """The issuer's display name, or "" if browser sign-in is not configured."""
 
     def way_there(self, attempt: Attempt) -> str:
-        """Where the browser is sent."""
+        """Return the authorization URL to which the browser is redirected."""
 
     def exchanged(self, attempt: Attempt, code: str) -> str:
-        """The token for a code, "" where it is refused."""
+        """Exchange an authorization code for an ID token. Return "" if it is rejected."""
 
 
 def is_own_place(to: str) -> bool:
-    """A path of our own pages, and nothing that a browser takes for another server's address."""
+    """Whether `to` is a local path that a browser cannot mistake for another server's URL."""
     return to.startswith("/") and not to.startswith(("//", "/\\")) and to.isprintable()
 
 
 def way_there(options: IssuerOptions, there: Endpoints, attempt: Attempt) -> str:
-    """Where the browser is sent. Raises `Retry` until the issuer has said where that is."""
+    """Return the authorization URL for an attempt. Raises `Retry` until the issuer's endpoint is known."""
     if not is_protected(there.authorization):
         raise Retry("the issuer's authorization endpoint is not known yet; retry in a moment")
     digest = urlsafe_b64encode(sha256(attempt.verifier.encode()).digest()).rstrip(b"=").decode()
@@ -103,12 +106,15 @@ def way_there(options: IssuerOptions, there: Endpoints, attempt: Attempt) -> str
 
 
 def issuer_route(options: IssuerOptions) -> Route:
-    """How the issuer's endpoints are reached."""
+    """Return the proxy, CA file and allow-list for requests to the issuer."""
     return Route(options.proxy, options.ca_file, options.targets or None)
 
 
 def exchanged(options: IssuerOptions, there: Endpoints, attempt: Attempt, code: str) -> str:
-    """The ID token for a code, "" where the issuer refuses it. Raises `DependencyError` where it does not answer."""
+    """Exchange an authorization code for an ID token.
+
+    Returns "" if the issuer rejects the code. Raises `DependencyError` if the issuer does not respond.
+    """
     if not is_protected(there.token):
         raise Retry("the issuer's token endpoint is not known yet; retry in a moment")
     asked = {
@@ -148,7 +154,7 @@ def exchanged(options: IssuerOptions, there: Endpoints, attempt: Attempt, code: 
 
 
 def log_refusal(reason: str) -> None:
-    """Tell the administrator why a sign-in failed. The user sees only a short message."""
+    """Log why a sign-in failed, for the administrator. The user sees only a short message."""
     SERVICE_LOG.event("sign_in_refused", f"a sign-in failed: {reason[:500]}", "warning")
 
 

@@ -1,4 +1,4 @@
-"""Decides who asks, by what a request carries."""
+"""Authenticates API requests by their bearer token or session cookie."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ from finality.core.interfaces import Clock
 __all__ = ["COOKIE", "Gate", "SignedIn"]
 
 COOKIE = "finality_session"
-_LONGEST_NS = 12 * 3_600 * 10**9  # of a session
+_LONGEST_NS = 12 * 3_600 * 10**9  # The default and maximum lifetime of a session.
 
 
 class Believed(People, Protocol):
-    """Somebody whose tokens count beside ours, see `Issuer`."""
+    """A trusted issuer whose tokens are accepted in addition to API tokens; see `Issuer`."""
 
     def guest(self, text: str) -> Guest | None:
-        """Who comes with a token."""
+        """Return the caller that a token identifies, or None if the token is not valid."""
 
 
 class SignedIn(NamedTuple):
-    """A new session. text: what the cookie holds. ends: ns UTC. lasts_s: from now until then."""
+    """A new session. `text` is the cookie value, `ends` the expiry in ns UTC, and `lasts_s` the remaining time."""
 
     visitor: Visitor
     text: str
@@ -39,8 +39,11 @@ class SignedIn(NamedTuple):
 
 
 class Gate:
-    """An `Access`. is_local: the API listens on this machine only; then callers who connect directly may do
-    everything, until the first token or issuer is configured."""
+    """Implements `Access` with API tokens, sessions and an optional issuer.
+
+    `is_local` means that the API listens only on this machine. Callers who connect directly then have full access,
+    until the first token or issuer is configured.
+    """
 
     def __init__(self, keeper: Keeper, issuer: Believed | None, clock: Clock, is_local: bool = False) -> None:
         self._keeper = keeper
@@ -66,7 +69,7 @@ class Gate:
 
     @property
     def knows_anybody(self) -> bool:
-        """A token or an issuer exists or once existed. Until then, the API must not listen beyond this machine."""
+        """Whether a token or an issuer exists or once existed. Until then, the API must listen only locally."""
         return self._keeper.is_locked
 
     @property
@@ -80,10 +83,11 @@ class Gate:
         return ""
 
     def visitor(self, headers: Mapping[str, str], cookies: Mapping[str, str]) -> Visitor | None:
-        """See `Access`. A cookie counts only in requests of our own pages, so that no other page can use it; they need
-        no further guard, but nothing may be changed by GET.
+        """Return the caller of a request; see `Access`.
 
-        Raises `Retry` while keys of the issuer are being fetched, which takes a second.
+        A cookie is accepted only in same-origin requests, so that other sites cannot use it. No further CSRF protection
+        is needed, provided that GET requests change nothing. Raises `Retry` while the issuer's keys are being fetched,
+        which takes about a second.
         """
         said = headers.get("authorization")
         if said is not None:
@@ -98,8 +102,12 @@ class Gate:
         return found or self._anybody(headers)
 
     def sender(self, headers: Mapping[str, str]) -> Visitor | None:
-        """Who may send events, for which tenants: operators, and producers, who may do nothing else (their role says
-        nothing). By token only; it may stand as the password of Basic, which is all that some tools can send."""
+        """Authenticate a caller that sends events, and return it with its tenants.
+
+        Operators and producers may send events. A producer may do nothing else, so the role in its result has no
+        meaning. Cookies are not accepted. The token may be the password of Basic authentication, because some tools
+        support nothing else.
+        """
         scheme, _, text = headers.get("authorization", "").partition(" ")
         if not text:
             return None if is_foreign(headers) else self._anybody(headers)
@@ -142,10 +150,10 @@ class Gate:
         return None if token is None else int(token.ends)
 
     def sign_in(self, text: str, lasts_ns: int = 0) -> SignedIn | None:
-        """Begin a session with a token of ours or of the issuer. It ends with the token, or after twelve hours.
+        """Start a session with an API token or an issuer's token. It expires with the token, or after twelve hours.
 
-        lasts_ns: the session's own length instead, for an ID token that we have just fetched from the issuer.
-        Raises `DependencyError` where it cannot be kept.
+        `lasts_ns` sets the session's length instead, for an ID token that was just fetched from the issuer. Raises
+        `DependencyError` if the session cannot be stored.
         """
         now = self._clock.wall_ns()
         made = make()
@@ -169,7 +177,7 @@ class Gate:
         return SignedIn(visitor, made.text, ends, max(1, (ends - now) // 10**9))
 
     def sign_out(self, text: str) -> None:
-        """End the session with this text, if there is one. Raises `DependencyError`."""
+        """End the session with this cookie value, if there is one. Raises `DependencyError`."""
         if self._keeper.register.session(text, self._clock.wall_ns()) is not None:
             ident, _ = parts_of(text) or ("", "")
             SESSIONS.delete(self.notes.records, ident, self._clock.wall_ns(), via=self.say)
@@ -179,7 +187,7 @@ class Gate:
         self._keeper.say(kind, ident, says, ends)
 
     def close(self) -> None:
-        """Free what is open."""
+        """Stop the background threads and close the connections."""
         self._keeper.close()
 
     def _session(self, text: str) -> Session | None:

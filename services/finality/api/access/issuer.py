@@ -1,10 +1,9 @@
-"""Tokens of an OpenID Connect issuer: read here, with its public keys, which are fetched from the side.
+"""Validates the tokens of an OpenID Connect issuer locally, with public keys that are fetched in the background.
 
-Its address leads to its description, and that to its keys. They are asked for again every ten minutes, and sooner when
-a token names a key that is not known, but twice a minute at most. While the issuer is away, the keys that are known
-count on.
+The issuer's discovery document gives the URL of its keys. They are refreshed every ten minutes, and sooner if a token
+has an unknown key ID, but at most twice a minute. While the issuer is unreachable, the cached keys stay valid.
 
-Source: OpenID Connect Discovery 1.0, section 4; RFC 7517 (keys); RFC 8725 (what a reader must check).
+Source: OpenID Connect Discovery 1.0, section 4; RFC 7517 (keys); RFC 8725 (required checks).
 """
 
 from __future__ import annotations
@@ -29,16 +28,16 @@ from finality.settings import IssuerOptions, is_protected
 __all__ = ["Issuer"]
 
 _TIMEOUT_S = 5.0
-_LARGEST = 1_000_000  # bytes of an answer
+_LARGEST = 1_000_000  # The maximum size of a response, in bytes.
 _RENEWED_S = 600.0
 _PAUSE_S = 30.0
-_LEEWAY_S = 30  # between two machines' clocks
+_LEEWAY_S = 30  # The tolerated clock skew.
 _ENTRA_V1 = "https://sts.windows.net/"
 _PUBLIC = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA")
 
 
 class Issuer:
-    """Believes one issuer. trouble: why its keys could not be fetched, "" after they were."""
+    """Validates one issuer's tokens. `trouble` is the error of the last key fetch, or "" if it succeeded."""
 
     def __init__(self, options: IssuerOptions) -> None:
         self.trouble = ""
@@ -51,7 +50,7 @@ class Issuer:
         self._logged_at = -inf
 
     def renew(self) -> None:
-        """Fetch the keys, if it is time. Waits for the issuer; never raises."""
+        """Fetch the keys if a refresh is due. This blocks on the issuer, and never raises."""
         if monotonic() - self._asked_at < (_PAUSE_S if self._is_wanted or self.trouble else _RENEWED_S):
             return
         self._asked_at = monotonic()
@@ -63,8 +62,11 @@ class Issuer:
         self._is_wanted = False
 
     def guest(self, text: str) -> Guest | None:
-        """Who comes with this token. None where it is not to be believed: of another issuer, for somebody else, over,
-        or without a role. Raises `Retry` where its key is still to be fetched."""
+        """Return the caller that a token identifies.
+
+        Returns None if the token is invalid, has another issuer or audience, has expired, or grants no role. Raises
+        `Retry` if its key has not been fetched yet.
+        """
         try:
             claims = self._verified(text)
         except jwt.InvalidIssuerError:
@@ -121,7 +123,10 @@ class Issuer:
         )
 
     def _log_other_issuer(self, text: str) -> None:
-        """The signature is checked first, so only the provider's own tokens get here. It logs once in a while."""
+        """Log a token with the wrong issuer, at a limited rate.
+
+        The signature is checked first, so only the provider's own tokens get here.
+        """
         if monotonic() - self._logged_at < _PAUSE_S:
             return
         self._logged_at = monotonic()
@@ -132,7 +137,7 @@ class Issuer:
         log_refusal(reason)
 
     def _ask_again(self) -> None:
-        """Have the keys fetched, unless they were just now: nobody may have the issuer asked at will."""
+        """Request a key refresh unless one has just happened, so that callers cannot flood the issuer."""
         if monotonic() - self._asked_at >= _PAUSE_S or not self._keys:
             self._is_wanted = True
             raise Retry("the issuer's keys are being fetched; retry in a few seconds")

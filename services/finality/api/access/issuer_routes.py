@@ -1,4 +1,4 @@
-"""Sign-in of people by an OpenID Connect issuer: there and back again."""
+"""The routes for browser sign-in through an OpenID Connect issuer: the redirect and the callback."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _PAGE = """<!doctype html><html lang="en"><meta charset="utf-8"><meta http-equiv
 
 
 class WaysIn(msgspec.Struct):
-    """How people sign in beside a token. issuer: at this server, "" = not at all."""
+    """The sign-in methods other than a token. `issuer` is the issuer's host name, or "" if there is none."""
 
     issuer: str
 
@@ -63,7 +63,10 @@ def issuer_routes(gate: Gate, people: People | None, callback_url: str = "", ses
         error: FromQuery[str] = "",
         error_description: FromQuery[str] = "",
     ) -> Response[str]:
-        """Begin a session for who comes back. The page that follows is ours, so the browser sends the new cookie."""
+        """Start a session for the returning user.
+
+        The redirect comes from a page of this server, so that the browser sends the new cookie.
+        """
         attempt = Attempt.of(request.cookies.get(ATTEMPT, ""))
         if attempt is None or not hmac.compare_digest(attempt.state.encode(), returned.encode()):
             raise PermissionDeniedException("this sign-in has expired or was not started here; sign in again")
@@ -93,7 +96,7 @@ def _known(people: People | None) -> People:
 
 
 def _cookie(request: Request[Any, Any, Any], text: str, age: int, secure: bool) -> Cookie:
-    """It must come along from the issuer's page, so it is `lax`."""
+    """Return the attempt's cookie. It is `lax`, because the browser must send it after the issuer's redirect."""
     path = "/api/v1/sign-in"
     secure = secure or not is_local(request)
     return Cookie(ATTEMPT, value=text, max_age=age, path=path, secure=secure, httponly=True, samesite="lax")

@@ -1,7 +1,8 @@
-"""Keeps what is known of tokens up to date while requests are answered: notes and an issuer's keys, each by a thread.
+"""Refreshes tokens, sessions and the issuer's keys in background threads.
 
-Requests read what the threads made last and never wait, so a removed token ends within a second, whatever a broker or
-an issuer does. What must be kept before an answer (a session) is written by whoever asks, one at a time.
+Requests read the latest state and never block, so a revocation takes effect within a second, even if a broker or the
+issuer is slow. A record that must be stored before the response, such as a session, is written by the request's own
+thread under a lock.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ _CALM_S = 30.0
 
 
 def repeat(work: Callable[[], None], every_s: float, name: str) -> threading.Event:
-    """Do this again and again on a thread of its own, until the event is set. A mistake is said and ends nothing."""
+    """Call `work` periodically on a new thread until the returned event is set. Errors are logged and ignored."""
     end = threading.Event()
 
     def run() -> None:
@@ -41,8 +42,12 @@ def repeat(work: Callable[[], None], every_s: float, name: str) -> threading.Eve
 
 
 class Keeper:
-    """register: what counts now. notes: all notes, for the routes. is_locked: a token or an issuer exists or once
-    existed. unread_sites: other sites whose notes have not been read yet, and may say so."""
+    """Follows the notes topic and keeps the access data up to date.
+
+    `register` has the valid tokens and sessions, and `notes` has all notes, for the routes. `is_locked` is true if a
+    token or an issuer exists or once existed. `unread_sites` lists the other sites whose notes have not been read yet
+    and may contain tokens.
+    """
 
     def __init__(self, followed: Followed, clock: Clock) -> None:
         self._followed = followed
@@ -58,7 +63,7 @@ class Keeper:
         self._is_closed = False
 
     def step(self) -> None:
-        """Take in what others said, and tell what was used."""
+        """Record which tokens were used, and read new notes."""
         with self._lock:
             if self._is_closed:
                 return
@@ -89,7 +94,7 @@ class Keeper:
             self._take()
 
     def used(self, ident: str) -> None:
-        """A token was used; told at most once an hour."""
+        """Record that a token was used. This is written at most once an hour."""
         if self._clock.wall_ns() - self.register.uses.get(ident, 0) >= _HOUR_NS:
             self._used.add(ident)
 
@@ -103,11 +108,11 @@ class Keeper:
                 self._take()
 
     def ends_with(self, end: threading.Event) -> None:
-        """Threads that end with this keeper; one of them must call `step` several times a second."""
+        """Register a thread's stop event, which `close` sets. One thread must call `step` several times a second."""
         self._ends.append(end)
 
     def close(self) -> None:
-        """End the threads and free the connections."""
+        """Stop the threads and close the connections."""
         for end in self._ends:
             end.set()
         with self._lock:

@@ -1,4 +1,4 @@
-"""Access on real notes and a real issuer."""
+"""Builds the API's `Gate` from the site's notes topic and the configured issuer."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ _CALM_S = 60.0
 
 
 def access_of(context: Context, site: str, *, is_local: bool = False, notes: Followed | None = None) -> Gate:
-    """Who may use the API of a site, kept up to date until it is closed. is_local: see `Gate`. The gate closes `notes`;
-    without them it starts a consumer of its own.
+    """Return the gate of a site's API, which refreshes itself until it is closed.
 
-    Raises `UsageError` where the topic of notes is missing, `DependencyError` where Kafka does not answer.
+    For `is_local`, see `Gate`. The gate closes `notes`, and starts its own consumer if none is given. Raises
+    `UsageError` if the notes topic is missing, and `DependencyError` if Kafka is unreachable.
     """
     clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
     context.site(site)
@@ -42,7 +42,7 @@ def access_of(context: Context, site: str, *, is_local: bool = False, notes: Fol
             ask()
             keeper.ends_with(repeat(ask, _ASK_S, "other sites"))
         return Gate(keeper, None, SystemClock(), is_local)
-    from finality.api.access.issuer import Issuer  # its library is only needed here
+    from finality.api.access.issuer import Issuer  # The JWT library is needed only here.
 
     issuer = Issuer(context.api.oidc)
 

@@ -1,8 +1,8 @@
-"""Where a request comes from, as browsers say it: the guard against pages of others that use a visitor's cookie.
+"""Determines a request's origin from browser headers, to protect against cross-site request forgery.
 
-Browsers name the relation in `Sec-Fetch-Site`; older ones, and those on plain HTTP, name the page's origin in `Origin`
-with every request that could change something. Programs send neither, and no cookie that they did not choose to send.
-Following a link is no attack, since nothing is changed by GET.
+Browsers send `Sec-Fetch-Site`. Older browsers, and those on plain HTTP, send `Origin` with every request that could
+change something. Programs send neither header, and never send a cookie unintentionally. Following a link is allowed,
+because GET requests change nothing.
 
 Source: W3C Fetch Metadata Request Headers; WHATWG Fetch, "Origin header".
 """
@@ -21,7 +21,7 @@ _PROXY_PREFIXES = ("x-forwarded-", "x-original-", "x-envoy-")
 
 
 def is_foreign(headers: Mapping[str, str]) -> bool:
-    """Another site's page made a browser send this. headers: names in lower case."""
+    """Whether another site's page made a browser send this request. Header names are in lower case."""
     relation, origin = headers.get("sec-fetch-site", ""), headers.get("origin", "")
     if relation in ("same-origin", "none"):
         return False
@@ -43,7 +43,7 @@ def is_direct(headers: Mapping[str, str]) -> bool:
 
 @lru_cache(16)
 def is_loopback(host: str) -> bool:
-    """A `Host` that stands for this machine. A page whose name was pointed at 127.0.0.1 has another one."""
+    """Whether a `Host` header names this machine. A page that uses DNS rebinding sends its own host name instead."""
     try:
         name = urlsplit(f"//{host}").hostname or ""
         return name == "localhost" or ip_address(name).is_loopback

@@ -21,7 +21,7 @@ VIA = "1.1 unidentified-proxy"
 _TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
 _FIRST_PERSON = 1_000  # UID_MIN of login.defs
 _NOBODY = range(60_001, 65_536)  # `nobody`, and the dynamic users of systemd
-_REMEMBERED = 1_000  # connections
+_REMEMBERED = 1_000  # The maximum number of cached connections.
 
 
 def owner_at(client: Endpoint, server: Endpoint) -> int | None:
@@ -73,7 +73,7 @@ class MarkProxied:
             return True
         tokens = [value.partition(b" ")[2] for name, value in scope["headers"] if name == b"authorization"]
         if tokens and all(tokens) and not scope["path"].endswith("/session"):
-            return False  # The answer would change neither the caller's access nor a cookie.
+            return False  # The result would change neither the caller's access nor a cookie.
         # A lookup can take milliseconds. The server passes the same address object with each request of a connection,
         # and keeping that object here prevents another one from getting its ID.
         if id(client) not in self._known:

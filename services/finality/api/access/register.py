@@ -1,4 +1,4 @@
-"""The tokens and sessions that count at one moment, and whom they belong to."""
+"""Looks up the valid tokens and sessions, and the callers that they identify."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ __all__ = ["Guest", "Register", "visitor_of"]
 
 
 class Guest(NamedTuple):
-    """Who comes with a token of the issuer. ends: the token's end, ns UTC."""
+    """A caller with a token from the issuer. `ends` is the token's expiry in ns UTC."""
 
     visitor: Visitor
     ends: int
@@ -34,7 +34,7 @@ class _UseTimes(Mapping[str, int]):
 
 
 class Register(NamedTuple):
-    """All by id. uses: when tokens were used last, ns UTC."""
+    """The valid tokens and sessions by ID. `uses` has each token's last use, in ns UTC."""
 
     tokens: Mapping[str, Token]
     sessions: Mapping[str, Session]
@@ -42,7 +42,7 @@ class Register(NamedTuple):
 
     @classmethod
     def of(cls, notes: Notes, now: int) -> Register:
-        """What the notes say."""
+        """Return a snapshot of the tokens and sessions in the notes."""
         return cls(TOKENS.all(notes, now), SESSIONS.all(notes, now), dict(_UseTimes(USES.all(notes, now))))
 
     @classmethod
@@ -51,13 +51,13 @@ class Register(NamedTuple):
         return cls(TOKENS.view(notes, now), SESSIONS.view(notes, now), _UseTimes(USES.view(notes, now)))
 
     def token(self, text: str, now: int) -> tuple[str, Token] | None:
-        """The token with this text, and its id."""
+        """Return the ID and record of a token, or None if it is unknown or has expired."""
         ident, secret = parts_of(text) or ("", "")
         token = self.tokens.get(ident)
         return (ident, token) if token is not None and token.is_of(secret) and _lasts(token.ends, now) else None
 
     def session(self, text: str, now: int) -> Visitor | None:
-        """Whose session has this text."""
+        """Return the caller of the session with this cookie value, or None if it is not valid."""
         ident, secret = parts_of(text) or ("", "")
         session = self.sessions.get(ident)
         if session is None or not session.is_of(secret) or not _lasts(session.ends, now):
@@ -69,7 +69,7 @@ class Register(NamedTuple):
 
 
 def visitor_of(token: Token) -> Visitor | None:
-    """Who comes with a token; None for a producer, who sees nothing."""
+    """Return the caller that a token identifies, or None for a producer token, which may not read anything."""
     if token.role == "producer":
         return None
     return Visitor(token.name, token.role, None if token.tenants is None else frozenset(token.tenants))

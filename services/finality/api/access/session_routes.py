@@ -22,17 +22,17 @@ __all__ = ["SIGNED_IN", "Me", "SignIn", "cookies_of", "is_local", "session_route
 
 _BEARER = {"WWW-Authenticate": "Bearer"}
 _SIGNED_OUT = may_answer(403) | {204: ResponseSpec(None, description="The session has ended.")}
-SIGNED_IN = "finality_signed_in"  # a cookie that tells our pages, and nobody else, that there is a session
+SIGNED_IN = "finality_signed_in"  # A cookie that lets the dashboard's scripts see that a session exists.
 
 
 class SignIn(msgspec.Struct, forbid_unknown_fields=True):
-    """A token of ours or of the issuer."""
+    """An API token, or a token from the OpenID Connect issuer."""
 
     token: str
 
 
 class Me(msgspec.Struct):
-    """Who asks, and whose jobs exist for that one; tenants null: everybody's."""
+    """The caller's name, role and tenants. `tenants` is null for access to all tenants."""
 
     name: str
     role: Role
@@ -40,7 +40,7 @@ class Me(msgspec.Struct):
 
 
 def session_routes(gate: Gate) -> Router:
-    """`/api/v1/session`: POST begins a session, GET says who asks, DELETE ends it."""
+    """Return the routes of `/api/v1/session`: POST signs in, GET returns the caller, and DELETE signs out."""
 
     @post(
         "/", summary="Sign in", sync_to_thread=True, status_code=201, responses=may_answer(403, 413), security=ANYBODY
@@ -87,7 +87,10 @@ def is_local(request: Request[Any, Any, Any]) -> bool:
 
 
 def cookies_of(request: Request[Any, Any, Any], text: str, age: int, secure: bool = False) -> list[Cookie]:
-    """The session's, and the one for our pages. Not by plain HTTP, except on this machine and without `secure`."""
+    """Return the session cookie and the dashboard's marker cookie.
+
+    Both are `Secure`, except for a local request over plain HTTP when `secure` is false.
+    """
     secure = secure or not is_local(request)
     return [
         Cookie(COOKIE, value=text, max_age=age, secure=secure, httponly=True, samesite="strict"),

@@ -1,4 +1,4 @@
-"""Asks Linux who owns one TCP socket. Reading the table of all sockets takes a hundred times as long.
+"""Looks up the owner of one TCP socket on Linux. Reading the table of all sockets takes a hundred times as long.
 
 Source: sock_diag(7).
 """
@@ -44,4 +44,4 @@ def look_up(own: Endpoint, peer: Endpoint) -> SocketOwner | None:
     if len(answer) < _HEADER.size + _ANSWER.size or _HEADER.unpack_from(answer)[1] != _BY_FAMILY:
         return None
     found, user, inode = _ANSWER.unpack_from(answer, _HEADER.size)
-    return SocketOwner(user, inode) if found == ports else None  # Without a connection, it names a listener.
+    return SocketOwner(user, inode) if found == ports else None  # Without a connection, the kernel returns a listener.

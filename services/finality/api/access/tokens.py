@@ -1,7 +1,7 @@
-"""Tokens and sessions: how their texts are made, and what is kept of them, which is never the text.
+"""Generates API tokens and session cookies, and defines their stored records, which never contain the secret.
 
-A text is `finality_ID_SECRET`, so that scanners for leaked secrets can look for `finality_[0-9a-f]{12}_[0-9a-f]{64}`.
-The secret is 32 random bytes. Nobody can guess one from its SHA-256, so a slow hash would protect nothing more.
+A token has the form `finality_ID_SECRET`, so that secret scanners can look for `finality_[0-9a-f]{12}_[0-9a-f]{64}`.
+The secret is 32 random bytes. It cannot be guessed from its SHA-256, so a slow hash would add no protection.
 """
 
 from __future__ import annotations
@@ -42,8 +42,11 @@ _TEXT = re.compile(r"finality_([0-9a-f]{12})_([0-9a-f]{64})", re.ASCII)
 
 
 class Token(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A token, kept under its id. hash: of its secret. role: `producer` may send events and see nothing. tenants: None
-    = everybody's. created, ends: ns UTC as text, "0" = never."""
+    """The stored record of a token, keyed by its ID.
+
+    `hash` is the hash of the secret. The role `producer` may only send events. `tenants` is None for all tenants.
+    `created` and `ends` are ns UTC as text, and "0" means never.
+    """
 
     hash: str
     name: str
@@ -53,13 +56,16 @@ class Token(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     ends: str = "0"
 
     def is_of(self, secret: str) -> bool:
-        """The secret is that of this token. Takes as long for any other."""
+        """Whether this is the token's secret. The comparison takes constant time."""
         return compare_digest(self.hash, _hash(secret))
 
 
 class Session(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A browser that has signed in. token: the id of ours that it used, and ends with; "" for an issuer's, whose name,
-    role and tenants are kept here. ends: as for a token."""
+    """The stored record of a browser session.
+
+    `token` is the ID of the API token that was used to sign in, and the session ends with that token. It is "" for a
+    sign-in at the issuer, in which case `name`, `role` and `tenants` are stored here. `ends` is as in `Token`.
+    """
 
     hash: str
     token: str
@@ -69,13 +75,15 @@ class Session(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     tenants: tuple[str, ...] | None = ()
 
     def is_of(self, secret: str) -> bool:
-        """As for a token."""
+        """Whether this is the session's secret. The comparison takes constant time."""
         return compare_digest(self.hash, _hash(secret))
 
 
 class Use(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """When a token was used last, to the hour; under the token's id. It is a note of its own, so that telling it cannot
-    bring a removed token back."""
+    """When a token was last used, to the hour, keyed by the token's ID.
+
+    This is a separate note, so that recording a use cannot restore a revoked token.
+    """
 
     at: str
 
@@ -106,7 +114,7 @@ USES = Collection(USE, Use, key="TOKEN", about="When a token was last used", exp
 
 
 class Made(NamedTuple):
-    """A new text. Only `id` and `hash` are kept."""
+    """A newly generated token or session cookie. Only `id` and `hash` are stored."""
 
     id: str
     text: str
@@ -114,13 +122,13 @@ class Made(NamedTuple):
 
 
 def make() -> Made:
-    """A new token's, or session's."""
+    """Generate a random token or session cookie."""
     ident, secret = secrets.token_hex(6), secrets.token_hex(32)
     return Made(ident, f"finality_{ident}_{secret}", _hash(secret))
 
 
 def parts_of(text: str) -> tuple[str, str] | None:
-    """Id and secret in a text; None for what is no text of ours."""
+    """Split a token into its ID and secret, or return None if it does not have Finality's format."""
     found = _TEXT.fullmatch(text)
     return (found[1], found[2]) if found else None
 

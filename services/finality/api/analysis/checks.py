@@ -46,7 +46,7 @@ def _checked(contract: Contract | None, faults: Sequence[Fault]) -> CheckedContr
 def _beside(
     ruling: Sequence[Contract], contract: Contract | None, faults: Sequence[Fault]
 ) -> tuple[Contract | None, Sequence[Fault]]:
-    """With what is wrong with a contract of a sound shape; None for one that would be refused."""
+    """Add the semantic faults of a well-formed contract. The contract becomes None if it would be rejected."""
     if contract is None:
         return None, faults
     faults = [*faults, *faults_alone(contract), *faults_beside(contract, ruling), *time_limit_warnings(contract)]

@@ -17,7 +17,7 @@ __all__ = ["encode"]
 
 
 def encode(value: object) -> bytes:
-    """A pickle that can also hold contracts, a reader of the job index and all of our errors."""
+    """Pickle a value. It may contain contracts, a reader of the job index and any `FinalityError`."""
     buffer = BytesIO()
     _Pickler(buffer).dump(value)
     return buffer.getvalue()

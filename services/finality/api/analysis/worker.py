@@ -34,7 +34,7 @@ class Budget(NamedTuple):
 
 
 class Worker:
-    """One thread uses it at a time, but any thread may call `kill`."""
+    """A worker process. One thread uses it at a time, but any thread may call `kill`."""
 
     def __init__(self, budget: Budget) -> None:
         self._budget, self._used_at = budget, time.monotonic()

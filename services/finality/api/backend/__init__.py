@@ -1,6 +1,5 @@
-"""The one way from an operation to a site's data. Start with `backend.py`.
+"""The interface through which operations access a site's data. Start with `backend.py`.
 
-A `Backend` has five stores: `runs`, `contracts`, `notes`, `commands` and `status`. The plain stores read Kafka when
-they are asked, which suits a command. Their subclasses in the API answer from what it follows,
-even during an outage.
+A `Backend` has five stores: `runs`, `contracts`, `notes`, `commands` and `status`. The base stores read Kafka on every
+call, which suits a command. The API's subclasses serve data that they follow in the background, even during an outage.
 """

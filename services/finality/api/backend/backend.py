@@ -76,7 +76,7 @@ class Backend:
 
     @cached_property
     def notes(self) -> NoteStore:
-        """Everything that is kept beside the certified log."""
+        """The notes: all state that is stored outside the certified log."""
         return DirectNoteStore(self._settings, self.opened)
 
     @cached_property

@@ -1,4 +1,4 @@
-"""Tells whether the API is in contact with a site's Kafka, and how long it has been without."""
+"""Tracks whether the API can reach a site's Kafka, and how long an outage has lasted."""
 
 from __future__ import annotations
 
@@ -17,9 +17,10 @@ _OUTAGE_S = 10.0  # A silence of this length is an outage, even if no probe has 
 
 
 class KafkaContact:
-    """Any thread may use it. `ask` sends a small request with a timeout in seconds, and raises if that fails.
+    """Tracks the reachability of Kafka. Any thread may use it.
 
-    `heard_s` returns when another client last heard from the brokers. While that is recent, no request is needed.
+    `ask` sends a small request with a timeout in seconds, and raises if that fails. `heard_s` returns when another
+    client last had a response from the brokers. While that is recent, no request is needed.
     """
 
     def __init__(self, ask: Callable[[float], object], pool: Executor, heard_s: Callable[[], float] = float) -> None:
@@ -37,7 +38,7 @@ class KafkaContact:
         return silence_s if silence_s >= _OUTAGE_S or self._failed_s > self._heard_s else 0.0
 
     def is_reachable(self) -> bool:
-        """Ask the brokers, unless an outage is already known. This keeps a query from waiting for long timeouts."""
+        """Probe the brokers, unless an outage is already known. This keeps a query from waiting for long timeouts."""
         return not self.outage_s() and self._answers()
 
     def require(self) -> None:

@@ -23,11 +23,11 @@ __all__ = ["ContractStore", "FollowedContractStore"]
 _T = TypeVar("_T")
 _CONTRACTS_FRESH_S = 5.0
 _ROLLOUTS_FRESH_S = 1.0
-_BACKGROUND_S = 15.0  # Without requests, the answers are renewed this often, so that an outage finds recent ones.
+_BACKGROUND_S = 15.0  # Without requests, the cache is refreshed this often, so that it is recent when an outage starts.
 
 
 class ContractStore:
-    """Reads the control topic whenever it is asked. Every method can raise `DependencyError`."""
+    """Reads the control topic on every call. Every method can raise `DependencyError`."""
 
     def __init__(self, open_site: Callable[[], OpenSite]) -> None:
         self._open_site = open_site
@@ -46,11 +46,11 @@ class ContractStore:
         return Ledger().read(self._open_site())
 
     def history(self) -> ContractHistory:
-        """Return every change of a contract. Reports rest on it, so it is always current."""
+        """Return every change of a contract. Reports depend on it, so it is always current."""
         return contract_history(self._open_site())
 
     def expire(self) -> None:
-        """Make the next answer include the change that the caller has just made."""
+        """Expire the cache, so that the next read includes the change that the caller has just made."""
 
     def _shared_set(self, rows: list[Applied]) -> ContractSet:
         """Requests share one set, and what it has derived, while the contracts stay the same."""
@@ -62,7 +62,7 @@ class ContractStore:
 
 
 class FollowedContractStore(ContractStore):
-    """Keeps the last answers, and returns them with their age while Kafka is unreachable."""
+    """Caches the last results, and returns them with their age while Kafka is unreachable."""
 
     def __init__(self, open_site: Callable[[], OpenSite], contact: KafkaContact, pool: Executor) -> None:
         super().__init__(open_site)
@@ -95,7 +95,7 @@ class FollowedContractStore(ContractStore):
         self._rollouts.expire()
 
     def follow(self) -> None:
-        """Renew old answers in the background."""
+        """Refresh old cache entries in the background."""
         if not self._contact.outage_s():
             self._applied.renew_if_older(_BACKGROUND_S)
             self._rollouts.renew_if_older(_BACKGROUND_S)

@@ -1,4 +1,4 @@
-"""How current an answer must be, and how a store reports that it could only give an old one."""
+"""Defines how current a store's data must be, and how a store reports that it returned stale data."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ __all__ = ["Freshness", "Staleness", "report_stale", "track_staleness"]
 class Freshness(Enum):
     """What a caller requires of a store. With direct access to Kafka, every answer is current."""
 
-    RECENT = auto()  # The answer may be a few seconds old, so that a page can ask often.
-    LATEST = auto()  # It includes every earlier change. During an outage, it is the last answer.
-    CURRENT = auto()  # It includes every earlier change, or the store raises. A write must ask for this.
+    RECENT = auto()  # The data may be a few seconds old, so that a page can poll often.
+    LATEST = auto()  # The data includes every earlier change. During an outage, it is the cached data.
+    CURRENT = auto()  # The data includes every earlier change, or the store raises. Writes must use this.
 
 
 @dataclass

@@ -1,4 +1,4 @@
-"""The store of the notes: alerts, silences, action requests, Sources and all else that is kept beside the log."""
+"""The store of the notes: alerts, silences, action requests, Sources and other state outside the certified log."""
 
 from __future__ import annotations
 
@@ -72,9 +72,9 @@ class _State:
 
 
 class NoteStore:
-    """Notes that their owner keeps in memory. One thread calls `take`, and others may read meanwhile.
+    """An in-memory copy of the notes. One thread calls `take`, and others may read meanwhile.
 
-    Nothing is copied or sorted until a request asks for it, so the cost of a write does not depend on what is stored.
+    Nothing is copied or sorted until a request needs it, so the cost of a write does not depend on what is stored.
     """
 
     def __init__(self, write: Write = read_only) -> None:
@@ -155,7 +155,7 @@ class NoteStore:
 
     @property
     def timetables(self) -> Mapping[str, Decided]:
-        """How far the expected runs of each contract have been decided."""
+        """For each contract, the time up to which its expected runs have been evaluated."""
         return self._view(TIMETABLES)
 
     @property

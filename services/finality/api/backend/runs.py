@@ -54,7 +54,7 @@ class FoundRun(NamedTuple):
 
 
 class RunQuery(NamedTuple):
-    """The jobs that `finality jobs list` asks for."""
+    """The filters, limit and order of `finality jobs list`."""
 
     wanted: JobFilter
     limit: int  # A limit of 0 lists all.
@@ -119,7 +119,10 @@ class RunStore:
         return FoundRun(msgspec.convert({**saved, "kind": "remembered"}, Run), history.partition, None, history)
 
     def select(self, query: RunQuery, visitor: Visitor) -> RunListing:
-        """Return the visitor's matching jobs. Without a current index, the job table costs less than building one."""
+        """Return the caller's matching jobs.
+
+        Without a current index, reading the job table costs less than building one.
+        """
         index = self._current_index(_INDEX_WAIT_S)
         return self._from_job_table(query, visitor) if index is None else self._from_index(index, query, visitor)
 
@@ -156,9 +159,9 @@ class RunStore:
 
 
 class FollowedRunStore(RunStore):
-    """Has the API's job index, and answers from it alone while Kafka is unreachable.
+    """Uses the API's job index, and only that while Kafka is unreachable.
 
-    `contact` is None for another site than the index's own, whose outage the index cannot bridge.
+    `contact` is None for a site other than the index's own, because the index cannot serve that site during an outage.
     """
 
     def __init__(
@@ -196,7 +199,7 @@ class FollowedRunStore(RunStore):
         return self._from_index(self.complete_index(), query, visitor)
 
     def _with_standing_outcome(self, found: FoundRun | None) -> FoundRun | None:
-        """Only the index knows whether a further attempt is overdue, and therefore which outcome counts."""
+        """Only the index shows whether a further attempt is overdue, and therefore which outcome applies."""
         if found is None or found.latest is None or not is_reopened(found.run):
             return found
         row = self._index.job(found.run.job)
@@ -204,7 +207,7 @@ class FollowedRunStore(RunStore):
 
     @contextmanager
     def _unless_unreachable(self, freshness: Freshness) -> Iterator[bool]:
-        """Yield whether to ask Kafka. If it turns out to be unreachable, the caller continues after the block."""
+        """Yield whether to read from Kafka. If it turns out to be unreachable, the caller continues after the block."""
         contact = self._contact
         if contact is None or freshness is Freshness.CURRENT:
             yield True

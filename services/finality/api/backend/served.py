@@ -41,7 +41,7 @@ from finality.sources.event_rules import RuleSettings
 __all__ = ["FollowingBackend", "ServedBackend"]
 
 _T = TypeVar("_T")
-_BACKGROUND_THREADS = 7  # Each kept answer and each probe may wait for Kafka at the same time.
+_BACKGROUND_THREADS = 7  # Each cache refresh and each probe may wait for Kafka at the same time.
 _ANALYSIS_CPU_S = 60
 _CHECK_CPU_S = 30
 _CATCH_UP_S = 5.0
@@ -91,7 +91,7 @@ class ServedBackend(Backend):
 
 
 class FollowingBackend(ServedBackend):
-    """The backend of a running API. `has_read` follows the notes once, and says if they have reached an offset."""
+    """The backend of a running API. `has_read` polls the notes once, and returns whether they reach an offset."""
 
     contracts: FollowedContractStore
 
@@ -162,7 +162,10 @@ class FollowingBackend(ServedBackend):
         self._contact.require()
 
     def step(self) -> int:
-        """Index a few log records, and renew old answers. Raises `DependencyError` while Kafka is unreachable."""
+        """Index a few log records, and refresh old cache entries.
+
+        Raises `DependencyError` while Kafka is unreachable.
+        """
         self._contact.watch()
         if (active := self._other_active_site()) is not None:
             active[1].watch()
@@ -232,5 +235,5 @@ class _OtherSite(Backend):
         self.runs = FollowedRunStore(self.opened, home.notes, home.runs.index, None)
 
     def _read_notes(self, freshness: Freshness) -> Notes:
-        """The API can only tell that it has caught up with its own site, whose Kafka may even be down."""
+        """The API can only confirm that it has caught up with its own site, whose Kafka may even be down."""
         return (self._direct_notes if freshness is Freshness.CURRENT else self._home_notes).read(freshness)

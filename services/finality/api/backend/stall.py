@@ -1,4 +1,4 @@
-"""Tells whether events are waiting for their results, as they do while Redis or a majority of the voters is down."""
+"""Detects that events are waiting for results, as they do while Redis or a majority of the voters is down."""
 
 from __future__ import annotations
 

@@ -32,7 +32,7 @@ _RECENT_LETTERS = 10_000  # The dashboard keeps this many of all tenants.
 _RECENT_TAKEOVERS = 5
 _SITES_FRESH_S = 5.0
 _LETTERS_FRESH_S = 10.0
-_TAKEOVERS_FRESH_S = 60.0  # Each renewal reads what both sites have behind the fork.
+_TAKEOVERS_FRESH_S = 60.0  # Each refresh reads both sites' logs after the point where they diverged.
 _BROKERS_S = 2.0  # A request waits this long for the brokers of another site.
 
 
@@ -45,7 +45,7 @@ class DeadLetterTopics(NamedTuple):
 
 
 class StatusStore:
-    """Asks the servers whenever it is asked."""
+    """Queries the servers on every call."""
 
     def __init__(self, settings: Callable[[], Context], open_site: Callable[[], OpenSite], notes: NoteStore) -> None:
         self._settings = settings
@@ -104,7 +104,7 @@ class StatusStore:
 
 
 class FollowedStatusStore(StatusStore):
-    """Keeps the answers that the dashboard asks for every few seconds."""
+    """Caches the results that the dashboard polls every few seconds."""
 
     def __init__(
         self, settings: Callable[[], Context], open_site: Callable[[], OpenSite], notes: NoteStore, pool: Executor

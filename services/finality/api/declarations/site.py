@@ -11,7 +11,7 @@ __all__ = ["AuditTrail", "SiteStatus", "list_changes", "show_site_status"]
 
 
 class SiteStatus(TypedDict):
-    """The status of a site, as `schemas/cli/site-status.json` describes it. Null means that it could not be asked."""
+    """The status of a site, as `schemas/cli/site-status.json` describes it. Null means that a value is unavailable."""
 
     site: str
     role: str

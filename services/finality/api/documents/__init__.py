@@ -1,7 +1,7 @@
-"""The shape of every answer and request of the API. OpenAPI is made from these structs, and the dashboard reads them.
+"""The request and response documents of the API. The OpenAPI document is generated from these structs.
 
-Times are ISO 8601 in UTC (`2026-05-04T10:00:00Z`), "" where nobody knows. Keys of jobs are percent-encoded already, so
-in an address their `%` is written `%25`; slashes stay.
+Times are ISO 8601 in UTC (`2026-05-04T10:00:00Z`), or "" if unknown. Job keys are already percent-encoded, so in a URL
+their `%` is written `%25`. Slashes stay as they are.
 """
 
 from __future__ import annotations
@@ -112,7 +112,7 @@ STALE_HEADER = "Finality-Stale-Seconds"  # A response has it if its data could n
 
 
 class Problem(msgspec.Struct, kw_only=True, omit_defaults=True):
-    """An error, as RFC 9457 has it, `application/problem+json`. detail: what, where, what to do."""
+    """An error in the format of RFC 9457 (`application/problem+json`). `detail` gives the cause and the next step."""
 
     title: str
     status: int

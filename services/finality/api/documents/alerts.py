@@ -1,4 +1,4 @@
-"""What the API says of alerts on jobs, and of silences."""
+"""The API's documents about job alerts and silences."""
 
 from __future__ import annotations
 
@@ -10,9 +10,12 @@ __all__ = ["Acknowledged", "AcknowledgementAsked", "AlertedJob", "JobAlert", "Si
 
 
 class AlertedJob(msgspec.Struct, kw_only=True):
-    """One of the worst jobs of an alert. owed, got: the first items that it lacks; lacks: how many there are. text: a
-    further line, such as what a probe said. error: the line of `message` that says what went wrong. miss: the value
-    that missed, in words."""
+    """One of the worst jobs of an alert.
+
+    `owed` and `got` have the expected and actual values of its first unmet requirements, and `lacks` counts all of
+    them. `text` is a further line, such as a probe's response. `error` is the line of `message` that describes the
+    failure, and `miss` describes the value that missed its requirement.
+    """
 
     job: str
     owed: dict[str, str]
@@ -35,7 +38,7 @@ class AlertedJob(msgspec.Struct, kw_only=True):
 
 
 class Acknowledged(msgspec.Struct, kw_only=True):
-    """Who has taken on an alert, and when."""
+    """Who acknowledged an alert, and when."""
 
     owner: str
     at: str
@@ -62,14 +65,22 @@ class SilenceAsked(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
 
 
 class JobAlert(msgspec.Struct, kw_only=True):
-    """An alert on jobs: one for each contract and cause (docs/monitor/ALERTS.md). jobs: how many.
-    silence: the id of the one that covers it now, "". series: set if the alert is grouped by series.
-    summary: it stands for many series that failed together. root: the run from which its misses follow.
-    affected: the first 50 of its failing series. merged_into: the ID of the alert that is sent in its place.
-    owner, description, runbook: those of its first series. labels: those that all of its runs have.
-    recovered: when its jobs recovered, if it stays open only so that it cannot flap. closes: when it then ends, unless
-    a job fails again. ended, why: when and how it ended, if it has. dismissal: the excuse, pause, retirement or
-    removal that closed it."""
+    """A job alert. There is one for each contract and cause (docs/monitor/ALERTS.md).
+
+    - `jobs`: the number of its jobs.
+    - `silence`: the ID of the silence that covers it now, or "".
+    - `series`: set if the alert is grouped by series.
+    - `summary`: whether it represents many series that failed together.
+    - `root`: the run that caused its misses.
+    - `affected`: the first 50 of its failing series.
+    - `merged_into`: the ID of the alert that is sent in its place.
+    - `owner`, `description`, `runbook`: those of its first series.
+    - `labels`: those that all of its runs have.
+    - `recovered`: when its jobs recovered, if it stays open only to prevent flapping.
+    - `closes`: when it will then close, unless a job fails again.
+    - `ended`, `why`: when and why it ended, if it has.
+    - `dismissal`: the excuse, pause, retirement or removal that closed it.
+    """
 
     id: str
     cause: str
@@ -103,8 +114,11 @@ class JobAlert(msgspec.Struct, kw_only=True):
 
 
 class SilenceRow(msgspec.Struct, kw_only=True):
-    """A silence that is not over. tenant, contract: patterns. every, zone, lasts: when it comes back, and for how long;
-    "" for one that does not. series: the only series that it covers, or "" for all."""
+    """A current or future silence.
+
+    `tenant` and `contract` are patterns. `every`, `zone` and `lasts` give the schedule and duration of a recurring
+    silence, and are otherwise "". `series` is the only series that it covers, or "" for all.
+    """
 
     id: str
     tenant: str

@@ -1,4 +1,4 @@
-"""What the API says of contracts, and is told of them."""
+"""The API's requests and responses about contracts."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ __all__ = [
 
 
 class MissedRun(msgspec.Struct, kw_only=True):
-    """A moment at which a run should have begun, and the job that stands for it."""
+    """A scheduled time at which no run started, and the key of the job that represents the missed run."""
 
     slot: str
     job: str
@@ -38,8 +38,11 @@ class UnjudgedRuns(msgspec.Struct, kw_only=True):
 
 
 class ExpectedRuns(msgspec.Struct, kw_only=True):
-    """What a contract with `expect` waits for. next: the coming moments. missed: the last ones without a run, newest
-    first. minded: a validator looks after them."""
+    """The schedule of a contract with `expect`.
+
+    `next` has the upcoming times, and `missed` the latest times without a run, newest first. `minded` is true if a
+    validator monitors the schedule.
+    """
 
     tenant: str
     contract: str
@@ -50,7 +53,10 @@ class ExpectedRuns(msgspec.Struct, kw_only=True):
 
 
 class ContractFault(msgspec.Struct, kw_only=True):
-    """A fault of a contract: where, why, what to write instead. A warning refuses nothing. line 0: not known."""
+    """An error or warning in a contract, with its location, reason and suggested fix.
+
+    A warning does not reject the contract. `line` is 0 if it is unknown.
+    """
 
     line: int
     path: str
@@ -60,9 +66,11 @@ class ContractFault(msgspec.Struct, kw_only=True):
 
 
 class ContractRow(msgspec.Struct, kw_only=True):
-    """A contract that rules. document: as it was given, canonical. warnings: told to who has just applied it.
+    """An applied contract.
 
-    last_selected: the time of the latest run that it selected, "" if the job index has none, or null if unknown.
+    `document` is the submitted document in canonical form. `warnings` is returned only to the caller that has just
+    applied it. `last_selected` is the time of the latest run that it selected, "" if the job index has none, or null if
+    unknown.
     """
 
     tenant: str
@@ -81,7 +89,7 @@ class ContractText(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
 
 
 class CheckedContract(msgspec.Struct, kw_only=True):
-    """One document of a contract file. ok: it can be applied; else its name is "" and faults say why."""
+    """The result of checking one document. Unless `ok` is true, `name` is "" and `faults` gives the reasons."""
 
     ok: bool
     tenant: str
@@ -92,9 +100,10 @@ class CheckedContract(msgspec.Struct, kw_only=True):
 
 
 class RehearsalAsked(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
-    """Contracts to try on recorded events or on stored runs. Set either `events` or `history`.
+    """A request for a dry run of contracts on recorded events or on stored runs. Set either `events` or `history`.
 
-    source: "" = by the shape of the records. zone: of times without one. history: a duration such as 30d, or a time.
+    An empty `source` is detected from the records. `zone` applies to timestamps without a time zone. `history` is a
+    duration such as 30d, or a time.
     """
 
     contract: str
@@ -105,7 +114,7 @@ class RehearsalAsked(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
 
 
 class RehearsedJob(msgspec.Struct, kw_only=True):
-    """What would have come of a job. outcome OPEN: it had not ended."""
+    """A job's result in a dry run. The outcome OPEN means that the job had not ended."""
 
     key: str
     contract: str
@@ -124,9 +133,10 @@ class RehearsedJob(msgspec.Struct, kw_only=True):
 
 
 class Rehearsal(msgspec.Struct, kw_only=True):
-    """What would have come of recorded events. outcomes: of the selected jobs. results: at most 1,000 of them.
+    """The result of a dry run.
 
-    notes: what was not evaluated. history: the comparison with the stored outcomes, if the request had `history`.
+    `outcomes` counts the selected jobs, and `results` lists at most 1,000 of them. `notes` describes what was not
+    evaluated. `history` is the comparison with the stored outcomes, if the request had `history`.
     """
 
     outcomes: dict[str, int]

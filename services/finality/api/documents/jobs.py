@@ -1,4 +1,4 @@
-"""What the API says of jobs."""
+"""The API's documents about jobs."""
 
 from __future__ import annotations
 
@@ -28,17 +28,24 @@ RunState = Literal["succeeded", "failed", "expired", "missed", "cancelled", "unp
 
 
 class Job(msgspec.Struct, kw_only=True):
-    """The last word on a job, as lists have it. outcome "": it is open. delta: what it still lacks, item to UNMET,
-    UNKNOWN or ERROR; expected and actual: what was owed and what is shown of these items. due: the delta is due, not
-    merely not there yet. changed: when that was certified.
+    """The latest state of a job, as it appears in lists.
 
-    name: the last part of the key. display_name: the name that its source gave it, else its series, else `name`.
-    group: the series under which it is listed, which is `series`, else the name from its source, else "". message, url:
-    its source's error text and link; treat both as untrusted. time: the event time that orders runs, normally its
-    start. Jobs from before fold version 3 have no series, labels, message, url, metrics or parent.
-    advice: what to send so that an UNPROVEN run can be judged. excuse: set if somebody has excused the run,
-    except in streams and exports. error: the line of `message` that says what went wrong. unmet: the values that
-    missed, in the words of the notifications.
+    - `outcome`: "" while the job is open.
+    - `delta`: maps each open requirement to UNMET, UNKNOWN or ERROR.
+    - `expected`, `actual`: the required and the reported values of those requirements.
+    - `due`: whether the job should have met them by now.
+    - `changed`: when this state was certified.
+    - `name`: the last part of the key.
+    - `display_name`: the name from its source, else its series, else `name`.
+    - `group`: the series under which it is listed, which is `series`, else the name from its source, else "".
+    - `message`, `url`: its source's error text and link. Treat both as untrusted.
+    - `time`: the event time that orders runs, normally its start.
+    - `advice`: what to send so that an UNPROVEN run can be judged.
+    - `excuse`: set if the run was excused, except in streams and exports.
+    - `error`: the line of `message` that describes the failure.
+    - `unmet`: the values that missed, worded as in notifications.
+
+    Jobs from before fold version 3 have no series, labels, message, url, metrics or parent.
     """
 
     key: str
@@ -78,14 +85,14 @@ class Job(msgspec.Struct, kw_only=True):
 
 
 class JobPage(msgspec.Struct, kw_only=True):
-    """Some jobs, newest first. next: cursor of the next page, null on the last one."""
+    """A page of jobs, newest first. `next` is the cursor of the next page, or null on the last one."""
 
     jobs: list[Job]
     next: str | None
 
 
 class Proof(msgspec.Struct, kw_only=True):
-    """One link of the certified log: who computed it, and the hashes that anybody can compute again."""
+    """The proof of one certified entry: its voters, and the hashes that a client can recompute."""
 
     site: str
     partition: int
@@ -102,14 +109,20 @@ class Proof(msgspec.Struct, kw_only=True):
 
 
 class ContractState(msgspec.Struct, kw_only=True):
-    """What a job owes, what it shows, and what it lacks. final: there is an outcome, which only an amendment changes.
+    """A job's requirements, its actual values and its delta.
 
-    contract: name and version, both "" for none. reason: of the end, "" where its source gives none. probe: what the
-    contract's liveness probe answers, while that fails and the job is open, else "". proven: false if the job's
-    entries have expired from the certified log. The state then comes from the saved state, and the proof is empty.
-    slot: the time for which it was scheduled. The other fields from `display_name` on are those of `Job`.
-    reruns: the keys of the jobs that count as its later attempts, oldest first. judged_by: for each term across runs,
-    the key of the upstream run, the follow-up run, or the oldest run of the baseline.
+    - `final`: whether it has an outcome, which only an amendment can change.
+    - `contract`: the name and version, both "" if there is none.
+    - `reason`: why the job ended, or "" if its source reports no reason.
+    - `probe`: the result of the contract's liveness probe while that fails and the job is open, else "".
+    - `proven`: false if the job's entries have expired from the certified log. The document then comes from the saved
+      state, and the proof is empty.
+    - `slot`: the time for which it was scheduled.
+    - `reruns`: the keys of the jobs that count as its later attempts, oldest first.
+    - `judged_by`: for each requirement across runs, the key of the upstream run, the follow-up run, or the oldest run
+      of the baseline.
+
+    The other fields from `display_name` on are those of `Job`.
     """
 
     key: str
@@ -170,7 +183,7 @@ class ApprovalAsked(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class ApprovalRow(msgspec.Struct, kw_only=True):
-    """The approval that an action request needs. `by`, `at` and `comment` are empty until somebody has decided."""
+    """The approval that an action request needs. `by`, `at` and `comment` are empty until it is decided."""
 
     decision: Literal["pending", "approved", "rejected"]
     expires: str
@@ -180,8 +193,11 @@ class ApprovalRow(msgspec.Struct, kw_only=True):
 
 
 class OrderRow(msgspec.Struct, kw_only=True):
-    """An action that an executor carried out for a job. request: what was sent, without secrets; answer: what came
-    back. ended: "" while it runs. requested_by: the operator, or "" if a compensation asked for it."""
+    """An action request that an executor has handled for a job.
+
+    `request` is what was sent, without secrets, and `answer` is the response. `ended` is "" while it runs.
+    `requested_by` is the operator, or "" if a compensation requested it.
+    """
 
     id: str
     action: str
@@ -198,8 +214,11 @@ class OrderRow(msgspec.Struct, kw_only=True):
 
 
 class HistoryEntry(msgspec.Struct, kw_only=True):
-    """One certified entry on a job. entry: as it stands in the log (docs/internals/FOLD.md).
-    error: the line of its message that says what went wrong."""
+    """One certified entry about a job.
+
+    `entry` is as stored in the log (docs/internals/FOLD.md). `error` is the line of its message that describes the
+    failure.
+    """
 
     index: int
     kind: str
@@ -209,10 +228,12 @@ class HistoryEntry(msgspec.Struct, kw_only=True):
 
 
 class Verdict(msgspec.Struct, kw_only=True):
-    """The result of verifying a job's partition. difference: the first entry that is not the same. Of its entries,
-    `recomputed` were recomputed from their input, `chain_only` were checked only by hash chain and quorum because their
-    input has expired, and `expired` are no longer in the log. ranges: the indices that got each check. note: why less
-    than usual was recomputed."""
+    """The result of verifying a job's partition.
+
+    `difference` is the first entry that differs. Of the entries, `recomputed` were recomputed from their input,
+    `chain_only` were checked only by hash chain and quorum because their input has expired, and `expired` are no longer
+    in the log. `ranges` has the indices that got each check. `note` explains why less than usual was recomputed.
+    """
 
     ok: bool
     partition: int

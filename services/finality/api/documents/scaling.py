@@ -1,4 +1,4 @@
-"""What the API says of met contracts, and of fleets whose size follows from them."""
+"""The API's documents about the share of met contracts, and about the fleets that are scaled by it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ __all__ = ["AchievedRow", "Achievement", "DecisionRow", "FleetRow", "RuleRow"]
 
 
 class AchievedRow(msgspec.Struct, kw_only=True):
-    """Jobs of one contract, tenant and source. percent: that met the contract, of both."""
+    """The job counts of one tenant, source and contract. `percent` is the share that met the contract."""
 
     tenant: str
     source: str
@@ -21,8 +21,10 @@ class AchievedRow(msgspec.Struct, kw_only=True):
 
 
 class Achievement(msgspec.Struct, kw_only=True):
-    """How many jobs met their contract, of those that ended in the window or should have. until: log time, excluded.
-    percent: null where no job ended that has a contract of its own."""
+    """How many of the jobs that ended or were due in a window met their contract.
+
+    `until` is the window's exclusive end, in log time. `percent` is null if no job with an applied contract ended.
+    """
 
     until: str
     window: str
@@ -33,8 +35,11 @@ class Achievement(msgspec.Struct, kw_only=True):
 
 
 class FleetRow(msgspec.Struct, kw_only=True):
-    """Workers whose number follows from met contracts. name: with its site before it. since: it has had this size and
-    mode. advised: nobody acts on it."""
+    """An autoscaled fleet of workers.
+
+    `name` starts with its site. `since` is when it got this size and mode. `advised` means that the size is only a
+    recommendation.
+    """
 
     name: str
     workers: int
@@ -44,7 +49,7 @@ class FleetRow(msgspec.Struct, kw_only=True):
 
 
 class RuleRow(msgspec.Struct, kw_only=True):
-    """Something that was asked. says: yes, for the change; no, against it, and that counts; -: nothing."""
+    """One scaling rule's result. `says` is "yes" for the change, "no" for a veto, and "-" for neither."""
 
     name: str
     says: Literal["yes", "no", "-"]
@@ -52,7 +57,7 @@ class RuleRow(msgspec.Struct, kw_only=True):
 
 
 class DecisionRow(msgspec.Struct, kw_only=True):
-    """What was seen, which rules were asked, and the size that follows; null: not known (docs/capacity/SCALING.md)."""
+    """A scaling decision with its measurements and rules. Null means unknown. See docs/capacity/SCALING.md."""
 
     fleet: str
     at: str

@@ -20,13 +20,16 @@ __all__ = [
     "TokenRow",
 ]
 
-ALL = "*"  # In the tenants of a token, this stands for all of them.
+ALL = "*"  # In the tenants of a token, this means all tenants.
 
 _Name = Annotated[str, msgspec.Meta(min_length=1, max_length=512)]
 
 
 class TokenRequest(msgspec.Struct, forbid_unknown_fields=True):
-    """The tenant `*` stands for all. `expires` is a duration such as 90d, by default the longest that is allowed."""
+    """A request for a token. The tenant `*` means all.
+
+    `expires` is a duration such as 90d, by default the longest that is allowed.
+    """
 
     name: str
     role: Literal["reader", "operator", "admin", "producer"]

@@ -1,4 +1,4 @@
-"""What the API says of the line: sites, partitions, takeovers, drills."""
+"""The API's documents about Finality's own state: sites, partitions, failovers and drills."""
 
 from __future__ import annotations
 
@@ -20,8 +20,11 @@ __all__ = [
 
 
 class Partition(msgspec.Struct, kw_only=True):
-    """How far a partition is. input: records taken; published: entries certified; behind: entries that a replica has
-    computed and no block holds yet. leader "": nobody."""
+    """The progress of a partition.
+
+    `input` counts its input records, and `published` its certified entries. `behind` counts the entries that a replica
+    has computed but that are not published yet. `leader` is "" if the partition has none.
+    """
 
     partition: int
     leader: str
@@ -31,7 +34,7 @@ class Partition(msgspec.Struct, kw_only=True):
 
 
 class Voter(msgspec.Struct, kw_only=True):
-    """A replica. lives: null where Redis does not say."""
+    """The status of a voter. `lives` is null if Redis could not report it."""
 
     name: str
     lives: bool | None
@@ -40,8 +43,11 @@ class Voter(msgspec.Struct, kw_only=True):
 
 
 class SiteRow(msgspec.Struct, kw_only=True):
-    """A site. role: active, standby, archive or unknown. copy_behind: records that a standby lacks. here: this answer
-    comes from an API that reads this site's log."""
+    """The status of a site.
+
+    `role` is active, standby, archive or unknown. `copy_behind` is a standby's replication lag in records. `here` is
+    true if the responding API reads this site's log.
+    """
 
     name: str
     role: str
@@ -55,7 +61,7 @@ class SiteRow(msgspec.Struct, kw_only=True):
 
 
 class Alert(msgspec.Struct, kw_only=True):
-    """An open alert."""
+    """An open system alert."""
 
     name: str
     site: str
@@ -66,11 +72,17 @@ class Alert(msgspec.Struct, kw_only=True):
 
 
 class Summary(msgspec.Struct, kw_only=True):
-    """The first page. outcomes: jobs that ended in the last 24 hours, by outcome. broken: by contract, the jobs whose
-    last word is a missed contract, at most five each, newest first by event time; more: how many there are in all.
-    owing: the newest 20 open jobs whose delta is due, of `all_owing`. unproven: jobs with that outcome, of any day.
-    sites: empty while they cannot be asked; then `alerts` is not known either. behind: seconds since the newest
-    certified entry that this answer knows, null without any. has_receivers: whether a receiver is configured."""
+    """The data of the dashboard's overview.
+
+    - `outcomes`: the number of jobs that ended in the last 24 hours, by outcome.
+    - `broken`: by contract, the jobs whose latest state is a miss. Each contract lists at most five, newest first by
+      event time, and its `more` is the total.
+    - `owing`: the newest 20 open jobs with overdue requirements. `all_owing` is the total.
+    - `unproven`: the number of jobs with that outcome, of any day.
+    - `sites`: empty while their status is unavailable. `alerts` is then unknown too.
+    - `behind`: the age in seconds of the newest certified entry in this response, or null if there is none.
+    - `has_receivers`: whether a receiver is configured.
+    """
 
     outcomes: dict[str, int]
     open: int
@@ -85,7 +97,7 @@ class Summary(msgspec.Struct, kw_only=True):
 
 
 class BrokenContract(msgspec.Struct, kw_only=True):
-    """See `Summary`."""
+    """A contract with its latest missed jobs; see `Summary`."""
 
     contract: str
     tenant: str
@@ -94,8 +106,11 @@ class BrokenContract(msgspec.Struct, kw_only=True):
 
 
 class DrillRow(msgspec.Struct, kw_only=True):
-    """A failover drill (docs/recover/DRILLS.md). worse: figures that got much worse than before. report: the
-    address of its page, "" where there is none, or the visitor may not see it."""
+    """A failover drill (docs/recover/DRILLS.md).
+
+    `worse` lists the measurements that got much worse than before. `report` is the URL of its page, or "" if there is
+    none or the caller may not see it.
+    """
 
     id: str
     began: str
@@ -108,9 +123,15 @@ class DrillRow(msgspec.Struct, kw_only=True):
 
 
 class TakeoverRow(msgspec.Struct, kw_only=True):
-    """A site took over from another one. planned: the old one had passed its log on. not_copied: records of sources
-    that only the old site had taken. owed: those that the new one still lacks, and others that lie unread there.
-    changed: jobs that have another outcome now than there. null: not known, and trouble says why."""
+    """A switchover or failover from the site `old` to the site `new`.
+
+    - `planned`: true if the old site handed its log over.
+    - `not_copied`: the source records that only the old site had ingested.
+    - `owed`: those that the new site is still missing, plus others that are unread at the old site.
+    - `changed`: the jobs whose outcome now differs from that at the old site.
+
+    Null means unknown, and `trouble` gives the reason.
+    """
 
     epoch: int
     at: str

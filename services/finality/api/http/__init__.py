@@ -1,4 +1,4 @@
-"""The API's addresses: who asks is known, what is asked is bounded, and answers have the shape that OpenAPI says.
+"""The HTTP layer of the API: authentication, limits, error responses and the OpenAPI document.
 
-`app.py` puts it together; everything that it answers from is handed in.
+`app.py` assembles the application from the dependencies that its caller passes in.
 """

@@ -1,4 +1,4 @@
-"""Puts the API together."""
+"""Assembles the API's Litestar application."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ ROOT = "/api/v1"
 
 
 def build_app(backend: ServedBackend, access: Access, more: Sequence[Any] = (), prefix: str = "") -> KeyPaths:
-    """The API. more: further route handlers or routers, such as the dashboard's. prefix: see `BelowPrefix`."""
+    """Build the application. `more` has further route handlers or routers. For `prefix`, see `BelowPrefix`."""
     about_jobs = (series_routes, jobs_routes, job_routes, export_routes, stream_routes, summary_routes)
     parts = (*about_jobs, site_routes, drill_routes, contract_routes, expected_routes, scaling_routes)
     further = (rerun_routes, approval_routes, cause_routes, objective_routes, forecast_routes)
@@ -101,7 +101,7 @@ class _Document(JsonRenderPlugin):
     _rendered = b""
 
     def render(self, request: Request[Any, Any, Any], openapi_schema: dict[str, Any]) -> bytes:
-        """The document with our corrections."""
+        """Render the document with the corrections of `_correct_document`."""
         if not self._rendered:
             _correct_document(request.app)
             self._rendered = super().render(request, request.app.openapi_schema.to_schema())

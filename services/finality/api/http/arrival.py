@@ -26,7 +26,7 @@ class TimedProtocol(AutoHTTPProtocol):  # type: ignore[misc, valid-type]
     """Adds the arrival time to a ping's scope. It cannot wait for the handler, because the client may have left."""
 
     def data_received(self, data: bytes) -> None:
-        """Other requests are spared the system call."""
+        """Record the arrival time of a ping. Other requests skip the system call."""
         super().data_received(data)
         scope = self.scope or {}
         path = scope.get("path", "")

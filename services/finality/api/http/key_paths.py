@@ -1,11 +1,11 @@
-"""Job keys in addresses: they have slashes and percent signs, and no router can tell where they end.
+"""Routes URLs that contain job keys, whose slashes and percent signs a router cannot parse.
 
-`/api/v1/jobs/KEY/contract-state`: the part between is taken out of the undecoded address and becomes one segment. A
-client writes a key's `%` as `%25`, its slashes as they are or as `%2F`. A proxy may have decoded that once already; so
-the handler gets both readings, and takes the one that is a job.
+In `/api/v1/jobs/KEY/contract-state`, the key is cut out of the undecoded path and becomes one segment. A client writes
+a key's `%` as `%25`, and its slashes either unchanged or as `%2F`. A proxy may already have decoded the path once, so
+the handler gets both interpretations and uses the one that matches a job.
 
-A part of a key that is `.` or `..` would be taken for a step between folders, by browsers, clients and proxies. So it
-is written `%2E` or `%2E%2E`, in an address `%252E` or `%252E%252E`.
+Browsers, clients and proxies normalise the segments `.` and `..` away. Such a part of a key is therefore written `%2E`
+or `%2E%2E`, which becomes `%252E` or `%252E%252E` in a URL.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _WITH_KEY = re.compile(
 
 
 def readings_of(segment: str) -> tuple[str, ...]:
-    """What a segment may mean as a key, the likeliest first."""
+    """Return the job keys that a path segment may represent, the most likely first."""
     raw = unquote(segment)
     found = (unquote(raw), raw)
     return tuple(dict.fromkeys((*found, *[_DOTS.sub(lambda dots: unquote(dots[0]), key) for key in found])))
@@ -35,7 +35,7 @@ class KeyPaths(Litestar):
     """An app whose router sees each job key as one segment."""
 
     async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
-        """See the module's head."""
+        """Encode the job key in the request's path as one segment, and route the request."""
         if scope["type"] == "http":
             raw = scope.get("raw_path") or quote(scope["path"]).encode()
             found = _WITH_KEY.fullmatch(raw.decode("latin-1").partition("?")[0])

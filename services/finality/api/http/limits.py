@@ -1,18 +1,18 @@
-"""What one visitor and all of them together may ask. Whatever is past a limit is refused at once.
+"""Defines the API's limits for each caller and for all callers. A request beyond a limit is rejected at once.
 
-| limit | value | answer |
+| limit | value | response |
 | --- | --- | --- |
-| requests of one visitor | 500 a second, 1,000 at once after a quiet time | 429 with `Retry-After` |
-| body of a request | 1 MB; events to try a contract on: 8 MB | 413 |
-| time for an answer from the index | 5 s | 503 |
-| jobs of a page; series of a page | 1,000; 200 | 400 |
-| jobs of a dry run, dead letters that are shown | 1,000 | the rest is counted, or left out |
-| exports at once; time of one | 4; 10 minutes | 429; it breaks off |
-| runs of an analysis of causes; time to read them | 100,000; 20 s | the newest count; 503 |
-| operations at once; those of one tenant; body of one | 32; 8; 16 MB | 429; 429; 413 |
-| operations at once that load all jobs or dead letters | 2 | 429 |
-| streams at once | 1,000 | 503 |
-| partitions computed again at once; time of one | 1; 10 minutes | 429; 503 |
+| request rate of one caller | 500 a second, with bursts of 1,000 | 429 with `Retry-After` |
+| request body | 1 MB; 8 MB for the events of a dry run | 413 |
+| duration of an index query | 5 s | 503 |
+| jobs per page; series per page | 1,000; 200 | 400 |
+| listed jobs of a dry run, listed dead letters | 1,000 | the rest is counted, or left out |
+| concurrent exports; duration of one | 4; 10 minutes | 429; the export is aborted |
+| runs in a cause analysis; time to read them | 100,000; 20 s | only the newest are used; 503 |
+| concurrent operations; those of one tenant; body of one | 32; 8; 16 MB | 429; 429; 413 |
+| concurrent operations that load all jobs or dead letters | 2 | 429 |
+| concurrent streams | 1,000 | 503 |
+| concurrent verifications of a partition; duration of one | 1; 10 minutes | 429; 503 |
 """
 
 from __future__ import annotations
@@ -61,18 +61,18 @@ STREAMS = 1_000
 VERIFY_S = 600.0
 _EACH_SECOND = 500.0
 _AT_ONCE = 1_000.0
-_REMEMBERED = 10_000  # visitors
+_REMEMBERED = 10_000  # The maximum number of tracked callers.
 
 
 class Rate:
-    """How much each visitor has left. Used by the server's loop alone."""
+    """A token bucket for each caller. Only the server's event loop may use it."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
         self._left: OrderedDict[str, tuple[float, float]] = OrderedDict()
 
     def takes(self, visitor: str) -> bool:
-        """Count a request; False when it is one too many."""
+        """Count a request, and return False if it exceeds the rate limit."""
         now = self._clock()
         left, at = self._left.pop(visitor, (_AT_ONCE, now))
         left = min(_AT_ONCE, left + (now - at) * _EACH_SECOND)

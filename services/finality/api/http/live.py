@@ -1,10 +1,11 @@
-"""Changed jobs as server-sent events, and going on where a stream broke off.
+"""Streams job changes as server-sent events, and lets a client resume after a disconnect.
 
-The id of an event says how far each partition had been told, and in which epoch: `HISTORY@1:12.40.7`. So it stays good
-when the service is started anew, when another one answers, and at the other site; after a forced takeover some numbers
-were given twice there, and a later epoch is told from its beginning. What a stream missed is read from the index; there
-each job has only its latest word, which is what a reader wants. A stream that is too slow goes through the index as
-well, so no queue grows.
+An event's ID has the epoch and the last index sent for each partition: `HISTORY@1:12.40.7`. It therefore stays valid
+after a restart, at another API process and at the other site. A failover can reuse indices, so a later epoch is sent
+from its start.
+
+A stream reads the changes that it missed from the job index, which has only the latest state of each job. A slow stream
+does the same, so no queue grows.
 """
 
 from __future__ import annotations
@@ -26,22 +27,23 @@ from finality.api.visitor import Visitor
 
 __all__ = ["AT_ONCE", "Changes", "Missed", "News", "news_of", "stream_of"]
 
-_KEPT = 5_000  # newest changes that streams take from memory
-AT_ONCE = 500  # from the index
-_SILENCE_S = 15.0  # then a comment, so that no proxy ends the stream
+_KEPT = 5_000  # The number of recent changes that are kept in memory.
+AT_ONCE = 500  # The number of jobs in one read from the index.
+_SILENCE_S = 15.0  # An idle stream sends a comment after this time, so that no proxy closes it.
 _SILENT = b": here\n\n"
 _ID = re.compile(r"([0-9a-f]{1,16})@([0-9]{1,15}):([0-9]{1,15}(?:\.[0-9]{1,15}){0,9999})")
 
 
 class Missed(Protocol):
-    """What streams missed, from the index. Both are called in a thread."""
+    """Reads the changes that a stream missed from the job index. Both methods are called in a thread."""
 
     def since(self, numbers: dict[int, int]) -> Sequence[Job]:
-        """Jobs whose latest entry has a greater index than the one named for its partition, in that order, at most
-        `AT_ONCE`."""
+        """Return at most `AT_ONCE` jobs whose latest entry is after their partition's index in `numbers`, in that
+        order.
+        """
 
     def rewind(self, epoch: int, numbers: dict[int, int]) -> dict[int, int]:
-        """The same places, or before all of a later epoch."""
+        """Return the same positions, moved back where needed to before the first entry of a later epoch."""
 
 
 class _Seen(NamedTuple):
@@ -57,36 +59,39 @@ class _Told(msgspec.Struct, gc=False):
 
 
 class Changes:
-    """The newest changes, and who waits for more. Fed by the thread that writes the index, used by the server's."""
+    """Buffers the newest changes and wakes the streams. The index thread feeds it, and the server's loop reads it."""
 
     def __init__(self) -> None:
         self.history = ""
         self.epoch = 1
-        self.numbers: dict[int, int] = {}  # how far each partition was told
+        self.numbers: dict[int, int] = {}  # The last index received for each partition.
         self.ended = False
         self.streams = 0
         self.slots = SharedSlots(STREAMS)
-        self.count = 0  # of all that were ever told; the last `_KEPT` are in `_newest`
+        self.count = 0  # The number of changes ever received. The last `_KEPT` are in `_newest`.
         self._newest: deque[_Told] = deque(maxlen=_KEPT)
         self._loop: asyncio.AbstractEventLoop | None = None
         self._news = asyncio.Event()
 
     def attach(self) -> None:
-        """The server's loop runs: news are told there."""
+        """Bind to the server's running event loop, in which all later changes are delivered."""
         self._loop, self._news = asyncio.get_running_loop(), asyncio.Event()
 
     def begin(self, history: str, numbers: dict[int, int], epoch: int = 1) -> None:
-        """From any thread: the index tells this history, up to these entries."""
+        """Reset the feed to this history, indexed up to these entries. Any thread may call this."""
         self._call(partial(self._begin, history, dict(numbers), epoch))
 
     def tell(self, jobs: Sequence[Job], numbers: Mapping[int, int], is_whole: bool = True, epoch: int = 1) -> None:
-        """From any thread: these jobs have changed, and the index knows. is_whole: none was left out, as may be while
-        there is no stream. epoch: that all partitions have reached."""
+        """Publish changed jobs that the index has stored. Any thread may call this.
+
+        `is_whole` is false if jobs were left out, which can happen while no stream is open. `epoch` is the one that all
+        partitions have reached.
+        """
         told = [_Told(job.partition, job.index, job.tenant, msgspec.json.encode(job)) for job in jobs]
         self._call(partial(self._take, told, dict(numbers), is_whole, epoch))
 
     def end(self) -> None:
-        """From any thread: every stream ends."""
+        """End every stream. Any thread may call this."""
         self._call(self._end)
 
     def _call(self, what: Callable[[], None]) -> None:
@@ -109,7 +114,7 @@ class Changes:
         if is_whole:
             self._newest.extend(told)
             self.count += len(told)
-        else:  # who has come meanwhile asks the index
+        else:  # A stream that has opened meanwhile must read from the index.
             self._newest.clear()
             self.count += 1
         self._wake()
@@ -123,14 +128,14 @@ class Changes:
         news.set()
 
     def behind(self, seen: int) -> list[_Told] | None:
-        """What was told after the first `seen`, None when that is not in memory any more."""
+        """Return the changes after the first `seen`, or None if they are no longer in memory."""
         missing = self.count - seen
         if missing > len(self._newest):
             return None
         return list(self._newest)[-missing:] if missing else []
 
     async def wait(self) -> bool:
-        """Until there is news; False when there was none for a while."""
+        """Wait for a change. Return False if there was none within `_SILENCE_S`."""
         try:
             await asyncio.wait_for(self._news.wait(), _SILENCE_S)
         except TimeoutError:
@@ -138,7 +143,7 @@ class Changes:
         return True
 
     async def reaches(self, place: str, most_s: float) -> bool:
-        """Wait until all that a stream had been told at this place is known here; False when that takes too long."""
+        """Wait until this process has caught up with a stream's position. Return False on a timeout."""
         over = asyncio.get_running_loop().time() + most_s
         while asyncio.get_running_loop().time() < over:
             seen = _seen_at(self, place) if self.history else _Seen(1, {0: 1})
@@ -151,7 +156,7 @@ class Changes:
 
 
 def _seen_at(changes: Changes, last_id: str) -> _Seen | None:
-    """Where a stream goes on; None: from now on, or all anew where the id is of another history."""
+    """Parse the position at which a stream resumes. Return None if the ID is invalid or from another history."""
     found = _ID.fullmatch(last_id)
     if found is None or found[1] != changes.history:
         return None
@@ -159,7 +164,7 @@ def _seen_at(changes: Changes, last_id: str) -> _Seen | None:
 
 
 class News(NamedTuple):
-    """A changed job, as JSON of `Job`, and the id to go on behind it. job None: only that the stream begins here."""
+    """One stream event: its resume ID, and a `Job` as JSON. `job` is None for the event that starts a stream."""
 
     place: str
     job: bytes | None
@@ -174,13 +179,15 @@ def _place(changes: Changes, epoch: int, sent: dict[int, int]) -> str:
 async def news_of(
     changes: Changes, visitor: Visitor, last_id: str, missed: Missed, counts: Callable[[], bool] = lambda: True
 ) -> AsyncGenerator[list[News]]:
-    """What changes for a visitor; nothing after a while of silence. counts: the visitor is still known as the same;
-    else the stream ends."""
+    """Yield the changes that a caller may see, or an empty list after an idle period.
+
+    `counts` returns whether the caller is still authenticated with the same permissions. Otherwise, the stream ends.
+    """
     if not changes.slots.acquire(visitor.tenants):
         return  # Another stream took the last slot after the route had checked. The client reconnects.
     changes.streams += 1
     try:
-        while not changes.history and not changes.ended:  # the service has just started: it cannot read an id yet
+        while not changes.history and not changes.ended:  # Just after startup, an ID cannot be interpreted yet.
             if not await changes.wait():
                 yield []
         known = _seen_at(changes, last_id)
@@ -191,7 +198,7 @@ async def news_of(
         history = changes.history
         while not changes.ended:
             if changes.history != history or not counts():
-                return  # the client comes back, and begins anew
+                return  # The client reconnects and starts again.
             if changes.epoch > epoch:
                 reached = changes.epoch
                 sent = await asyncio.to_thread(missed.rewind, epoch, sent)
@@ -222,7 +229,7 @@ async def news_of(
 async def stream_of(
     changes: Changes, visitor: Visitor, last_id: str, missed: Missed, counts: Callable[[], bool] = lambda: True
 ) -> AsyncGenerator[bytes]:
-    """The same as the body of an HTTP answer."""
+    """Yield the changes of `news_of` as the body of a server-sent event stream."""
     yield b"retry: 2000\n\n"
     async with aclosing(news_of(changes, visitor, last_id, missed, counts)) as parts:
         async for news in parts:

@@ -1,4 +1,4 @@
-"""The answer to OPTIONS at an address with several handlers. Litestar's own names the method of the first one only."""
+"""Handles OPTIONS for a path with several handlers. Litestar's own response lists only the first one's method."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ __all__ = ["with_options"]
 
 
 def with_options(*handlers: HTTPRouteHandler) -> list[HTTPRouteHandler]:
-    """All handlers of one address, behind one that names their methods."""
+    """Return the handlers of one path, preceded by an OPTIONS handler that lists their methods."""
     allowed = ", ".join(sorted({"OPTIONS", *[method for one in handlers for method in one.http_methods]}))
 
     @route(list(handlers[0].paths), http_method=["OPTIONS"], status_code=204, include_in_schema=False)

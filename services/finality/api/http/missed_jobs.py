@@ -1,4 +1,4 @@
-"""What streams of changes missed, from the index."""
+"""Reads the changes that a live stream missed from the job index."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ __all__ = ["MissedJobs"]
 
 
 class MissedJobs:
-    """A `Missed`."""
+    """Implements `Missed` with the job index."""
 
     def __init__(self, jobs: IndexReader) -> None:
         self._jobs = jobs

@@ -1,4 +1,4 @@
-"""Times as the API takes and gives them: ISO 8601 with a zone, as RFC 3339 has it."""
+"""Parses and formats the API's timestamps, which follow RFC 3339."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ _MOMENT = re.compile(
 
 
 def moment(name: str, text: str | None) -> int | None:
-    """Nanoseconds UTC of a time in a request, None for None. Raises `UsageError`, which names the parameter."""
+    """Parse a request's timestamp into ns UTC, or return None for None.
+
+    Raises `UsageError` with the parameter's name.
+    """
     if text is None:
         return None
     found = _MOMENT.fullmatch(text)
@@ -25,7 +28,7 @@ def moment(name: str, text: str | None) -> int | None:
         if found is None:
             raise ValueError(text)
         date, minute, second, fraction, zone = found.groups()
-        leap = second == "60"  # counted as the second before it
+        leap = second == "60"  # A leap second counts as the second before it.
         at = datetime.fromisoformat(f"{date}T{minute}{'59' if leap else second}{zone.upper().replace('Z', '+00:00')}")
         span = at - _EPOCH
     except (ValueError, OverflowError):
@@ -37,7 +40,7 @@ def moment(name: str, text: str | None) -> int | None:
 
 
 def time_of(nanoseconds: str | int | None) -> str:
-    """To the millisecond, "" for nothing and for years that no calendar has."""
+    """Format ns UTC to the millisecond. Return "" for a missing value or a year that is out of range."""
     if nanoseconds in (None, ""):
         return ""
     try:
@@ -47,5 +50,5 @@ def time_of(nanoseconds: str | int | None) -> str:
 
 
 def time_of_ms(milliseconds: int) -> str:
-    """The same; 0 and less = nobody knows."""
+    """Format ms UTC like `time_of`. Zero and negative values mean unknown."""
     return time_of(milliseconds * 1_000_000) if milliseconds > 0 else ""

@@ -1,4 +1,4 @@
-"""Errors as RFC 9457 has them, `application/problem+json`. Nobody sees a trace, a secret or another tenant's name."""
+"""Turns errors into RFC 9457 responses, which never reveal a stack trace, a secret or another tenant's name."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from finality.runtime.service_log import SERVICE_LOG
 __all__ = ["HANDLERS", "PROBLEM", "VISITOR", "may_answer", "operation_problem", "problem"]
 
 PROBLEM = "application/problem+json"
-VISITOR = "finality.visitor"  # where a request keeps who asks
+VISITOR = "finality.visitor"  # The key of the caller in a request's state.
 _CALM_S = 60.0
 _AWAY = "a service that this request depends on is unavailable; retry in a moment"
 _WORDS = {
@@ -46,7 +46,7 @@ _WORDS = {
 
 
 def may_answer(*codes: int) -> dict[int, ResponseSpec]:
-    """Errors of an address, for OpenAPI; those that every one has are added."""
+    """Return an endpoint's error responses for OpenAPI, including those that every endpoint has."""
     return {
         code: ResponseSpec(Problem, generate_examples=False, description=_WORDS[code], media_type=PROBLEM)
         for code in sorted({400, 401, 429, 503, *codes})
@@ -54,7 +54,7 @@ def may_answer(*codes: int) -> dict[int, ResponseSpec]:
 
 
 def problem(status: int, detail: str, headers: dict[str, str] | None = None) -> Response[bytes]:
-    """The answer."""
+    """Return an `application/problem+json` response."""
     body = Problem(title=HTTPStatus(status).phrase, status=status, detail=detail)
     return Response(msgspec.json.encode(body), status_code=status, headers=headers or {}, media_type=PROBLEM)
 
@@ -92,7 +92,7 @@ def _of_ours(request: Request[Any, Any, Any], error: FinalityError) -> Response[
         return problem(400, str(error))
     if isinstance(error, DependencyError) or error.disposition is Disposition.RETRY:
         visitor = request.scope["state"].get(VISITOR)
-        detail = str(error) if visitor is not None and visitor.tenants is None else _AWAY  # it may name servers
+        detail = str(error) if visitor is not None and visitor.tenants is None else _AWAY  # The error may name servers.
         return problem(503, detail, {"Retry-After": "2"})
     return _of_any(request, error)
 
@@ -103,7 +103,7 @@ def _of_nesting(request: Request[Any, Any, Any], error: RecursionError) -> Respo
 
 
 def _of_any(request: Request[Any, Any, Any], error: Exception) -> Response[bytes]:
-    """A fault of ours: told to whoever runs the service, not to who asks."""
+    """Log an internal error for the operator, and return a 500 response without details."""
     text = f"{request.method} {request.scope.get('path_template', '')}: {type(error).__name__}: {error}"
     SERVICE_LOG.begins("request_failed", text[:500], calm_s=_CALM_S, level="error")
     return problem(500, "internal error; see the log of the API service")

@@ -1,4 +1,4 @@
-"""The API's server: uvicorn on a thread of its own, beside the loop that keeps the index."""
+"""Runs the API's uvicorn server on its own thread, next to the loop that updates the job index."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ from finality.runtime.telemetry.serve_pages import Address
 
 __all__ = ["Server", "check_certificate"]
 
-_GRACE_S = 5  # for answers that are under way when the service ends
+_GRACE_S = 5  # How long requests in progress may take during shutdown.
 _BACKLOG = 1024
 _THREADS = OPERATIONS + 16  # Other requests are still served while the maximum number of operations is waiting.
 
 
 class _CalmServer(uvicorn.Server):
-    """Checks for a request to stop twice a second instead of ten times, which an idle process notices."""
+    """Checks for shutdown twice a second instead of ten times, which reduces the CPU use of an idle process."""
 
     async def main_loop(self) -> None:
         """Tick 0 also renews the `Date` header."""
@@ -39,10 +39,10 @@ class _CalmServer(uvicorn.Server):
 
 
 class Server:
-    """Serves from the moment it is made until it is closed. cert, key: PEM files, "" = plain HTTP.
+    """Serves from construction until `close`. `cert` and `key` are PEM files, and are empty for plain HTTP.
 
-    Raises `UsageError` for an address or a certificate that cannot be used. `kept` holds listening sockets that
-    outlast a server, so that connections wait while it is replaced.
+    Raises `UsageError` for an address or a certificate that cannot be used. `kept` holds listening sockets that outlast
+    a server, so that connections wait while it is replaced.
     """
 
     def __init__(
@@ -82,11 +82,11 @@ class Server:
 
     @property
     def lives(self) -> bool:
-        """It answers, or will in a moment."""
+        """Whether the server is running or starting."""
         return self._thread.is_alive()
 
     def close(self) -> None:
-        """Take no more requests, let those under way end, free the address."""
+        """Stop accepting requests, let those in progress finish, and close the socket."""
         self._server.should_exit = True
         self._thread.join(_GRACE_S + 2)
         with suppress(OSError):
@@ -99,5 +99,6 @@ def _listen(address: Address) -> socket.socket:
         made = socket.create_server(address, family=family, backlog=_BACKLOG)
     except OSError as error:
         raise UsageError(f"--listen {address}: {error.strerror or error}; use a free address on this machine") from None
-    # asyncio sends without delay on sockets that name their protocol only; else each answer waits 40 ms for an ACK
+    # asyncio sets TCP_NODELAY only on sockets with an explicit protocol. Without it, each response waits 40 ms for an
+    # ACK.
     return socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP, fileno=made.detach())

@@ -1,4 +1,4 @@
-"""From rows of the index to the documents of the API."""
+"""Converts rows of the job index and log entries into the API's job documents."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ _Shown = TypeVar("_Shown", Job, ContractState)
 
 
 def job_of(row: Row) -> Job:
-    """A job as lists have it."""
+    """Return the list document of an index row."""
     return _job(row.run, row.place, row.partition, row.number)
 
 
@@ -52,13 +52,13 @@ def with_excuse(job: _Shown, registry: Registry, run: Run | None = None) -> _Sho
 
 
 def job_with_excuse(row: Row, registry: Registry) -> Job:
-    """A job as lists have it, with its excuse."""
+    """Return the list document of an index row, with the job's excuse."""
     run = row.run
     return with_excuse(_job(run, row.place, row.partition, row.number), registry, run)
 
 
 def job_of_change(change: Change) -> Job:
-    """The same, of what is being written."""
+    """Return the list document of a change that is being written to the index."""
     place = place_of(change.changed, change.number)
     return _job(change.run, place, change.partition, change.number)
 
@@ -104,7 +104,7 @@ def _described(run: Run) -> dict[str, Any]:
 
 
 def _of(items: Mapping[str, str], delta: Mapping[str, str]) -> dict[str, str]:
-    """Those that the job lacks; of a job whose entry the log no longer holds, none."""
+    """Return the items that are in the delta. There are none if the job's entry has expired from the log."""
     return {name: items[name] for name in delta if name in items}
 
 
@@ -128,13 +128,13 @@ def _proof(site: str, partition: int, number: int, entry: bytes, *rest: Any) -> 
 
 
 def proof_of_row(row: Row, site: str) -> Proof:
-    """What proves the latest entry on a job."""
+    """Return the proof of a job's latest entry."""
     rest = (row.position, row.ordinal, row.previous, row.chain, row.epoch, row.term, (row.voters or "").split())
     return _proof(site, row.partition, row.number, row.entry, *rest)
 
 
 def proof_of(one: CertifiedEntry, partition: int, site: str) -> Proof:
-    """The same of an entry that was read from the log."""
+    """Return the proof of an entry that was read from the log."""
     rest = (one.position, one.ordinal, one.previous, one.chain, one.epoch, one.term, list(one.voters))
     return _proof(site, partition, one.number, one.entry, *rest)
 
@@ -167,14 +167,14 @@ def state_of(entry: bytes, proof: Proof, inherited: bytes | None = None) -> Cont
 
 
 def unproven_state_of(row: Row, site: str) -> ContractState:
-    """The same for a row from the saved state. The proof is empty, not null, so that typed clients can read it."""
+    """Like `state_of`, for a row from the saved state. The proof is empty, not null, to suit typed clients."""
     numbers = {"partition": row.partition, "index": 0, "position": 0, "ordinal": 0, "epoch": 0, "term": 0}
     empty = Proof(site=site, entry="", entry_hash="", previous_chain="", chain="", voters=[], **numbers)
     return msgspec.structs.replace(state_of(row.entry, empty, row.inherited), proven=False)
 
 
 def order_of(ident: str, done: Done) -> OrderRow:
-    """An action that was carried out."""
+    """Return the document of an action request."""
     return OrderRow(
         id=ident,
         action=done.action,
@@ -198,7 +198,7 @@ def _approval(asked: Approval) -> ApprovalRow:
 
 
 def history_entry(one: CertifiedEntry) -> HistoryEntry:
-    """One entry of a job's history. time: of the log, when it was said."""
+    """Return one entry of a job's history. Its `time` is the log time at which it was emitted."""
     document = one.decoded()
     return HistoryEntry(
         index=one.number,

@@ -29,7 +29,7 @@ __all__ = ["limits_of", "member_of_row", "series_of", "series_page"]
 _MINUTE = 60 * 10**9
 _INTERVALS = (3, 7)  # the fewest and most for an estimate; seven always include the weekend gap of a weekday job
 _MAX_AWAITED = 100
-_JITTER = 0.1  # of the usual interval
+_JITTER = 0.1  # The tolerated deviation, as a share of the median interval.
 _NOTES = {
     "unproven": "the latest run is UNPROVEN: its evidence is missing or contradictory",
     "cancelled": "the latest run was cancelled",
@@ -68,7 +68,7 @@ def _awaited_series(name: str, contract: Contract, overview: Overview) -> Awaite
 
 
 def series_of(row: SeriesRuns, overview: Overview) -> Series:
-    """A series with the figures of its recent runs."""
+    """Return the document of a series, with the statistics of its recent runs."""
     registry = overview.registry
     managed = overview.managed_fields(row.tenant, row.name, row)
     latest = job_with_excuse(row.latest, registry)

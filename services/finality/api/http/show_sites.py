@@ -1,6 +1,7 @@
-"""From how sites stand to the documents of the API.
+"""Converts the status of the sites into the API's documents.
 
-Texts of alerts and troubles may name jobs and machines; who sees some tenants only is told that there is one, no more.
+The texts of alerts and errors may name jobs and machines. A caller who is limited to some tenants sees only that a
+problem exists.
 """
 
 from __future__ import annotations
@@ -18,8 +19,11 @@ _HIDDEN = "a server cannot be reached"
 
 
 def sites_for(documents: Sequence[Mapping[str, Any]], visitor: Visitor, here: str) -> list[SiteRow]:
-    """See `SiteRow`. documents: as `finality site status --json` has them, with `copy_behind`. here: the site whose log
-    the API reads."""
+    """Return the sites as this caller may see them.
+
+    `documents` are those of `finality site status --json`, with `copy_behind`. `here` is the site whose log the API
+    reads.
+    """
     return [
         SiteRow(
             name=row["site"],
@@ -53,7 +57,7 @@ def partition_of_row(row: dict[str, Any]) -> Partition:
 
 
 def alerts_of(documents: Sequence[dict[str, Any]], visitor: Visitor) -> list[Alert]:
-    """Open alerts of all sites, the newest first."""
+    """Return the open system alerts of all sites, newest first."""
     found = [
         Alert(
             name=row["name"],
@@ -70,7 +74,7 @@ def alerts_of(documents: Sequence[dict[str, Any]], visitor: Visitor) -> list[Ale
 
 
 def takeovers_for(rows: Sequence[dict[str, Any]], visitor: Visitor) -> list[TakeoverRow]:
-    """See `TakeoverRow`. rows: as `takeovers_of` has them."""
+    """Convert the rows of `takeovers_of` into the documents that this caller may see."""
     return [
         TakeoverRow(
             epoch=row["epoch"],

@@ -1,4 +1,4 @@
-"""Tells an authenticated caller when a response rests on data that the API could not refresh."""
+"""Adds a header to an authenticated caller's response if its data could not be refreshed."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ __all__ = ["StaleHeader"]
 
 
 class StaleHeader:
-    """ASGI middleware. During an outage it marks every response, because the index and the notes both stand still."""
+    """ASGI middleware. During an outage it marks every response, because neither the index nor the notes advance."""
 
     def __init__(self, app: Any, outage_s: Callable[[], float]) -> None:
         self._app = app

@@ -1,4 +1,4 @@
-"""Knows who asks before anything is answered, and counts how often."""
+"""Authenticates and rate-limits each request before its handler runs."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ Connection = ASGIConnection[Any, Any, Any, Any]
 
 
 def doorkeeper(access: Access) -> Callable[[Connection, BaseRouteHandler], None]:
-    """A guard of all addresses with data. 401 for who is not known, 429 for who asks too often."""
+    """Return the guard of all data endpoints. It responds with 401 to unknown callers, and 429 above the rate limit."""
     rate = Rate()
 
     def guard(connection: Connection, handler: BaseRouteHandler) -> None:
@@ -48,29 +48,29 @@ def doorkeeper(access: Access) -> Callable[[Connection, BaseRouteHandler], None]
 def _counts(access: Access, connection: Connection, visitor: Visitor) -> bool:
     try:
         return access.visitor(dict(connection.headers), connection.cookies) == visitor
-    except DependencyError:  # nobody can tell now
+    except DependencyError:  # The credentials cannot be checked at the moment.
         return True
 
 
 def still_counts(request: Request[Any, Any, Any]) -> Callable[[], bool]:
-    """Asks again whether who asks is known as the same: for answers that go on for hours."""
+    """Return a function that authenticates the caller again, for responses that stream for hours."""
     found: Callable[[], bool] = request.scope["state"][_COUNTS]
     return found
 
 
 def visitor_of(request: Request[Any, Any, Any]) -> Visitor:
-    """Who asks, as the doorkeeper knows."""
+    """Return the caller that `doorkeeper` has authenticated."""
     visitor: Visitor = request.scope["state"][VISITOR]
     return visitor
 
 
 def caller_of(request: Request[Any, Any, Any]) -> Caller:
-    """The same visitor as the caller of an operation."""
+    """Return the authenticated caller as the `Caller` of an operation."""
     return Caller(visitor_of(request))
 
 
 def must_be(visitor: Visitor, role: Role) -> None:
-    """Raises 403 for who has a lower role."""
+    """Raise 403 unless the caller has this role or a higher one."""
     if not visitor.may(role):
         raise PermissionDeniedException(
             f"this request requires the role {role}; {visitor.name} has the role {visitor.role}"

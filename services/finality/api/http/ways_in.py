@@ -1,4 +1,4 @@
-"""How a request says who sends it, for the OpenAPI document: clients that are made from it need to know."""
+"""Declares the API's security schemes for the OpenAPI document, which generated clients need."""
 
 from __future__ import annotations
 

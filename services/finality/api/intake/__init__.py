@@ -1,6 +1,5 @@
-"""Events that come by HTTP, for producers that do not speak Kafka.
+"""Accepts events over HTTP, for producers that do not use Kafka.
 
-`signed.py` knows webhooks by their secrets, `records.py` makes of a request what a producer would have sent, and
-`outbox.py` hands that to Kafka. `routes.py` binds them to the endpoints for events, and `script_routes.py` to
-those for scripts.
+`signed.py` verifies webhook signatures, `records.py` converts a request into source records, and `outbox.py` produces
+those to Kafka. `routes.py` has the endpoints for events, and `script_routes.py` those for scripts.
 """

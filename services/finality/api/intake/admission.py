@@ -47,7 +47,7 @@ def _never_write(*note: object) -> None:
 
 
 class Admission:
-    """Only the server's loop uses it."""
+    """Authenticates, rate-limits and forwards intake requests. Only the server's event loop may use it."""
 
     def __init__(self, gate: Gate, outbox: Outbox, buckets: RateBuckets) -> None:
         self._gate = gate
@@ -123,7 +123,7 @@ def _credentials(request: Request[Any, Any, Any], key: str) -> Mapping[str, str]
 
 
 def _name_of(sender: Visitor | None, source: str) -> str:
-    """A user's name must not pass for a topic or a webhook."""
+    """Return the sender's name. A user's name is prefixed if it could be mistaken for a topic or a webhook."""
     if sender is None:
         return f"webhook {source}"
     return f"user {sender.name}" if sender.name.startswith(("topic ", "webhook ", "user ")) else sender.name

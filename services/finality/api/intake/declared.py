@@ -22,11 +22,12 @@ _PRIVATE_HEADERS = ("authorization", "cookie", "proxy-authorization")
 
 
 class DeclaredIntake:
-    """catalog: gives the latest catalog."""
+    """Maps requests with applied Sources. `catalog` returns the latest catalog."""
 
     def __init__(self, context: Context, catalog: Callable[[], Catalog]) -> None:
         self._catalog = catalog
-        self._mapper = Mapper(context, lambda: max(FOLD_VERSIONS))  # Ingest removes what the site does not know.
+        # Ingest removes the fields that the site's fold version does not support.
+        self._mapper = Mapper(context, lambda: max(FOLD_VERSIONS))
 
     def find(self, name: str, tenant: str, sender: Visitor) -> Declared | None:
         """The Source of this name among the sender's tenants. Raises `UsageError` if there are several."""

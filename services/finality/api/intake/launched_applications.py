@@ -25,7 +25,7 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 def has_failed_application(report: ScriptReport) -> bool:
-    """Whether the report ends an application in another way than its listener says."""
+    """Whether the report gives an application a different ending than its listener reports."""
     return report.has_application and report.phase in _EVENT_TYPES and bool(report.start and report.end)
 
 

@@ -1,8 +1,8 @@
-"""Remembers the latest `/start` ping of each name in the notes topic, where every API process finds it.
+"""Stores the latest `/start` ping of each name in the notes topic, where every API process can find it.
 
-A start is stored before it is answered, and a lookup reads the topic to its end. An ending therefore finds its start,
-however soon it follows and whichever process takes it. Start and end are separate notes, so no clocks are compared.
-While only one process takes pings, it skips most of those reads; see `sole_writer`.
+A start is stored before the response is sent, and a lookup reads the topic to its end. An ending therefore finds its
+start, however soon it follows and whichever process receives it. Start and end are separate notes, so no clocks are
+compared. While only one process receives pings, it skips most of those reads; see `sole_writer`.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ _ENDS = Collection("ping-end", Started, key="TENANT/NAME", about="The latest run
 
 
 class _ExitCodeUse(msgspec.Struct, frozen=True):
-    """day: since the Unix epoch, so that the note is renewed at most once a day."""
+    """`day` counts days since the Unix epoch, so that the note is renewed at most once a day."""
 
     day: int
 
@@ -65,8 +65,11 @@ _PREFIXES = tuple(note_key(collection.kind, "") for collection in (STARTS, _ENDS
 
 
 class OpenRuns:
-    """read: the records of the notes topic from an offset, or "beginning", to its end. say: stores a note. Both
-    may block, and both raise `DependencyError`. Only the server's loop calls the methods."""
+    """Pairs the end of a ping run with its start. Only the server's event loop calls the methods.
+
+    `read` returns the records of the notes topic from an offset, or "beginning", to its end. `say` stores a note. Both
+    may block, and both raise `DependencyError`.
+    """
 
     def __init__(self, read: Callable[[Any], Iterable[Record]], say: Write) -> None:
         self._read = read

@@ -1,8 +1,8 @@
-"""Hands records to the raw topics of the site that leads, and tells when Kafka has them.
+"""Produces records to the active site's source topics, and waits for Kafka to acknowledge them.
 
-Used by the server's loop alone. Reports of the producer are looked for while somebody waits, every few milliseconds.
-Whoever gives up after the limit does not know what became of the records; sending them again is safe, since a repeated
-event changes nothing.
+Only the server's event loop uses this. Delivery reports are polled every few milliseconds while a request is waiting.
+After a timeout, it is unknown whether the records were stored. Sending them again is safe, because duplicate events
+change nothing.
 """
 
 from __future__ import annotations
@@ -24,13 +24,13 @@ from finality.kafka.client.read_to_end import describe
 
 __all__ = ["LIMIT_S", "Outbox"]
 
-LIMIT_S = 8.0  # GitHub gives up after ten
+LIMIT_S = 8.0  # GitHub times out after ten seconds.
 _LOOK_S = 0.005
-_KNOWN_S = 60.0  # partitions of a topic may be added
+_KNOWN_S = 60.0  # How long a partition count is cached. Partitions can be added.
 
 
 class _Line:
-    """The way to one topic. open: tickets that are waited for, without a report. errors: of those that have one."""
+    """The producer of one topic. `open` has the tickets that await a delivery report, and `errors` the failures."""
 
     def __init__(self, settings: KafkaSettings, topic: str, limit_s: float) -> None:
         self.appender = KafkaAppender(settings, topic, message_timeout_s=limit_s)
@@ -38,7 +38,7 @@ class _Line:
         self.errors: dict[int, str] = {}
 
     def look(self) -> None:
-        """Take in the reports. A producer that is beyond use is replaced, and what it had is lost."""
+        """Process the delivery reports. After a fatal error, replace the producer and fail its pending records."""
         for report in self.appender.poll():
             if report.error and report.ticket in self.open:
                 self.errors[report.ticket] = report.error
@@ -55,7 +55,10 @@ class _Topic(NamedTuple):
 
 
 class Outbox:
-    """sites: how to reach each cluster. leader: the site that leads, "" while nobody knows."""
+    """Sends records to the active site.
+
+    `sites` has each cluster's client settings. `leader` returns the active site, or "" while that is unknown.
+    """
 
     def __init__(
         self, sites: Mapping[str, KafkaSettings], names: Names, leader: Callable[[], str], limit_s: float = LIMIT_S
@@ -68,9 +71,9 @@ class Outbox:
         self._topics: dict[tuple[str, str], _Topic] = {}
 
     async def send(self, source: str, records: Sequence[Sent]) -> None:
-        """Return when Kafka has them all. source: behind `raw.` in the topic's name.
+        """Send the records, and return when Kafka has acknowledged all. `source` follows `raw.` in the topic's name.
 
-        Raises `Rejected` (TOO_LARGE) before any is sent, `DependencyError` when one was not acknowledged in time.
+        Raises `Rejected` (TOO_LARGE) before any is sent, and `DependencyError` if one was not acknowledged in time.
         """
         for number, record in enumerate(records, 1):
             size = record_bytes(None, record.value, record.headers)

@@ -1,4 +1,4 @@
-"""What a request holds, as the records that its producer would have sent to Kafka, each with the key of its job."""
+"""Converts a request into the records that its producer would have sent to Kafka, each with its job's key."""
 
 from __future__ import annotations
 
@@ -25,11 +25,14 @@ _GITHUB_EVENT = "X-GitHub-Event"
 
 
 class Foreign(UsageError):
-    """An event is about a tenant that its sender may not speak for."""
+    """An event belongs to a tenant for which its sender may not send events."""
 
 
 class Sent(NamedTuple):
-    """One record. key: decides its partition, so that a job's records stay in order. tenants: of each event."""
+    """One source record.
+
+    `key` selects its partition, so that a job's records stay in order. `tenants` has the tenant of each of its events.
+    """
 
     key: bytes
     value: bytes
@@ -45,10 +48,11 @@ def records_in(
     sender: Visitor | None,
     others: TenantSources | None = None,
 ) -> list[Sent]:
-    """The records of a request. media: one of `JSON` or `LINES`. sender: whoever is bound to tenants; None: a webhook,
-    of which all is passed on, so that what cannot be read becomes a dead letter and is not lost.
+    """Return the records of a request. `media` is one of `JSON` or `LINES`.
 
-    Raises `UsageError` for a body without records, and for one that a sender must correct; then none may be sent.
+    `sender` is None for a webhook. All records of a webhook are forwarded, so that an unreadable one becomes a dead
+    letter and is not lost. Raises `UsageError` if the body has no records or the sender must correct one. None may be
+    sent in that case.
     """
     event = headers.get("x-github-event", "")
     carried: Headers = ((_GITHUB_EVENT, event.encode()),) if source.name == "github" and event else ()
@@ -107,5 +111,5 @@ def _describes_no_run(value: bytes) -> bool:
 
 
 def _is_of(sender: Visitor, event: Event) -> bool:
-    """Also those that it names above it: what becomes of them may depend on it."""
+    """Whether the sender may report this job, its parent and its root, whose outcomes the event can affect."""
     return all(sender.sees(parse_job_key(key).tenant) for key in (event.job, event.parent, event.root) if key)

@@ -1,4 +1,4 @@
-"""The endpoints for events. GitHub and GitLab authenticate with their webhook secrets, everybody else with a token."""
+"""The endpoints for events. GitHub and GitLab authenticate with webhook secrets, and other senders with a token."""
 
 from __future__ import annotations
 
@@ -51,20 +51,20 @@ _RUN_EVENT = {
 
 
 class Accepted(msgspec.Struct):
-    """records: how many Kafka has now."""
+    """The response to accepted events. `records` is the number that Kafka has stored."""
 
     records: int
 
 
 class UnsupportedMedia(HTTPException):
-    """415."""
+    """The error 415 Unsupported Media Type."""
 
     status_code = 415
 
 
 @dataclass
 class _WithEvents(Operation):
-    """Says what the body is. Litestar cannot tell: the handler takes bytes, since signatures are of those."""
+    """Describes the request body for OpenAPI. The handler reads raw bytes, because signatures cover those."""
 
     def __post_init__(self) -> None:
         one = Schema(type=OpenAPIType.OBJECT)
@@ -138,8 +138,10 @@ class _Intake:
 def intake_routes(
     context: Context, gate: Gate, outbox: Outbox | None = None, buckets: RateBuckets | None = None
 ) -> Router:
-    """The address, to be mounted beside the others; it has its own rule of who may come in. outbox: default the raw
-    topics of the site that leads."""
+    """Return the event routes, which authenticate their callers themselves.
+
+    By default, `outbox` sends to the source topics of the active site.
+    """
     box = outbox if outbox is not None else _to_the_leader(context)
     intake = _Intake(context, gate, Admission(gate, box, buckets or RateBuckets(context.tenants)))
     shared: dict[str, Any] = {"responses": may_answer(403, 404, 413) | {415: _UNREAD}, "request_max_body_size": BODY}
@@ -158,9 +160,11 @@ def intake_routes(
         tenant: FromQuery[str] = "",
         history: FromQuery[bool] = False,
     ) -> Accepted:
-        """Answered when Kafka has them. A repeated delivery changes nothing. `source` is a built-in source or an
-        applied Source, and `tenant` chooses between Sources of the same name. `history` imports the runs without
-        alerts or actions, from fold version 4 on."""
+        """Responds once Kafka has stored the events.
+
+        A duplicate delivery changes nothing. `source` is a built-in source or an applied Source, and `tenant` chooses
+        between Sources of the same name. `history` imports the runs without alerts or actions, from fold version 4 on.
+        """
         return await intake.take(request, source, tenant, history)
 
     @post(

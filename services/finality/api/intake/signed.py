@@ -1,7 +1,7 @@
-"""Webhooks prove who sends them, each provider in its own way.
+"""Verifies that a webhook request comes from GitHub or GitLab.
 
-GitHub signs the body; GitLab sends the secret itself. Both compare in constant time, with each secret that is
-configured, so that one can be changed without losing a delivery.
+GitHub signs the body, and GitLab sends the secret itself. Both are compared in constant time with every configured
+secret, so that a secret can be rotated without losing a delivery.
 
 Source: GitHub, "Validating webhook deliveries"; GitLab, "Webhooks".
 """
@@ -15,8 +15,10 @@ __all__ = ["is_signed"]
 
 
 def is_signed(source: str, secrets: Iterable[str], headers: Mapping[str, str], body: bytes) -> bool:
-    """The request comes from a webhook that has one of these secrets. source: whose format it has. headers: names in
-    lower case."""
+    """Whether the request is signed with one of these secrets, in the scheme of `source`.
+
+    Header names are lower case.
+    """
     if source == "github":
         said = headers.get("x-hub-signature-256", "").encode()
         proofs = [f"sha256={hmac.new(secret.encode(), body, 'sha256').hexdigest()}".encode() for secret in secrets]

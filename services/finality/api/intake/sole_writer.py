@@ -56,7 +56,7 @@ class SoleWriter:
         return now - self._foreign_at < _FOREIGN_NS
 
     def is_announced(self, now: int) -> bool:
-        """Whether every other process already knows that it is not alone."""
+        """Whether every other process has already seen that this one also writes."""
         return now - self._announced_at < _OWN_NS
 
     def end_write(self, began: int) -> None:

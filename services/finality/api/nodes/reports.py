@@ -39,7 +39,10 @@ _FAULTS = ("usage_oom_kills", "usage_write_errors", "usage_over_memory_limit", "
 def take_report(
     backend: ServedBackend, sender: Visitor, report: AgentReport, by_root: Collection[str]
 ) -> tuple[list[JobAnswer], list[Sent]]:
-    """Write the notes, and return the answers with the events to send. by_root: the sources that are partitioned so."""
+    """Write the notes, and return the responses and the events to send.
+
+    `by_root` lists the sources that are partitioned by root job.
+    """
     now = time.time_ns()
     if report.state is not None:
         _store_node(backend, sender, replace(report.state, node=report.node, at=now // 10**6), now)
@@ -69,11 +72,12 @@ def take_report(
 
 
 def summary_events(run: Run, report: JobReport) -> Iterator[Event]:
-    """Events that carry only metrics. They have no phase, attempt or new time, so they cannot change how a job ended.
+    """Yield events that carry only metrics. They have no phase, attempt or new time, so they cannot change how a job
+    ended.
 
     The greatest revision wins. Faults get a later revision epoch, so that another Pod or node of the same job cannot
-    overwrite them with zero; a script has only one cgroup, and its own ending has the last word. The job's creation
-    time dates the event, so that the fold does not open a job again after it has forgotten it.
+    overwrite them with zero. A script has only one cgroup, and its own ending takes precedence. The job's creation time
+    dates the event, so that the fold does not reopen a job that it has already dropped.
     """
     room = MAX_METRICS - sum(not name.startswith("usage_") for name in run.metrics)
     names = sorted(report.metrics, key=lambda name: name not in _FAULTS)[:room]

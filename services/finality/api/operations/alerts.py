@@ -88,7 +88,7 @@ def list_ended_alerts(caller: Caller, backend: Backend, ident: str = "") -> list
 def explain_notifications(
     caller: Caller, backend: Backend, key: str, *, freshness: Freshness = Freshness.LATEST
 ) -> JobNotifications:
-    """Return who was notified of a run, or why nobody was."""
+    """Return who was notified of a run, or why no notification was sent."""
     found = find_run(caller, backend, key, freshness)
     if found is None:
         raise UsageError(unknown_job_text(key))

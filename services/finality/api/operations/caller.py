@@ -1,4 +1,4 @@
-"""Who calls an operation, what they may do, and the decorators that check their role."""
+"""Defines the caller of an operation, its permissions, and the decorators that check its role."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ ShowProgress = Callable[[int, str], None]  # It takes the number of finished ite
 
 
 class Caller:
-    """A visitor for the length of one operation. A remote one must not make this process read a file or a secret."""
+    """The caller of one operation. A remote caller must not be able to make this process read a file or a secret."""
 
     def __init__(self, visitor: Visitor, *, is_remote: bool = True) -> None:
         self.visitor = visitor
         self.is_remote = is_remote
-        self.tenants = visitor.tenants  # None stands for all tenants.
+        self.tenants = visitor.tenants  # None means all tenants.
         self.messages: list[str] = []
 
     def sees(self, tenant: str) -> bool:
@@ -35,7 +35,7 @@ class Caller:
         return self.visitor.sees(tenant)
 
     def report(self, line: str) -> None:
-        """Tell the caller about progress or a warning. The operation returns `messages` with its result."""
+        """Report progress or a warning to the caller. The operation returns `messages` with its result."""
         self.messages.append(line)
 
     @contextmanager

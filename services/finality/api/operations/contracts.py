@@ -58,7 +58,7 @@ def find_expected_runs(caller: Caller, backend: Backend, freshness: Freshness) -
 def store_contracts(
     caller: Caller, backend: Backend, contracts: Sequence[Contract], warn: Callable[[Fault], None]
 ) -> list[Stored]:
-    """Append the contracts that have changed. After an error, the caller is told which of them the site has."""
+    """Append the contracts that have changed. After an error, report which of them were stored."""
     for contract in contracts:
         caller.require_tenant(contract.tenant)
     stored: list[Stored] = []
@@ -127,7 +127,7 @@ def list_expected_runs(caller: Caller, backend: Backend) -> list[ScheduledRuns]:
 
 @implements(declared.compare_contracts)
 def compare_contracts(caller: Caller, backend: Backend, files: DocumentFiles) -> list[ContractDifference]:
-    """Return what applying the files would change. Scripts act on the result, so it never rests on old data."""
+    """Return what applying the files would change. Scripts act on the result, so it never uses stale data."""
     contracts = load_all(files, backend.tenant_of)
     for contract in contracts:
         caller.require_tenant(contract.tenant)

@@ -100,7 +100,7 @@ def list_jobs_by_key(
 
 @implements(declared.list_new_outcomes)
 def list_new_outcomes(caller: Caller, backend: Backend, selection: JobSelection, position: Position) -> JobListing:
-    """Return the matching outcomes that the job index has after a position, and the position behind them."""
+    """Return the matching outcomes that the job index has after a position, and the position after them."""
     wanted = selection.compiled()
     index = backend.runs.complete_index()
     reached = list(position)

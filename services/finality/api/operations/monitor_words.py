@@ -66,7 +66,7 @@ def _past_miss(run: Run) -> PastMiss:
 
 
 def _audience(backend: Backend, tenant: str, notify: list[str]) -> str:
-    """An API whose file has no receivers learns of the validator's from the notes."""
+    """Describe who is notified. An API without configured receivers reads the validator's from the notes."""
     options = backend.settings.alerts
     if options.receivers:
         has_own = bool(routable(options, frozenset({tenant})))

@@ -118,7 +118,7 @@ def _duration_ns(text: str) -> int:
 
 
 def _encoded_tenant(name: str) -> str:
-    """A tenant's name as job keys spell it. It may be typed plain or percent-encoded."""
+    """Return a tenant's name as encoded in job keys. It may be typed plain or percent-encoded."""
     try:
         return job_key("-", "-", "-", "-", unquote(name)).rpartition("/")[2]
     except Rejected as refusal:

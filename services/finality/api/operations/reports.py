@@ -30,7 +30,7 @@ def open_report(
     contract: str,
     max_s: float,
 ) -> Iterator[Callable[[Format, str], Iterator[bytes]]]:
-    """Yield a function that writes the report in a format, given the dashboard's address. All files show one state."""
+    """Yield a function that writes the report in a format, given the dashboard's URL. All files show one snapshot."""
     tenants = None if caller.tenants is None else sorted(caller.tenants)
     if tenant:
         tenants = [tenant] if caller.sees(tenant) else []

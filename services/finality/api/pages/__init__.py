@@ -1,7 +1,7 @@
-"""The dashboard: files that the API's process serves, which ask the HTTP API like everybody else.
+"""The dashboard: static files that the API process serves, and that use the HTTP API like any other client.
 
-No step builds them, and they load nothing from elsewhere. Each page is a document at a lasting address, with a module
-that says what it asks for and how that is drawn; `static/run.js` does both, and keeps the page true.
+There is no build step, and the pages load nothing from other hosts. Each page has a stable URL and a module that
+declares its requests and renders the responses. `static/run.js` runs that module and keeps the page up to date.
 """
 
 from finality.api.pages.page_files import PageFile, page_files

@@ -1,7 +1,7 @@
-"""Every address of the dashboard with what is sent for it.
+"""Maps each URL of the dashboard to its response.
 
-Styles and modules lie under an address that holds a hash over all of them: a browser keeps them for good, and after an
-upgrade no page meets the module of another release.
+Styles and modules are served below a path that contains a hash of all of them. A browser can therefore cache them
+permanently, and after an upgrade no page loads a module of another release.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _TYPES = {
     "js": "text/javascript; charset=utf-8",
     "svg": "image/svg+xml",
 }
-_TITLES = {  # address to title; the module that fills a page is called as its title
+_TITLES = {  # The title of each path. A page's module is named after its title.
     "/": "Overview",
     "/series": "Series",
     "/alerts": "Alerts",
@@ -59,7 +59,7 @@ _HEADERS = {
 
 
 class PageFile(NamedTuple):
-    """What is sent for an address. path: as Litestar writes routes; `{key:path}` stands for any key of a job."""
+    """The response for one path. `path` is a Litestar route, in which `{key:path}` matches any job key."""
 
     path: str
     content: bytes
@@ -68,9 +68,10 @@ class PageFile(NamedTuple):
 
 
 def page_files(prefix: str = "") -> Mapping[str, PageFile]:
-    """Every file by its path. They are the same for everybody, and hold no data: a visitor needs no token for them.
+    """Return every file by its path. The files contain no data, so they need no token.
 
-    prefix: what the pages put in front of their links."""
+    `prefix` is prepended to the pages' links.
+    """
     static = dict(_files_in(files("finality.api.pages").joinpath("static")))
     document = Template(static.pop("page.html").decode())
     digest = sha256(b"\0".join(part for name in sorted(static) for part in (name.encode(), static[name])))

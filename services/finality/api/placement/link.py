@@ -1,4 +1,4 @@
-"""How the API reaches the placer, and the record of its decisions."""
+"""The API's client for the placer, which also reads the placer's past decisions."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def _context_of(ca_file: str, cert_file: str, key_file: str, minute: int) -> ssl
 
 
 class PlacerLink:
-    """Any thread may use it."""
+    """Sends requests to the placer and reads its decisions. Any thread may use it."""
 
     def __init__(self, context: Context, site: str) -> None:
         options = context.placement
@@ -59,7 +59,10 @@ class PlacerLink:
         self._recent: tuple[float, list[Placement]] = (-_FRESH_S, [])
 
     def ask(self, path: str, body: object, form: type[T]) -> T:
-        """The placer's answer. Raises `UsageError`, `Failed` for a refusal, or `Retry` if the result is unknown."""
+        """Return the placer's response.
+
+        Raises `UsageError`, `Failed` for a rejection, or `Retry` if the result is unknown.
+        """
         request = Request("POST", self._url + path, {"Content-Type": "application/json"}, msgspec.json.encode(body))
         try:
             answer = send(request, self._route, _TIMEOUT_S, _MAX_BYTES)

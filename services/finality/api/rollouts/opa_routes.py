@@ -58,7 +58,7 @@ class OpaStatus(msgspec.Struct):
 
 
 def opa_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """The addresses under `/api/v1/opa`. Raises `UsageError` for an unusable key."""
+    """Return the routes below `/api/v1/opa`. Raises `UsageError` for an unusable key."""
     bundles = SignedBundles(backend.settings.api.bundle_key_file) if backend.settings.api.bundle_key_file else None
     archive = ResponseSpec(bytes, generate_examples=False, media_type=_MEDIA_TYPE, description="A signed .tar.gz file.")
     answers = {**may_answer(404), 200: archive, 304: ResponseSpec(None, description="The bundle has not changed.")}
@@ -128,7 +128,7 @@ def _consumer(tenant: str, by: str, data: OpaStatus) -> BundleConsumer:
 
 
 def _acknowledge(backend: ServedBackend, new: BundleConsumer) -> None:
-    """OPA reports after every poll, so a report that says nothing new is stored only now and then."""
+    """Store a consumer's status. OPA reports after every poll, so an unchanged status is stored only periodically."""
     ident = f"{new.tenant}/{new.id}"
     notes = backend.notes.records
     now = new.seen_ms * 10**6

@@ -25,7 +25,7 @@ Name = Annotated[str, Parameter(max_length=253)]
 
 
 def rollout_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """The addresses under `/api/v1/rollouts`."""
+    """Return the routes below `/api/v1/rollouts`."""
     path = "/rollouts/{tenant:str}/{name:str}"
     answers = may_answer(403, 404)
 

@@ -21,7 +21,7 @@ _KEPT = 1_000  # tenants
 
 
 class Bundle(NamedTuple):
-    """etag: changes with the contents and with the key."""
+    """A signed bundle. `etag` changes with the contents and with the key."""
 
     etag: str
     body: bytes

@@ -1,1 +1,1 @@
-"""The addresses of the HTTP API, one file for each part; `http/` has what they share."""
+"""The routes of the HTTP API, with one file for each resource. `http/` has the code that they share."""

@@ -1,4 +1,4 @@
-"""Contracts: those that rule, and new ones: checked, tried on recorded events, applied."""
+"""The routes that list, validate, dry-run and apply contracts."""
 
 from __future__ import annotations
 
@@ -34,11 +34,11 @@ from finality.features.contracts.apply import Applied
 
 __all__ = ["contract_routes"]
 
-_NAME = "contract"  # of the document, in faults
+_NAME = "contract"  # The document's name in error messages.
 
 
 def contract_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """The addresses under `/api/v1/contracts`."""
+    """Return the routes below `/api/v1/contracts`."""
 
     @get("/contracts", summary="List contracts", responses=may_answer(), sync_to_thread=True)
     def contracts(request: Request[Any, Any, Any]) -> list[ContractRow]:

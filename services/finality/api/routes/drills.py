@@ -1,4 +1,4 @@
-"""Failover drills whose reports lie on this machine."""
+"""The routes for the failover drills whose reports are stored on this machine."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ __all__ = ["drill_routes"]
 Ask = Request[Any, Any, Any]
 _HTML = "text/html"
 _PAGE = ResponseSpec(str, generate_examples=False, description="The report as an HTML page.", media_type=_HTML)
-_HEADERS = {  # it needs its own style, and nothing else
+_HEADERS = {  # A report needs only its inline styles.
     "Content-Security-Policy": "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; frame-ancestors 'none'",
     "X-Content-Type-Options": "nosniff",
     "Cache-Control": "no-store",
@@ -32,7 +32,7 @@ _HEADERS = {  # it needs its own style, and nothing else
 
 
 def drill_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """The addresses under `/api/v1/drills`."""
+    """Return the routes below `/api/v1/drills`."""
 
     @get("/drills", summary="List drills", responses=may_answer(), sync_to_thread=True)
     def drills(request: Ask) -> list[DrillRow]:

@@ -26,7 +26,7 @@ __all__ = ["dry_run_routes"]
 
 
 def dry_run_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """The work itself is done in a worker process."""
+    """Return the routes for dry runs and suggestions. The work is done in a worker process."""
 
     def applied(visitor: Visitor) -> list[Contract]:
         return [row.contract for row in backend.contracts.applied() if visitor.sees(row.contract.tenant)]

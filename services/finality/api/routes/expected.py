@@ -1,4 +1,4 @@
-"""Runs that contracts expect."""
+"""The route that lists the upcoming and missed runs of scheduled contracts."""
 
 from __future__ import annotations
 

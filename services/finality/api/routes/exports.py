@@ -1,4 +1,4 @@
-"""All jobs of a query as one file, row by row, as they stood when it began."""
+"""Streams all jobs that match a query as one file, from a snapshot taken at the start of the export."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def export_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         if not free.acquire(tenants):
             raise TooManyRequestsException("too many exports are in progress; retry later", headers=_WAIT)
         body = parts(tenants, query, shape)
-        next(body)  # from here on, whoever drops it releases the place
+        next(body)  # Start the generator, so that closing or dropping it releases the slot.
         return Stream(
             chain((head,), body),
             media_type=kind,

@@ -1,4 +1,4 @@
-"""One job: how it stands, its history, what was done about it, its proof."""
+"""The routes for one job: its state, history, action requests, notifications and verification."""
 
 from __future__ import annotations
 
@@ -56,14 +56,14 @@ Ask = Request[Any, Any, Any]
 
 
 def visible_job(backend: ServedBackend, visitor: Visitor, segment: str) -> tuple[str, Row]:
-    """The job that an address names. Raises 404, the same for what is not there and what is another tenant's.
+    """Return the job that a path segment names. Raises 404 both for an unknown job and for another tenant's.
 
     While the index is catching up, it raises 503 instead.
     """
     catching_up = backend.runs.index.catching_up  # Read it first, because the index may catch up during the lookup.
     caller = Caller(visitor)
     for key in readings_of(segment):
-        with suppress(UsageError):  # The reading is not a valid key, or it is another tenant's.
+        with suppress(UsageError):  # This interpretation is not a valid key, or it is another tenant's.
             found = find_run(caller, backend, key, Freshness.RECENT)
             if found is not None and found.row is not None:
                 return key, found.row
@@ -84,7 +84,7 @@ def _with_notes(backend: ServedBackend, row: Row, state: ContractState) -> Contr
 
 
 def job_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
-    """The addresses under `/api/v1/jobs/KEY`."""
+    """Return the routes below `/api/v1/jobs/KEY`."""
     folding = SharedSlots(1)
 
     @get(
@@ -147,7 +147,7 @@ def job_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         sync_to_thread=True,
     )
     def notifications(request: Ask, key: Key) -> JobNotifications:
-        """Says who was notified of a miss and when, or why not."""
+        """Returns who was notified of a miss and when, or why not."""
         job, _ = visible_job(backend, visitor_of(request), key)
         return explain_notifications(caller_of(request), backend, job, freshness=Freshness.RECENT)
 

@@ -1,4 +1,4 @@
-"""Lists of jobs, and what they are asked by."""
+"""The route that lists jobs, and the filters that it shares with the exports."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ def query_of(
     until: str | None,
     text: str,
 ) -> JobQuery:
-    """What is asked, within what the visitor sees."""
+    """Build the index query from a request's filters, limited to the caller's tenants."""
     times = moment("since", since), moment("until", until)
     return JobQuery(visitor.tenants, tenant, source, contract, outcome, owing, *times, text_of(text), searchable(text))
 

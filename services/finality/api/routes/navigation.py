@@ -1,4 +1,4 @@
-"""Tells the dashboard which of its optional pages to link."""
+"""The route that lists which optional pages the dashboard should link."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def navigation_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
 
     @lru_cache(1)
     def has_drills(minute: int) -> bool:
-        """Every page asks for this, and it reads all reports from disk."""
+        """Whether drill reports exist. Every page requests this and it reads all reports, so it is cached."""
         return bool(backend.drills())
 
     @get("/features", summary="List the features in use", responses=may_answer(), sync_to_thread=True)

@@ -1,4 +1,4 @@
-"""The dashboard's files at their addresses. They hold no data, so nobody is asked who he is."""
+"""Serves the dashboard's static files. They contain no data, so they need no authentication."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ __all__ = ["page_routes"]
 
 
 def page_routes(prefix: str = "") -> Sequence[HTTPRouteHandler]:
-    """One address for each file."""
+    """Return one route for each file."""
     return [_route(file) for file in page_files(prefix).values()]
 
 

@@ -1,4 +1,4 @@
-"""Met contracts, and fleets whose size follows from them."""
+"""The routes for the share of met contracts, and for the fleets that are scaled by it."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def scaling_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
 
 
 def _until(backend: ServedBackend, asked: int | None) -> int:
-    """Seconds of log time."""
+    """Return the end of the window in seconds of log time."""
     if asked is not None:
         return asked // 10**9
     return int(time.time()) if backend.runs.has_ticks() else backend.runs.index.newest_second() + 1
@@ -116,7 +116,7 @@ def _row(kind: JobKind, found: Achieved) -> AchievedRow:
 
 
 def _sees(backend: ServedBackend, visitor: Visitor, name: str) -> bool:
-    """A fleet tells of all jobs that it does, so who sees some tenants only sees those that work for them alone."""
+    """A fleet reveals data about all its jobs, so a caller sees it only with access to all of the fleet's tenants."""
     if visitor.tenants is None:
         return True
     options = backend.settings.fleets.get(name.rpartition("/")[2])

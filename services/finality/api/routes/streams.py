@@ -1,4 +1,4 @@
-"""What changes, as server-sent events."""
+"""The route that streams job changes as server-sent events."""
 
 from __future__ import annotations
 
@@ -26,8 +26,10 @@ _HEADERS = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}
 
 
 class StreamEvent(msgspec.Struct):
-    """id: send it as Last-Event-ID to go on behind it. data: JSON; a `Job` for `job`, null for `here`, with which a new
-    stream begins."""
+    """One server-sent event. Send its `id` as Last-Event-ID to resume after it.
+
+    `data` is JSON: a `Job` for the event `job`, or null for the event `here`, which starts a new stream.
+    """
 
     id: str
     event: Literal["here", "job"]

@@ -1,4 +1,4 @@
-"""The first page: what is broken now, what ended, and how the line stands."""
+"""The route for the dashboard's overview: current problems, recent outcomes and pipeline health."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ from finality.index.job_query import JobQuery
 __all__ = ["summary_routes"]
 
 _DAY_NS = 86_400 * 10**9
-_EACH = 5  # jobs that are shown of a contract
+_EACH = 5  # The number of jobs shown for each contract.
 _OWING = 20
-_PATIENCE_S = 1.0  # jobs are more urgent than how the sites stand
+_PATIENCE_S = 1.0  # The jobs matter more than the sites' status, so the wait for that is short.
 _MOST_CONTRACTS = 100
 _BROKEN = ("VIOLATED", "EXPIRED", "CANCELLED")  # Unproven and overdue runs have their own fields.
 _WithBroken = Annotated[bool, Parameter(description="If false, the field `broken` is empty, which is much faster.")]
@@ -44,7 +44,7 @@ def summary_routes(backend: ServedBackend) -> Sequence[HTTPRouteHandler]:
         owing, _ = backend.runs.index.page(own._replace(owing=True), _OWING)
         try:
             sites = backend.status.sites(patience_s=_PATIENCE_S)
-        except DependencyError:  # the servers are away, or slow: jobs are known all the same
+        except DependencyError:  # The servers are unreachable or slow, but the jobs can still be shown.
             sites = []
         newest = max([at for _, at in backend.runs.index.marks().values()], default=0)
         counts = backend.runs.index.counts(own)
@@ -74,7 +74,7 @@ def _time(job: Job) -> datetime:
 
 
 def _broken(backend: ServedBackend, visitor: Visitor) -> Iterator[BrokenContract]:
-    """Contracts with jobs whose last word is that they missed it."""
+    """Yield the contracts that have jobs whose latest state is a miss."""
     found = backend.runs.index.contracts(JobQuery(visitor.tenants, unmet=True), _BROKEN)
     for (tenant, contract), jobs in found.most_common(_MOST_CONTRACTS):
         rows: list[Job] = []

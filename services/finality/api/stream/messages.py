@@ -19,5 +19,5 @@ _Job = message("Job")
 
 
 def message_of(job: Job) -> Any:
-    """A job as the stream has it."""
+    """Convert a job to its protobuf message."""
     return _Job(partition=job.partition, index=job.index, **{name: getattr(job, name) for name in _SHARED + _NAMES})

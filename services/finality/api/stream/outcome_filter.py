@@ -1,7 +1,7 @@
-"""A Bloom filter of the jobs that have an outcome: "not in it" is certain, so nobody need look such a job up.
+"""A Bloom filter of the jobs that have an outcome. A client need not look up a job that is not in the filter.
 
-It grows by layers, each as large as all others together, so no job is ever read again. One for each tenant, because a
-filter tells whoever has it whether a key may be there. `schemas/validator.proto` says how others read it.
+The filter grows by layers, each as large as all others together, so no job has to be read again. Each tenant has its
+own filter, because a filter reveals whether a key may exist. `schemas/validator.proto` describes how clients read it.
 """
 
 from __future__ import annotations
@@ -14,13 +14,13 @@ from math import inf
 __all__ = ["HASHES", "Layer", "OutcomeFilter"]
 
 HASHES = 10
-_BITS_OF_JOB = 16  # a full layer takes one key in 2,000 for its own
-_FIRST = 4_096  # jobs of the first layer
-_MOST = 1 << 26  # of one layer, 128 MB
+_BITS_OF_JOB = 16  # A full layer has one false positive in 2,000 keys.
+_FIRST = 4_096  # The capacity of the first layer, in jobs.
+_MOST = 1 << 26  # The maximum capacity of one layer, which takes 128 MB.
 
 
 class Layer:
-    """jobs: that were put into it. content: its bits. used_at: when its last job was added."""
+    """One layer of the filter. `jobs` counts its keys, `content` is its bits, and `used_at` is its last addition."""
 
     def __init__(self, room: int) -> None:
         self.room = room
@@ -30,16 +30,16 @@ class Layer:
 
     @property
     def size(self) -> int:
-        """In bits."""
+        """The layer's size in bits."""
         return len(self.content) * 8
 
     def holds(self, places: list[int]) -> bool:
-        """All of them are set."""
+        """Whether all of these bits are set."""
         content, size = self.content, self.size
         return all(content[(place % size) >> 3] >> (place % size & 7) & 1 for place in places)
 
     def put(self, places: list[int]) -> None:
-        """Set them."""
+        """Set these bits."""
         self.jobs += 1
         for place in places:
             bit = place % self.size
@@ -53,7 +53,7 @@ def _places(key: str) -> list[int]:
 
 
 class OutcomeFilter:
-    """See the module's head. retention_s: as for the job index; a layer whose jobs are all older is dropped."""
+    """The layered filters of all tenants. A layer is dropped once all its jobs are older than `retention_s`."""
 
     def __init__(self, retention_s: float = inf, clock: Callable[[], float] = time.monotonic) -> None:
         self._retention_s = retention_s
@@ -61,7 +61,7 @@ class OutcomeFilter:
         self._layers: dict[str, list[Layer]] = {}
 
     def add(self, tenant: str, key: str) -> None:
-        """The job has an outcome."""
+        """Record that a job has an outcome."""
         layers = self._layers.setdefault(tenant, [Layer(_FIRST)])
         places = _places(key)
         now = self._clock()
@@ -74,12 +74,12 @@ class OutcomeFilter:
         layers[-1].used_at = now
 
     def may_hold(self, tenant: str, key: str) -> bool:
-        """False: the job has no outcome, for certain."""
+        """Whether the job may have an outcome. False means that it certainly has none."""
         places = _places(key)
         return any(layer.holds(places) for layer in self._layers.get(tenant, ()))
 
     def layers(self) -> Iterator[tuple[str, int, Layer]]:
-        """By tenant, with their numbers."""
+        """Yield each layer with its tenant and its number."""
         for tenant, layers in list(self._layers.items()):
             for number, layer in enumerate(list(layers)):
                 yield tenant, number, layer

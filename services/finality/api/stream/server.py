@@ -1,7 +1,8 @@
-"""Serves `schemas/validator.proto` by gRPC, on a loop and a thread of its own, beside the service's.
+"""Serves `schemas/validator.proto` over gRPC, on its own event loop and thread.
 
-A stream begins with where it stands, then the filter if it was asked for, then what changes: so no outcome is between
-the two. Whoever comes from this machine needs no token while there is none, as at the HTTP API.
+A stream first fixes its position, then sends the filter if that was requested, and then sends the changes. No outcome
+can therefore fall between the filter and the changes. As with the HTTP API, local callers need no token while none
+exists.
 """
 
 from __future__ import annotations
@@ -32,13 +33,13 @@ from finality.runtime.telemetry.serve_pages import Address
 __all__ = ["StreamServer", "Streamed"]
 
 _PART = 256 * 1024  # bytes of the filter in one message
-_REACHED_S = 120.0  # until the index is as far as a stream that goes on
+_REACHED_S = 120.0  # How long a resumed stream waits for the index to reach its position.
 _job = msgspec.json.Decoder(Job)
 _Update, _FilterPart = message("Update"), message("FilterPart")
 
 
 class Streamed(NamedTuple):
-    """What is served. outcomes: who fills it does so before `changes` hears of a job."""
+    """The data that the server streams. A job must be added to `outcomes` before it is published to `changes`."""
 
     jobs: IndexReader
     changes: Changes
@@ -46,8 +47,10 @@ class Streamed(NamedTuple):
 
 
 class StreamServer(GrpcServer):
-    """cert, key: PEM files, "" = without TLS. Raises `UsageError` for an address or a certificate that cannot be
-    used."""
+    """The gRPC server. `cert` and `key` are PEM files, and are empty without TLS.
+
+    Raises `UsageError` for an address or a certificate that cannot be used.
+    """
 
     def __init__(self, given: Streamed, access: Access, address: Address, cert: str = "", key: str = "") -> None:
         check_certificate(cert, key)
@@ -62,7 +65,7 @@ class StreamServer(GrpcServer):
 
     async def _visitor(self, context: Any) -> tuple[Visitor, Mapping[str, str]]:
         headers = {str(name): value for name, value in context.invocation_metadata() if isinstance(value, str)}
-        headers["host"] = "localhost"  # no web page speaks gRPC: there is no foreign one to keep away
+        headers["host"] = "localhost"  # Web pages cannot use gRPC, so the host needs no cross-site check.
         if "authorization" not in headers and await asyncio.to_thread(self._is_proxy, context.peer()):
             headers["via"] = VIA
         try:
@@ -104,7 +107,7 @@ class StreamServer(GrpcServer):
         def counts() -> bool:
             try:
                 return self._access.visitor(headers, {}) == visitor
-            except DependencyError:  # nobody can tell now
+            except DependencyError:  # The credentials cannot be checked at the moment.
                 return True
 
         if request.outcomes and request.resume and not await changes.reaches(request.resume, _REACHED_S):

@@ -76,7 +76,8 @@ def run_process(host: Host, main: Runner, launch: Launch, logging: Logging, orig
     host.timeout_s = lambda: seconds(shared.context.watchdog.timeout) if shared.context.watchdog.enabled else 0
 
     def report() -> None:
-        while not main.is_built and not host.is_draining:  # A new installation has no topics until then.
+        # A new installation has no topics until the main component is built.
+        while not main.is_built and not host.is_draining:
             time.sleep(0.2)
         reports.run()
 

@@ -60,7 +60,7 @@ class Revision(NamedTuple):
 
 
 class _Files:
-    """The files that the settings name. Only the action folder is listed again for each look."""
+    """The files that the settings name. Only the action folder is listed again for each check."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -121,7 +121,7 @@ class Reloader:
         ]
 
     def reload(self, is_asked: bool) -> None:
-        """Apply what the files hold now. `is_asked` also logs that nothing has changed."""
+        """Apply the files' current contents. With `is_asked`, the result is logged even if nothing has changed."""
         self._retry_at, self._tried = inf, self._signature()
         after: Flat = self.good.flat
         try:
@@ -195,7 +195,7 @@ class Reloader:
         self._hooks.record("reloaded", old.flat, new.flat, "")
 
     def _prepare(self, new: Revision, keys: list[Key], affected: list[str], fresh: Mapping[str, ManagedPlugin]) -> None:
-        """Everything that can be found out while the components still run."""
+        """Run every check that is possible while the old components are still running."""
         if not affected:
             return
         check_files(new.context, affected)

@@ -15,7 +15,7 @@ __all__ = ["SUPERVISOR", "Stopping", "Swap", "component_of"]
 SUPERVISOR = "serve"
 _POLL_S = 0.05
 _HINDRANCES = frozenset({"waiting", "kafka_away", "redis_away", "notes_not_written", "worker_fails"})
-_OTHER_SITES = ("copier",)  # These wait whenever the other site is away.
+_OTHER_SITES = ("copier",)  # These wait whenever the other site is unreachable.
 
 
 class Stopping(Exception):
@@ -49,7 +49,10 @@ class Swap:
         ]  # fmt: skip
 
     def wind_down(self, limit_s: float) -> str:
-        """Let work in flight finish. Returns those that are still busy after the limit, and lets all go on."""
+        """Let work in flight finish.
+
+        If some components are still busy after the limit, resume all and return their names.
+        """
         runners = self.runners()
         for runner in runners:
             runner.is_idle, runner.winds_down = False, True

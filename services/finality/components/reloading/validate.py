@@ -1,4 +1,4 @@
-"""Checks of settings beyond those of the loader: offline, and against the servers whose login changed."""
+"""Validates settings beyond the loader's checks: offline, and against the servers whose credentials changed."""
 
 from __future__ import annotations
 
@@ -103,9 +103,9 @@ def usable(context: Context, components: Collection[str]) -> Context:
 
 
 def probe_servers(context: Context, site: str, keys: Collection[Key], components: Iterable[str]) -> None:
-    """Log in to the site's own Kafka, and to each server whose settings are among `keys`.
+    """Authenticate to the site's own Kafka, and to each server whose settings are among `keys`.
 
-    Raises `UsageError` for a login that is refused, and `DependencyError` for a server that cannot be reached.
+    Raises `UsageError` if credentials are rejected, and `DependencyError` if a server is unreachable.
     """
     places = {".".join(key[:3]) for key in keys}
     for place, table in clusters_of(context).items():

@@ -22,9 +22,9 @@ class Kind(StrEnum):
     """The roles that a site can have."""
 
     ACTIVE = "active"
-    TAKING_OVER = "taking over"  # A control topic names this site, but its log has not reached that epoch everywhere.
+    TAKING_OVER = "taking over"  # A control topic names this site, but not all partitions have reached that epoch.
     STANDBY = "standby"
-    HANDING_OVER = "handing over"  # Another site was named, but is not known to lead in every partition yet.
+    HANDING_OVER = "handing over"  # Another site was made active, but is not yet known to lead every partition.
     ARCHIVE = "archive"  # A forced failover forked this site's history. It needs new topics before it can follow.
 
 
@@ -50,7 +50,7 @@ class Role(NamedTuple):
 
 
 def role_of(site: OpenSite, epoch: Epoch | None) -> Role:
-    """The role of a site in an epoch. None stands for a configuration with one site.
+    """Return the role of a site in an epoch. `epoch` is None for a configuration with one site.
 
     Raises `DependencyError` only if the site's own Kafka is unreachable.
     """
@@ -61,7 +61,10 @@ def role_of(site: OpenSite, epoch: Epoch | None) -> Role:
 
 
 def _named(site: OpenSite, epoch: Epoch) -> Role:
-    """In a planned switchover the copier must keep running, because it delivers the entry that passes the log on."""
+    """Return the role of the site that the epoch names.
+
+    In a switchover, the copier must keep running, because it delivers the entry that hands the log over.
+    """
     role = Role(Kind.ACTIVE, site.home.generation, epoch.active.epoch)
     if role.epoch == 1 or _has_reached(site, epoch.active):
         return role
@@ -70,7 +73,10 @@ def _named(site: OpenSite, epoch: Epoch) -> Role:
 
 
 def _other(site: OpenSite, epoch: Epoch) -> Role:
-    """A copier must not start before the new site holds all that this one wrote: it would report the rest as lost."""
+    """Return the role of a site that the epoch does not name.
+
+    Its copier must not start before the new site has all that this one wrote, or it would report the rest as lost.
+    """
     active = epoch.active
     role = Role(Kind.STANDBY, site.home.generation, active.epoch, Home(active.site, active.generation))
     if active.epoch == 1:

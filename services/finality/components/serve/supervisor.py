@@ -20,7 +20,7 @@ __all__ = ["Supervisor"]
 
 _STEP_S = 0.5
 _RECHECK_S = 1.0  # between two checks of a role that is not settled
-_ARCHIVE_S = 30.0  # An archive can last for days, so between these full checks it only looks for new topics.
+_ARCHIVE_S = 30.0  # The archive role can last for days, so between these full checks only new topics are looked for.
 _RESTART_S = 1.0  # A component can learn of a role change before the supervisor does, and must not restart in a loop.
 
 
@@ -53,7 +53,7 @@ class Supervisor:
         self._checked_at = self._confirm_at = 0.0
 
     def step(self) -> int:
-        """Check the role, then start and stop components. Raises `DependencyError` while the own Kafka is away."""
+        """Check the role, then start and stop components. Raises `DependencyError` while the site's Kafka is down."""
         if self._role is not None:
             time.sleep(_STEP_S)
         role = self._current_role()
