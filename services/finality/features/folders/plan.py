@@ -29,11 +29,15 @@ _Trees = Mapping[tuple[str, str], Any]
 
 
 class Plan:
-    """steps: for all documents. errors: why the site would reject them. warnings: about the contracts that change.
+    """The differences between some documents and a site.
 
-    prune: also remove the other documents of the tenants that appear. managed: `KIND/TENANT/NAME` of everything that
-    the Kubernetes controller has applied, which is never removed or changed. notes: the site's.
-    catalog: the applied Sources, if the caller already has them.
+    - `steps`: one for each document.
+    - `errors`: why the site would reject them. `warnings`: about the contracts that change.
+    - `prune`: also remove the other documents of the tenants that appear.
+    - `managed`: `KIND/TENANT/NAME` of all that the Kubernetes controller has applied. These are never removed or
+      changed.
+    - `notes`: the site's notes.
+    - `catalog`: the applied Sources, if the caller already has them.
     """
 
     def __init__(

@@ -36,7 +36,10 @@ _Reason = Literal["slow", "little time", "upstream late", "upstream failed"]
 
 
 class _Upstream(NamedTuple):
-    """What holds a job back. ready: when its upstream runs are expected to have ended, or None if they will not do."""
+    """The upstream requirement that delays a job.
+
+    `ready` is when its upstream runs are expected to have ended, or None if they cannot satisfy it.
+    """
 
     item: str = ""
     job: str = ""
@@ -45,7 +48,7 @@ class _Upstream(NamedTuple):
 
 
 class Forecast:
-    """One look at the open jobs, at the time `now` in ns."""
+    """A forecast for the open jobs at the time `now`, in ns."""
 
     def __init__(self, jobs: IndexReader, now: int) -> None:
         self._jobs, self._now, self._history = jobs, now, IndexedRuns(jobs)

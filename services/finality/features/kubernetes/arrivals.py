@@ -1,8 +1,8 @@
-"""Finds out whether a StatefulJob's contract has reached every partition of the input.
+"""Checks whether a StatefulJob's contract has reached every partition of the input.
 
-A contract is stored in the control topic, and the leading voters copy it to the input. Ingest does not wait for them,
-so while they restart, a job can overtake its contract. It then keeps the default contract. A StatefulJob therefore gets
-its status only when no later job can overtake it.
+A contract is stored in the control topic, and the partition leaders copy it to the input. Ingest does not wait for
+them, so while they restart, a job can overtake its contract. It then keeps the default contract. A StatefulJob
+therefore gets its status only when no later job can overtake it.
 """
 
 from __future__ import annotations
@@ -22,7 +22,10 @@ _ONE_LOOK_S = 0.001
 
 
 class Arrivals:
-    """For one term of a leader. is_reading: it waits for a command of this term, which is cheap to look for again."""
+    """Tracks the propagation of contracts during one leader term.
+
+    `is_reading` means that it waits for a command of this term, which is cheap to poll for.
+    """
 
     def __init__(self) -> None:
         self.is_reading = False
@@ -41,13 +44,13 @@ class Arrivals:
         self._older = newest if self._older is None else self._older
 
     def in_force(self, site: OpenSite, results: Sequence[Result]) -> list[Result]:
-        """The results without those whose contract is still on its way."""
+        """Return the results without those whose contract has not reached every partition yet."""
         wanted = max((row.place for row in results if _is_new(row)), default=self._arrived)
         is_recent = wanted > (self._older or (0, 0))
         if wanted > self._arrived and is_recent:
             self._read(site, wanted)
         elif wanted > self._arrived and len(await_command(site, wanted, _ONE_LOOK_S)) == site.genesis.partitions:
-            self._arrived = wanted  # An earlier leader stored it, so only the certified log can tell.
+            self._arrived = wanted  # An earlier leader stored it, so only the certified log shows its arrival.
         self.is_reading = is_recent and wanted > self._arrived
         return [row for row in results if not _is_new(row) or row.place <= self._arrived]
 

@@ -22,7 +22,10 @@ _PROGRESS = frozenset(f"workflows.argoproj.io/{name}" for name in ("phase", "com
 
 
 class ChangedNodes:
-    """Beyond its limits it forgets the least recently updated workflows, whose nodes are then all reported again."""
+    """Remembers the nodes of each workflow.
+
+    Beyond its limits it evicts the least recently updated workflows, whose nodes are then all reported again.
+    """
 
     def __init__(self, most_nodes: int = _MOST_NODES) -> None:
         self._digests: OrderedDict[tuple[str, str], array[int]] = OrderedDict()  # by stream and the workflow's job key

@@ -18,7 +18,11 @@ _MAX_PLAIN_BYTES = 64 << 20
 
 
 class Checkpoint(msgspec.Struct):
-    """site: identifies the log that has all events up to `versions`. open: by stream, job keys and revisions."""
+    """The collector's checkpoint.
+
+    `site` identifies the log that has all events up to `versions`. `open` has the keys and revisions of open jobs, by
+    stream.
+    """
 
     site: str = ""
     versions: dict[str, str] = {}
@@ -26,7 +30,7 @@ class Checkpoint(msgspec.Struct):
 
 
 class Checkpoints:
-    """Both methods raise as `Client` does."""
+    """Loads and saves the checkpoint. Both methods raise the errors of `Client`."""
 
     def __init__(self, client: Client, namespace: str, name: str) -> None:
         self._client, self._namespace, self._name = client, namespace, name

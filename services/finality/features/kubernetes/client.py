@@ -74,9 +74,9 @@ class _TooLarge(Retry):
 
 
 class Client:
-    """Any thread may use it. Every method raises `Refusal`, or `Retry` if the server does not answer.
+    """A thread-safe Kubernetes API client. Methods raise `Refusal`, or `Retry` if the server does not respond.
 
-    watch_s: the server ends each watch after this time, which reveals a dead connection.
+    The server ends each watch after `watch_s`, which reveals a dead connection.
     """
 
     def __init__(self, login: Login, watch_s: int = 120) -> None:
@@ -91,7 +91,7 @@ class Client:
         )
 
     def send(self, method: str, path: str, body: Box | None = None, media: str = "application/json") -> Box:
-        """One request."""
+        """Send one request, and return the response's JSON."""
         return self._document(method, path, {}, body, media)
 
     def find(self, path: str) -> Box | None:

@@ -29,7 +29,10 @@ _BATCH_EVENTS = 10_000
 
 
 class Collector:
-    """site: identifies the log that events go to. When it changes, as in a failover, everything is listed again."""
+    """Reports watched objects as events.
+
+    `site` identifies the log that events go to. When it changes, as in a failover, everything is listed again.
+    """
 
     def __init__(self, context: Context, client: Client, checkpoints: Checkpoints, outlet: Outlet, site: str) -> None:
         self.sent = self.vanished = 0

@@ -29,9 +29,10 @@ Place = tuple[int, int]  # the epoch and number of a command
 
 
 class Result(NamedTuple):
-    """What became of a resource. reason: Applied, Invalid or Conflict. copies: the contract that a CronJob's copies.
+    """The result of reconciling a resource.
 
-    place: the command that applied the contract.
+    `reason` is Applied, Invalid or Conflict. `copies` names the contract whose terms a CronJob's contract copies.
+    `place` is the command that applied the contract.
     """
 
     resource: Box
@@ -44,7 +45,7 @@ class Result(NamedTuple):
 
 
 class _Conflict(UsageError):
-    """The name belongs to somebody else."""
+    """The name is used by a document that this resource does not own."""
 
 
 class Watched:
@@ -167,7 +168,7 @@ class Controller:
         is_mine = owner is not None and (owner.instance, owner.resource) == mine
         if current and (owner is None or current not in owner.versions):
             if current == wanted:
-                return False  # Somebody applied the same document by hand. It stays theirs.
+                return False  # The same document was applied by hand, so the controller does not take ownership.
             raise _Conflict(
                 f"{ident.replace('/', ' ', 1)} was applied with the CLI or the API, so it is left alone; remove it "
                 "there, or rename this resource"

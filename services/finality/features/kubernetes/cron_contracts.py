@@ -1,4 +1,4 @@
-"""The contract that a CronJob gets without anybody writing one. It does no I/O."""
+"""Derives the automatic contract of a CronJob. It does no I/O."""
 
 from __future__ import annotations
 

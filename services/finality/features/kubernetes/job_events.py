@@ -48,7 +48,7 @@ def lost_events(job: str, revision: str, reason: str) -> list[Event]:
 
 
 class JobEvents:
-    """Each method returns the events that an object gives. They raise `Rejected` for an object that cannot be read."""
+    """Maps objects to events. Each method raises `Rejected` for an object that cannot be read."""
 
     def __init__(self, context: Context) -> None:
         self._options, instance = context.kubernetes, instance_of(context)
@@ -84,7 +84,7 @@ class JobEvents:
         uid, own = owner["uid"], pod["metadata"]["uid"]
         job = self._open.get(uid) or self._failed.get(uid)
         if job is not None and job.labels.get("namespace") != pod["metadata"].get("namespace"):
-            return []  # Anybody can write an owner reference.
+            return []  # Owner references are not trusted across namespaces.
         pods = self._pods.setdefault(uid, {})
         before = job and with_pods(job, pods.values())
         pods[own] = facts_of(pod, pods.get(own))

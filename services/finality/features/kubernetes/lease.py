@@ -22,7 +22,7 @@ _EVERY_S = 2.0
 
 
 class Lease:
-    """Competes on a thread of its own while `may_lead` says so. trouble: why the last attempt failed."""
+    """Competes for the Lease on its own thread while `may_lead` is true. `trouble` is the last attempt's error."""
 
     def __init__(self, client: Client, namespace: str, name: str, may_lead: Callable[[], bool]) -> None:
         self.trouble = ""

@@ -26,7 +26,10 @@ _MAX_BYTES = 4 << 20
 
 
 class Login:
-    """cluster, user: entries as a kubeconfig has them. folder: where their relative paths start."""
+    """A cluster's address and credentials.
+
+    `cluster` and `user` are kubeconfig entries, whose relative paths start at `folder`.
+    """
 
     def __init__(self, cluster: Mapping[str, Any], user: Mapping[str, Any], namespace: str, folder: Path) -> None:
         self.server = str(cluster["server"]).rstrip("/")
@@ -36,7 +39,7 @@ class Login:
         self._issued = (0.0, "")
 
     def tls(self) -> ssl.SSLContext:
-        """Raises `OSError` or `ValueError` for an unusable certificate."""
+        """Build the TLS context. Raises `OSError` or `ValueError` for an unusable certificate."""
         authority = self._pem(self._cluster, "certificate-authority")
         context = ssl.create_default_context(cadata=authority.decode() or None)
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # The CAs of older clusters lack extensions that this demands.

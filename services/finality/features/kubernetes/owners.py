@@ -15,7 +15,10 @@ _SETTLE_S = 10.0
 
 
 class Owner(msgspec.Struct, frozen=True):
-    """resource: KIND/NAMESPACE/NAME. versions: the one that is being applied, and the one before it."""
+    """The owner of a document.
+
+    `resource` is KIND/NAMESPACE/NAME. `versions` has the version that is being applied, and the one before it.
+    """
 
     instance: str
     resource: str

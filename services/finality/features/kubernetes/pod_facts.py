@@ -21,7 +21,11 @@ _RANKS = 1_000
 
 
 class PodFacts(NamedTuple):
-    """weight: how well `cause` explains a failure; 0 if it has none. reason: a code more specific than the Job's."""
+    """What a Pod adds to its Job's state.
+
+    `weight` is how well `cause` explains a failure, or 0 if it has none. `reason` is a code more specific than the
+    Job's.
+    """
 
     node: str
     has_started: bool

@@ -26,7 +26,10 @@ __all__ = ["KubernetesService"]
 
 
 class KubernetesService:
-    """A `Loop`. With `kubernetes.url`, it only collects, and needs neither Kafka nor a site."""
+    """The Kubernetes component's `Loop`.
+
+    With `kubernetes.url`, it only collects, and needs neither Kafka nor a site.
+    """
 
     def __init__(self, shared: Shared) -> None:
         self._context = shared.context
@@ -51,7 +54,7 @@ class KubernetesService:
             self._opened = opened.pop_all()
 
     def step(self) -> int:
-        """Raises `DependencyError` while Kafka or the API server is away."""
+        """Do one round of work. Raises `DependencyError` while Kafka or the API server is unreachable."""
         epoch = self._current_epoch() if self._lease.is_held() else None
         if epoch != self._epoch:
             self._end_term()

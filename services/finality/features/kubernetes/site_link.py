@@ -35,9 +35,9 @@ _GAPS = 20
 
 
 class SiteLink:
-    """contracts: the applied ones as last read, for the webhook and the guard.
+    """The component's connection to a site. Raises `DependencyError` while Kafka is unreachable.
 
-    Raises `DependencyError` while Kafka is away.
+    `contracts` has the applied contracts as last read, for the webhook and the guard.
     """
 
     def __init__(self, shared: Shared, client: Client) -> None:
@@ -119,7 +119,7 @@ class SiteLink:
         self._shared.release()
 
     def _guarding(self, work: Callable[[NodeGuard], None]) -> None:
-        """A missing permission for nodes must not stop the collector."""
+        """Run the guard and only log its errors, because a missing permission for nodes must not stop the collector."""
         try:
             if self.guard is not None:
                 work(self.guard)
@@ -137,7 +137,7 @@ class SiteLink:
         return key if rules is not None and rules.priority_class == "batch" else ""
 
     def _save_position(self, until: int, epoch: int) -> None:
-        """The validator reports no missed run of this cluster beyond the position."""
+        """Save the collector's position. The validator reports no missed run of this cluster beyond it."""
         now = time.time_ns()
         before = position_in(self._notes.notes, KUBERNETES, now)
         if before is None or until > before.until:

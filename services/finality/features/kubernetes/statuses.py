@@ -1,4 +1,4 @@
-"""Tells the cluster what Finality knows: the status of its resources, and Events for missed contracts."""
+"""Writes the status of Finality's resources to the cluster, and records Events for missed contracts."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _WAITING = 1_000
 
 
 class Statuses(Subscriber):
-    """A subscriber of the job index. writes: the number of statuses that it has written."""
+    """Publishes statuses and Events, as a subscriber of the job index. `writes` counts the statuses written."""
 
     def __init__(self, client: Client, options: KubernetesOptions, instance: str, jobs: IndexReader) -> None:
         self.writes = 0
@@ -124,7 +124,7 @@ class Statuses(Subscriber):
         }
 
     def _record(self, about: Box, reason: str, text: str) -> None:
-        """The Event's name follows from its content, so that a repeat creates no second one."""
+        """Create an Event. Its name is a hash of its content, so that a retry creates no duplicate."""
         digest, now = sha256(f"{about['uid']} {reason} {text}".encode()).hexdigest()[:16], rfc3339(time.time_ns())
         event = {
             "metadata": {"name": f"finality.{digest}"},

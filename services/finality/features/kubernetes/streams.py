@@ -57,7 +57,10 @@ class ItemQueue(queue.Queue[Item]):
 
 
 class Stream:
-    """namespace: "" for all. trouble: why it is not connected. is_optional: its CRD may be missing."""
+    """The list and watch of one resource.
+
+    `namespace` is "" for all. `trouble` is why it is not connected. `is_optional` means that its CRD may be missing.
+    """
 
     def __init__(self, resource: Resource, namespace: str, selector: str = "", is_optional: bool = False) -> None:
         self.resource, self.namespace, self.is_optional = resource, namespace, is_optional
@@ -90,7 +93,8 @@ class Stream:
             except Refusal as error:
                 is_absent = error.status == 404 and self.is_optional
                 if error.status == 410 or is_absent or "Too large resource version" in str(error):
-                    self._version, self._is_open = "", is_absent  # A missing CRD has nothing to be late with.
+                    # A missing CRD has no objects, so its stream counts as current.
+                    self._version, self._is_open = "", is_absent
                     pause = _ABSENT_S if is_absent else 0.05
                 else:
                     self._fail(str(error))

@@ -24,7 +24,11 @@ _GATHER_S = 0.5
 
 
 class Term:
-    """watched: the resources for the controller. collected_until: in ms, how far all jobs have been reported."""
+    """One leader term.
+
+    `watched` has the resources for the controller. `collected_until` is the time up to which all jobs have been
+    reported, in ms.
+    """
 
     def __init__(self, options: KubernetesOptions, client: Client, collector: Collector, has_site: bool) -> None:
         self.collector = collector

@@ -44,7 +44,10 @@ def review(request: Box, options: KubernetesOptions, others: Sequence[Contract])
 
 
 class Webhook:
-    """Serves on its own threads. contracts: the applied ones, or none while they are unknown. Raises `UsageError`."""
+    """The webhook's HTTPS server, which runs on its own threads. Raises `UsageError`.
+
+    `contracts` returns the applied contracts, or none while they are unknown.
+    """
 
     def __init__(self, options: KubernetesOptions, contracts: Callable[[], Sequence[Contract]]) -> None:
         check_certificate(options.webhook_cert, options.webhook_key)

@@ -92,7 +92,7 @@ class ContractRuns:
         return self._counted(self._jobs.others(self._place))
 
     def plain(self) -> Iterator[CountedRun]:
-        """The runs that it counts, newest first."""
+        """Yield the runs that `PeriodJobs.count_plain` counts, newest first."""
         return self._counted(self._jobs.plain(self._place))
 
     def _counted(self, jobs: Iterable[JobEntries]) -> Iterator[CountedRun]:
@@ -126,7 +126,10 @@ class ContractRuns:
                 self._find_run_of_interval(missed)
 
     def _find_run_of_interval(self, missed: Run) -> None:
-        """An interval counts from the last start, so its late run can name a slightly different slot, or none."""
+        """Find the late run of a missed interval slot.
+
+        An interval counts from the last start, so that run can have a slightly different slot, or none.
+        """
         contract = version_of(self._changes, missed.contract[1])
         expect = contract.expect if contract is not None else None
         if expect is None or not expect.every or fault_of(expect)[0] or not schedule_of(expect).is_rolling:
@@ -147,7 +150,9 @@ class ContractRuns:
                 return
 
     def _find_lost_slots(self) -> None:
-        """If a failover has lost a missed slot, its make-up run stands for it, and its late run is part of that."""
+        """Handle missed slots that a failover has lost: the make-up run represents the slot, and absorbs its
+        late run.
+        """
         jobs = self._jobs
         for job in jobs.uncounted_reruns(self._place, (jobs.span[0], jobs.span[1] + DAY)):
             make_up = job.rows[-1].run
@@ -163,7 +168,7 @@ class ContractRuns:
 
 
 def _runs_of(job: JobEntries) -> list[CountedRun]:
-    """A key stands for a new run if it is used again after the state machine has forgotten it."""
+    """Split a job's entries into runs. A key that is reused after the state machine has evicted it is a new run."""
     runs: list[list[tuple[Row, Run]]] = []
     for row in job.rows:
         run = row.run
@@ -187,7 +192,7 @@ def _category_of(entries: list[Run]) -> str:
 
 
 def _lacks_lost_report(run: Run, is_in_gap: bool) -> bool:
-    """Whether a run is UNPROVEN only for want of a start or of another run, whose report an outage may have lost."""
+    """Whether a run is UNPROVEN only because an outage may have lost the report of its start or of another run."""
     if run.outcome != "UNPROVEN" or not (is_in_gap or GAP_IN_REPORTS in run.marks):
         return False
     return all(item.startswith(("after.", "followedBy.", "relative.", "runTime", "latency")) for item in run.delta)
@@ -201,7 +206,7 @@ def _is_run_of(missed: Run, run: Run) -> bool:
 
 
 def _has_same_owner(missed: Run, run: Run) -> bool:
-    """Under `per: series`, a placeholder's key has a suffix."""
+    """Whether a run belongs to the placeholder's series member. Under `per: series`, the key has a suffix for it."""
     return "~" not in missed.job.rpartition("@")[2] or (
         run.group == missed.group and run.member.overlaps(missed.member)
     )

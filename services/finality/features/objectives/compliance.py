@@ -1,4 +1,4 @@
-"""How each contract fared in a period."""
+"""Builds the compliance report, which shows how each contract performed in a period."""
 
 from __future__ import annotations
 

@@ -70,7 +70,10 @@ class _Counts:
             self.amendments = self.listed_amendments()
 
     def listed_amendments(self) -> list[AmendedRun]:
-        """Those that changed an outcome come first, so that a flood of others cannot displace them."""
+        """Return the amendments to list.
+
+        Those that changed an outcome come first, so that others cannot displace them.
+        """
         ordered = sorted(self.amendments, key=lambda one: (one.before == one.after, one.partition, one.index))
         return ordered[:MAX_AMENDMENTS]
 
@@ -135,12 +138,15 @@ def _count(jobs: PeriodJobs, place: Place, inputs: ReportInputs, terms: Terms, u
 
 
 def _cost(judged: list[tuple[Fraction, Counter[str]]], group: str) -> Fraction:
-    """How many runs a period needs to afford these misses. Each is priced by the objective of its own time."""
+    """Return the number of runs whose error budget would cover these misses, each under the objective of its time."""
     return sum((found[group] / (1 - target) for target, found in judged), Fraction(0))
 
 
 def _verdict(judged: list[tuple[Fraction, Counter[str]]], decided: int, size: int, lacks_runs: bool) -> Verdict:
-    """`size` is the number of runs that the budget is sized for. Only real runs can meet the objective."""
+    """Return the verdict.
+
+    `size` is the number of runs that the budget is sized for. Only real runs can meet the objective.
+    """
     if not judged:
         return "no objective"
     if lacks_runs:

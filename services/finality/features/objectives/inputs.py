@@ -26,7 +26,7 @@ _NOTE_LAG = 2 * 3_600 * 10**9  # A working validator updates a timetable's note 
 
 
 class Notice(NamedTuple):
-    """What became of a miss. `delay_s` is the time until the first receiver heard of it."""
+    """The notification state of a miss. `delay_s` is the time until the first receiver was notified."""
 
     state: str
     delay_s: float | None = None
@@ -80,7 +80,7 @@ class NotedFacts:
 
 
 class ReportInputs(NamedTuple):
-    """`now` is when the report is made, in ns."""
+    """The inputs of a report. `now` is when the report is made, in ns."""
 
     site: str
     scope: ReportScope

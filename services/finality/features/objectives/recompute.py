@@ -30,7 +30,7 @@ _BATCH = 5_000
 def index_up_to(
     site: OpenSite, positions: Sequence[LogPosition], progress: Callable[[int], None]
 ) -> Iterator[IndexReader]:
-    """`progress` gets the number of indexed entries.
+    """Provide a temporary index of the log up to these positions. `progress` gets the number of indexed entries.
 
     Raises `IntegrityFault` (REPORT_DIFFERS) if the log lacks a position, and `Failed` if that position has expired.
     """
@@ -49,7 +49,7 @@ def index_up_to(
 
 
 def _changes(site: OpenSite, position: LogPosition, note_loss: Callable[[int], None]) -> Iterator[Change]:
-    """The view checks the quorum and the hash chain of each block."""
+    """Yield a partition's index changes up to a position. The view checks each block's quorum and hash chain."""
     if not position.index:
         return
     partition, start = position.partition, _oldest_start(site, position.partition)
@@ -73,7 +73,7 @@ def _changes(site: OpenSite, position: LogPosition, note_loss: Callable[[int], N
 
 
 def _oldest_start(site: OpenSite, partition: int) -> LogStart | None:
-    """If the log has lost its first records, the chain leads back from the saved state to the oldest block."""
+    """Find the oldest verifiable block of a truncated log, by following the chain back from the saved state."""
     if (saved := saved_state(site, partition)) is None:
         return None
     tip, offset = saved.block.before, saved.block.offset

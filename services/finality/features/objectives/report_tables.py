@@ -122,7 +122,7 @@ def _account(run: CountedRun, inputs: ReportInputs) -> tuple[object, ...]:
 
 
 def _proof(row: Row) -> tuple[object, ...]:
-    """Empty if the index knows the run only from a saved state."""
+    """Return the proof columns of a run. They are empty if the index knows the run only from a saved state."""
     if row.chain is None or row.previous is None:
         return (None,) * len(_PROOF)
     text, digest = proof_text(row.entry)

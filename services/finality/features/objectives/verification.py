@@ -74,7 +74,7 @@ class _StatedFacts(NotedFacts):
 
 
 def read_report(path: Path) -> ComplianceReport:
-    """Raises `UsageError` unless the file has a report that can be verified."""
+    """Read a saved report. Raises `UsageError` unless it can be verified."""
     advice = "use the output of 'finality report --json', or the JSON file that the report's page links to"
     try:
         with path.open("rb") as file:
@@ -99,7 +99,7 @@ def verify_report(
     now: int,
     progress: Callable[[int], None] = lambda entries: None,
 ) -> ReportCheck:
-    """Raises as `index_up_to` does, and `Failed` if the log has lost runs that the report counts."""
+    """Verify a report. Raises the errors of `index_up_to`, and `Failed` if the log has lost runs that it counts."""
     span = period_of(moment_of(report.since, now), moment_of(report.until, now), now)
     contracts = contract_history(site, report.last_command)
     inputs = ReportInputs(report.site, report.scope, contracts, _StatedFacts(report), moment_of(report.made, now))

@@ -48,7 +48,10 @@ def has_solver() -> bool:
 
 
 def impossibility_of(contract: Contract, limit_s: float = LIMIT_S) -> Fault | None:
-    """A fault if no run could satisfy the contract, or a warning if the solver cannot tell. None without the extra."""
+    """Return a fault if no run could satisfy the contract, or a warning if the solver is inconclusive.
+
+    Returns None if the extra `placement` is not installed.
+    """
     if not contract.predicates or not has_solver():  # Limits and bounds alone cannot contradict each other.
         return None
     from finality.features.placement.solver import Terms, solve
@@ -109,7 +112,7 @@ def admit_policies(
 def _cases(
     policies: Sequence[Policy], contracts: Collection[Contract], delivered: Delivered
 ) -> Iterator[tuple[_Jobs, Contract | None, Mapping[str, Ability]]]:
-    """The kinds of jobs that are known to exist or to be meant: of each scope, each contract and each recent series."""
+    """Yield the kinds of jobs to check: those of each policy scope, each contract and each recent series."""
     for entry in (entry for policy in policies for entry in policy.spec.scope):
         kind, _, value = entry.partition(":")
         yield _Jobs() if kind == "tenant" else _Jobs(**{kind: value}), None, {}

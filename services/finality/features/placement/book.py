@@ -1,4 +1,4 @@
-"""What is committed on each node, in each zone and for each tenant.
+"""Tracks the capacity that is committed on each node, in each zone and for each tenant.
 
 Both claims and bound Pods use capacity. A claim stops counting once its Pod is seen on the claim's node, because the
 Pod then counts instead.
@@ -40,7 +40,10 @@ class Claim(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
 
 
 class Book:
-    """nodes: by cluster and name. located: the cluster and class of every node that was ever seen."""
+    """The ledger of committed capacity.
+
+    `nodes` is keyed by cluster and name. `located` has the cluster and class of every node that was ever seen.
+    """
 
     def __init__(self, zones: Mapping[str, ZoneOptions]) -> None:
         self.nodes: defaultdict[str, dict[str, Node]] = defaultdict(dict)

@@ -1,4 +1,4 @@
-"""Holds the constraints of policies against what each class of node has delivered or declares."""
+"""Checks the constraints of policies against what each class of node has delivered or declares."""
 
 from __future__ import annotations
 

@@ -35,12 +35,15 @@ class _Hold(NamedTuple):
     nodes: frozenset[str]
     zones: frozenset[ZoneId]
     until: float
-    since: float = 0.0  # of a reservation
+    since: float = 0.0  # when the request began to wait; set only for a reservation
 
 
 class Engine:
-    """policies: by tenant. objectives: the target share, by tenant and contract. uncounted: why a cluster's use is
-    unknown, by cluster. Times are in seconds since the Unix epoch."""
+    """The placement engine. Times are in seconds since the Unix epoch.
+
+    `policies` is keyed by tenant. `objectives` has the target share, by tenant and contract. `uncounted` says why a
+    cluster's use is unknown, by cluster.
+    """
 
     def __init__(self, options: PlacementOptions) -> None:
         self.book = Book(options.zones)

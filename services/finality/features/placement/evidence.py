@@ -38,9 +38,10 @@ class Run(NamedTuple):
 
 
 class NodeRecord(NamedTuple):
-    """How a series did on one node. runs, misses: weighted. streak: the consecutive misses at the end.
+    """How a series performed on one node.
 
-    trial_at: when a node with such misses gets another chance, or None until enough runs have ended elsewhere.
+    `runs` and `misses` are weighted. `streak` is the number of latest consecutive misses. `trial_at` is when a node
+    with such misses gets another chance, or None until enough runs have ended elsewhere.
     """
 
     runs: float
@@ -54,7 +55,11 @@ _CLEAN = [NodeRecord((1 - _FADE**runs) / (1 - _FADE), 0.0, 0, None, False) for r
 
 
 class SeriesView(NamedTuple):
-    """delivered, tested_at: by class. clusters: the misses and runs among the latest in each. cluster: the last one."""
+    """The summary of a series.
+
+    `delivered` and `tested_at` are keyed by class. `clusters` has the number of misses and runs among the latest in
+    each cluster, and `cluster` is that of the last run.
+    """
 
     nodes: Mapping[str, NodeRecord] = {}
     delivered: Mapping[str, Ability] = {}
@@ -158,7 +163,7 @@ class Evidence:
 
 
 def _records(runs: list[Run], retry_s: float) -> dict[str, NodeRecord]:
-    """runs: newest first. A node is suspect only if the series does better elsewhere."""
+    """Summarize runs, given newest first, by node. A node is suspect only if the series does better elsewhere."""
     places: dict[str, list[int]] = {}
     for place, run in enumerate(runs):
         places.setdefault(run.node, []).append(place)

@@ -35,7 +35,10 @@ class Use(msgspec.Struct, gc=False):
 
 
 class Node(msgspec.Struct, kw_only=True, gc=False):
-    """cpu, memory: what may be committed. kind: its class. closed: why it takes no claims, or ""."""
+    """A node.
+
+    `cpu` and `memory` are what may be committed. `kind` is its class. `closed` is why it takes no claims, or "".
+    """
 
     cluster: str
     name: str

@@ -28,7 +28,11 @@ class Move(NamedTuple):
 
 
 class Quotas:
-    """classes, shares: by tenant; the shares add up to 1. met: each tenant's share of met contracts, where known."""
+    """The tenants' quotas.
+
+    `classes` and `shares` are keyed by tenant, and the shares add up to 1. `met` has each tenant's share of met
+    contracts, where known.
+    """
 
     def __init__(self, classes: Mapping[str, SlaClass]) -> None:
         self.classes = dict(classes)

@@ -32,9 +32,10 @@ def health_of(report: NodeReport) -> float | None:
 
 
 class Ranking:
-    """nodes: those that remain. filtered: the names of the others by reason. short: eligible nodes without room.
+    """The candidate nodes of one request.
 
-    is_short: the request would have a node if there were free capacity or quota.
+    `nodes` are those that remain, and `filtered` has the names of the others by reason. `short` has the eligible nodes
+    without free capacity. `is_short` means that the request would have a node if there were free capacity or quota.
     """
 
     def __init__(self, request: Request, nodes: list[Node], now: float) -> None:

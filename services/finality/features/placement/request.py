@@ -44,9 +44,13 @@ class Stability(NamedTuple):
 
 
 class Request(msgspec.Struct, frozen=True, kw_only=True):
-    """cpu: millicores. memory: bytes. clusters: where it may run, in order of preference. nodes: the candidates, or
-    None for all. since: when it began to wait, in seconds since the Unix epoch, or 0 for its first request.
-    is_pod: kube-scheduler has already checked taints and readiness."""
+    """A request for capacity, with `cpu` in millicores and `memory` in bytes.
+
+    - `clusters`: where it may run, in order of preference.
+    - `nodes`: the candidates, or None for all.
+    - `since`: when it began to wait, in seconds since the Unix epoch, or 0 for its first request.
+    - `is_pod`: kube-scheduler has already checked taints and readiness.
+    """
 
     tenant: str
     id: str

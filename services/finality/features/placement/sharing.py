@@ -30,7 +30,10 @@ class _Waiter(NamedTuple):
 
 
 class Sharing:
-    """Without listed tenants there are no quotas. demand: the millicores for which each tenant is waiting."""
+    """Enforces tenant quotas, which exist only if tenants are listed.
+
+    `demand` has the millicores for which each tenant is waiting.
+    """
 
     def __init__(self, book: Book, listed: Mapping[str, SlaClass]) -> None:
         self.quotas = Quotas(listed)

@@ -27,7 +27,7 @@ _Statement = tuple[str, Any]
 
 
 class Finding(NamedTuple):
-    """conflict: the statements that cannot hold together. The verdict is unknown if the time limit was reached."""
+    """The solver's result, which is unknown after a timeout. `conflict` has the statements that contradict."""
 
     verdict: Literal["satisfiable", "impossible", "unknown"]
     conflict: tuple[str, ...] = ()
@@ -197,7 +197,10 @@ def _of_classes(
     delivered: Mapping[str, Ability],
     metrics: set[str],
 ) -> Iterator[_Statement]:
-    """metrics: those that a policy names. For any other metric, it is not known whether higher is better."""
+    """Yield the statements about node classes.
+
+    `metrics` are those that a policy names. For any other metric, it is not known whether higher is better.
+    """
     for name, row in classes.items():
         is_used, ability, measured = terms.flag(f"on {name}"), abilities[name], delivered.get(name, Ability())
         if not row.cpu:

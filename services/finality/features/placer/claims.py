@@ -26,9 +26,10 @@ _LISTED = 1_000
 
 
 class ClaimsFront:
-    """Its methods raise `UsageError` for an invalid request, `Failed` for a refusal, and `Retry` if it cannot tell.
+    """Handles claim requests. `has_ended` returns whether the job with a key is known to have ended.
 
-    has_ended: whether the job with a key is known to have ended.
+    The methods raise `UsageError` for an invalid request, `Failed` for a rejection, and `Retry` if the result is
+    unknown.
     """
 
     def __init__(self, desk: Desk, has_ended: Callable[[str], bool]) -> None:
@@ -50,7 +51,8 @@ class ClaimsFront:
                     desk.record(ranking.explained("advised", node))
                     size = (request.cpu, request.memory, int(time.time() * 1_000))
                     return self._shown(Claim(request.tenant, request.id, node.cluster, node.name, *size, request.job))
-                if desk.journal is not journal or request.key in desk.engine.book.claims:  # while `rank` waited
+                # It changed while `rank` waited.
+                if desk.journal is not journal or request.key in desk.engine.book.claims:
                     raise Retry("the claim changed while this request was waiting; send it again")
                 desk.engine.grant(request, node, time.time() + lease_s, time.time())
             granted, number = self._shown(desk.engine.book.claims[request.key]), desk.store(request.key)

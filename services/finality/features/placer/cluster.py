@@ -23,7 +23,7 @@ _PODS = Resource("", "v1", "pods", "status.phase!=Succeeded,status.phase!=Failed
 
 
 class _Pod(NamedTuple):
-    """use: its node is "" until it is bound. waits_since: set while it is unschedulable."""
+    """A Pod's resource use, whose node is "" until it is bound. `waits_since` is set while it is unschedulable."""
 
     use: Claim
     waits_since: float | None

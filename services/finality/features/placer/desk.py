@@ -1,4 +1,4 @@
-"""The engine, the journal and the lock that make the placer a single writer."""
+"""The placer's shared state: the engine, the journal, and the lock that makes the placer a single writer."""
 
 from __future__ import annotations
 
@@ -22,10 +22,12 @@ _REPEAT_S = 60.0  # between two records of the same rejection
 
 
 class Desk:
-    """Hold `lock` for every call and every use of the engine, except while waiting for the journal.
+    """The placer's state. Hold `lock` for every call and every use of the engine, except while waiting for the journal.
 
-    journal: None while `absence` says why there is none. closed_until: the end of the wait after a failover.
-    pending: the Pods that have passed the filter, by UID. jobs: the keys of the claims of each job.
+    - `journal`: None while `absence` says why there is none.
+    - `closed_until`: the end of the wait after a failover.
+    - `pending`: the Pods that have passed the filter, by UID.
+    - `jobs`: the keys of each job's claims.
     """
 
     def __init__(self, options: PlacementOptions) -> None:

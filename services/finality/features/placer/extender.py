@@ -27,7 +27,7 @@ _TOP = 10  # the highest score of an extender
 
 
 class Extender:
-    """clients: of the Kubernetes clusters. instance: the third part of their job keys."""
+    """The scheduler extender. `clients` is keyed by cluster, and `instance` is the third part of their job keys."""
 
     def __init__(
         self, desk: Desk, clients: Mapping[str, Client], tenant_of: Callable[[str], str], instance: str

@@ -51,7 +51,10 @@ _decode = msgspec.json.Decoder(Entry).decode
 
 
 class Replay:
-    """The state after some records. writer: the latest one to begin. numbers: the last that counted, by writer."""
+    """The state after replaying journal records.
+
+    `writer` is the latest one to start. `numbers` has each writer's last accepted sequence number.
+    """
 
     def __init__(self) -> None:
         self.claims: dict[str, Claim] = {}
@@ -78,10 +81,12 @@ class Replay:
 
 
 class Journal:
-    """Becomes the writer. Raises `UsageError` without the topic, or `DependencyError`.
+    """Becomes the journal's writer. Raises `UsageError` if the topic is missing, or `DependencyError`.
 
-    replay: the state when it became the writer. trouble: why it is no longer usable; only a new journal can tell what
-    became of its last records. is_fenced: another placer is the writer. heard_at: when a record last arrived.
+    - `replay`: the state when it became the writer.
+    - `trouble`: why it is no longer usable. Only a new journal can find out whether its last records were stored.
+    - `is_fenced`: another placer is the writer.
+    - `heard_at`: when a record last arrived.
     """
 
     def __init__(self, kafka: KafkaSettings, topic: str) -> None:

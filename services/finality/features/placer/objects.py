@@ -69,7 +69,7 @@ def claim_id_of(pod: Box) -> str:
 
 
 def created_at(pod: Box) -> float:
-    """In seconds since the Unix epoch, or 0. Kubernetes drops the fraction, so this is rounded up."""
+    """Return a Pod's creation time in Unix seconds, or 0. Kubernetes drops the fraction, so this is rounded up."""
     text = text_at(pod, "metadata", "creationTimestamp")
     return datetime.fromisoformat(text).timestamp() + 1 if text else 0.0
 

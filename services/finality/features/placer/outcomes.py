@@ -83,13 +83,13 @@ class Outcomes(Subscriber):
         return {tenant: row.met / row.all for tenant, row in sums.items() if row.all}
 
     def _release(self, job: str) -> None:
-        """The claim of a Pod ends with that Pod, whatever becomes of its Job."""
+        """Release a job's claims, except those of Pods, which end with their Pod."""
         for key in [key for key in self._desk.jobs.get(job, ()) if "/pod:" not in key]:
             self._desk.release(key, "ended")
 
 
 def _has_ended(run: Run) -> bool:
-    """An expired job has an outcome, but may still be running."""
+    """Whether the run has really ended. An expired job has an outcome, but may still be running."""
     return bool(run.outcome) and run.phase in ENDED
 
 

@@ -29,7 +29,7 @@ _SERIES, _TENANTS = 50, 100  # for which it reports what each class has delivere
 
 
 class Reporting:
-    """Only the service's own thread uses it, except for `figures`."""
+    """Reads and writes the placer's notes. Only the service's own thread uses it, except for `figures`."""
 
     def __init__(self, desk: Desk, notes: Followed, site: str) -> None:
         self._desk, self._notes, self._site = desk, notes, site

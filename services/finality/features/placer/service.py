@@ -66,7 +66,7 @@ def routes_of(claims: ClaimsFront, extender: Extender, clusters: list[str]) -> R
 
 
 class PlacerService:
-    """A `Loop`. Its port answers from the start, with errors until it can grant claims."""
+    """The placer's service `Loop`. Its port responds from the start, with errors until it can grant claims."""
 
     def __init__(self, shared: Shared, address: Address) -> None:
         self._context = context = shared.context
@@ -134,7 +134,10 @@ class PlacerService:
             self._begin(epoch)
 
     def _begin(self, epoch: int) -> None:
-        """The former site's claims are not in this journal, so a new epoch starts by letting their leases run out."""
+        """Become the writer.
+
+        The former site's claims are not in this journal, so a new epoch starts by waiting for their leases to expire.
+        """
         desk, topic = self._desk, Names.of(self._context.namespace).placement
         try:
             journal = Journal(self._kafka, topic)

@@ -1,4 +1,4 @@
-"""How whoever has the folder and the key can compute every figure again, and what the signature covers."""
+"""Renders the sections on how to verify a report, and on what its signature covers."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ __all__ = ["annex", "proof"]
 
 
 def proof(report: Mapping[str, Any]) -> Element:
-    """The command, and where its key comes from."""
+    """Render the section with the verification command and how to obtain its key."""
     return section(
         "proof",
         "Verify this report",
@@ -47,7 +47,7 @@ def proof(report: Mapping[str, Any]) -> Element:
 
 
 def annex(report: Mapping[str, Any]) -> Element:
-    """What the verdict stands on: the logs' last entries, the files, the scenario."""
+    """Render the evidence for the verdict: the logs' last entries, the signed files and the scenario."""
     other = "a second, independent computation"
     if "since" in report["ground"]:
         has_state = f"raw/{report['leads']['site']}/{STATE_FILE}" in report["files"]

@@ -1,6 +1,6 @@
-"""How many events were written and entries certified at each site in each second, with the takeovers marked.
+"""Charts the events written and entries certified per second at each site, with the takeovers marked.
 
-A drill of an hour has more seconds than a page has places; then each step is the mean of some seconds, and says so.
+In a long drill, each step of the chart is the mean of several seconds, and the page says so.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from finality.formats.markup import Part, element, section, table, users
 
 __all__ = ["rates"]
 
-_STEPS = 240  # at most, in a drawing
+_STEPS = 240  # the maximum number of steps in a chart
 _TOP, _HIGH = 22, 120  # pixels
-_UNITS = 1000  # of a path across and down, stretched to the drawing
+_UNITS = 1000  # the width and height of a path's coordinate system, which is stretched to the chart
 
 
 def rates(report: Mapping[str, Any]) -> Element:
-    """A drawing for each site on the same scale, and their numbers in words."""
+    """Render a chart for each site on the same scale, and a table of totals and peaks."""
     sites = sorted(report["seconds"].items())
     seconds = max((len(row) for _, site in sites for row in site.values()), default=0)
     if not seconds:
@@ -51,7 +51,7 @@ def rates(report: Mapping[str, Any]) -> Element:
 
 
 def _means(row: Sequence[int], each: int, seconds: int) -> list[float]:
-    """One value a step; what a row lacks at its end is 0."""
+    """Return the mean of each step. A short row is padded with zeros."""
     whole = [*row, *[0] * (seconds - len(row))]
     return [sum(whole[at : at + each]) / len(whole[at : at + each]) for at in range(0, seconds, each)]
 
@@ -65,7 +65,7 @@ def _numbers(both: Mapping[str, Sequence[int]]) -> Iterable[str]:
 def _site(
     report: Mapping[str, Any], number: int, site: str, steps: Mapping[str, Sequence[float]], scale: tuple[int, int]
 ) -> Element:
-    """scale: milliseconds across, events down."""
+    """Render one site's chart. `scale` is the time span in ms and the maximum rate."""
     span, most = scale
     bottom = _TOP + _HIGH
     across = _UNITS / len(steps["events"])
@@ -86,7 +86,7 @@ def _site(
 
 
 def _path(steps: Sequence[float], across: float, most: float, closed: bool = False) -> str:
-    """A stair: each step is level for as long as it lasts."""
+    """Return the SVG path of a step chart."""
     words = [f"M0 {_UNITS}"] if closed else []
     for at, value in enumerate(steps):
         y = round(_UNITS * (1 - value / most))
@@ -104,7 +104,7 @@ def _round(most: float) -> int:
 
 
 def _short(number: float) -> str:
-    """A number in four letters for the edge of a drawing."""
+    """Abbreviate a number to about four characters for an axis label."""
     if number < 1000:
         return f"{number:.0f}" if number >= 10 or number == int(number) else f"{number:.1f}"
     return f"{number / 1000:.1f}k" if number < 100_000 else f"{number / 1_000_000:.1f}M"

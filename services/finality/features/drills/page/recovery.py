@@ -1,4 +1,4 @@
-"""How long each recovery took: the part of the people, and the part of the product."""
+"""Renders the recovery time of each takeover, split into the operator's part and Finality's."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def takeover_name(number: int, takeover: Mapping[str, Any]) -> list[Part]:
 
 
 def recovery(report: Mapping[str, Any]) -> Element:
-    """Two lines for each takeover."""
+    """Render the recovery section, with two rows for each takeover."""
     if not report["takeovers"]:
         return section(
             "recovery", "Recovery time", element("p", "No takeover was started, so no recovery time was measured.")
@@ -56,6 +56,6 @@ def _group(number: int, takeover: Mapping[str, Any]) -> Element:
 
 
 def _line(what: str, ms: int | None, why: str) -> Element:
-    """why: what null means here."""
+    """Render a row with a duration. `why` explains a missing value."""
     took: list[Part] = [duration(ms)] if ms is not None else [element("strong", UNKNOWN), f": {why}"]
     return element("tr", element("th", what, scope="row"), element("td", *took, kind="number"))

@@ -1,7 +1,7 @@
-"""What the report gives to whoever must show tests under DORA, and what it does not.
+"""Renders the section on which DORA testing requirements the report covers, and which it does not.
 
-Regulation (EU) 2022/2554 on digital operational resilience for the financial sector, Articles 11(6) and 12, told in
-our own words. Whether a test satisfies them is for the auditor to say, not for this page.
+It paraphrases Articles 11(6) and 12 of Regulation (EU) 2022/2554 on digital operational resilience for the financial
+sector. Only an auditor can decide whether a test satisfies them.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ __all__ = ["regulation"]
 
 
 class Row(NamedTuple):
-    """A provision. here: what of this report answers it, with the sections that do; missing: what nothing here does."""
+    """A provision of DORA. `here` is what the report covers, in `sections`, and `missing` is what it does not."""
 
     article: str
     asks: str
@@ -82,7 +82,7 @@ _NAMES = {
 
 
 def regulation(report: Mapping[str, Any]) -> Element:
-    """Each provision with what it asks, what is here and what is not; first, what weakens this very drill."""
+    """Render the limits of this drill as evidence, and then each provision with what is and is not covered."""
     text = (
         "Regulation (EU) 2022/2554 (DORA) asks financial entities for tests of their continuity plans. This drill can "
         "be one piece of evidence. Whether it is enough is for the entity and its auditor to judge."

@@ -1,8 +1,8 @@
-"""When what happened: faults and commands over a lane for each partition, and each takeover again close up.
+"""Renders the timeline: faults and commands above one lane for each partition, and each takeover in detail.
 
-A lane is thicker the more is there: a line from the command, a low bar from the leader, a high one from the first
-certified entry. Where the report says nothing of a partition (before the first command, and from a fault to the next
-command) its lane is dotted.
+A lane is a line after the command, a thin bar once the partition has a leader, and a thick bar after the first
+certified entry. It is dotted where the report has no data on the partition: before the first command, and from a fault
+to the next command.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _STATES = {"silent": 0, "ordered": 2, "led": 0.45, "certified": 0.85}  # thickne
 
 
 class Mark(NamedTuple):
-    """A fault or repair (its sign is a number) or a command (T and a number), with its time and what it says."""
+    """A fault, repair or command on the timeline. Its `sign` is a number, which for a command follows a T."""
 
     sign: str
     at: int
@@ -32,7 +32,7 @@ class Mark(NamedTuple):
 
 
 def marks_of(report: Mapping[str, Any]) -> list[Mark]:
-    """Everything that was done, in the order of time."""
+    """Return all faults, repairs and commands in chronological order."""
     told = [
         Mark("", row["at"], "fault" if row["fault"] else "repair", [users(row["what"])]) for row in report["events"]
     ]
@@ -44,7 +44,7 @@ def marks_of(report: Mapping[str, Any]) -> list[Mark]:
 
 
 def timeline(report: Mapping[str, Any]) -> Element:
-    """Both drawings, and the marks in words."""
+    """Render the timeline section: the overview, the table of marks and the detailed charts."""
     began, marks = report["began"], marks_of(report)
     rows: list[list[Part]] = [
         [mark.sign, clock_of(mark.at), duration(mark.at - began), mark.kind, element("span", *mark.what)]
@@ -89,7 +89,10 @@ def _whole(report: Mapping[str, Any], marks: Sequence[Mark]) -> Element:
 
 
 def _near(number: int, takeover: Mapping[str, Any], ended: int) -> Element:
-    """From the command until the last partition has certified, and a little more; until the end, if none was led."""
+    """Chart one takeover, from its command until shortly after the last partition has certified.
+
+    If no partition got a leader, the chart extends to the end of the drill.
+    """
     rows = takeover["partitions"]
     known = [row[name] for row in rows for name in ("led_ms", "certified_ms") if row[name] is not None]
     last = max(max(known) if known else ended - takeover["command_at"], 1)
@@ -121,7 +124,7 @@ def _range(times: Sequence[int], partitions: int) -> str:
 
 
 def _states(report: Mapping[str, Any], partition: int) -> Iterator[tuple[int, int, str]]:
-    """Times since 1970 from and to which the report knows this of a partition."""
+    """Yield the start, end and state of each period of a partition, in ms since 1970."""
     takeovers = report["takeovers"]
     at = report["began"]
     for takeover, after in zip(takeovers, [*takeovers[1:], None], strict=True):
@@ -136,7 +139,7 @@ def _states(report: Mapping[str, Any], partition: int) -> Iterator[tuple[int, in
 
 
 def _steps(row: Mapping[str, Any], until: int) -> Iterator[tuple[int, int, str]]:
-    """The same since the command, for one takeover."""
+    """Like `_states`, for one takeover and in ms since its command."""
     led = until if row["led_ms"] is None else min(max(row["led_ms"], 0), until)
     certified = until if row["certified_ms"] is None else min(max(row["certified_ms"], led), until)
     yield 0, led, "ordered"
@@ -155,13 +158,13 @@ def _bar(state: str, x: str, width: str, y: float, lane: int) -> Element:
 
 
 def _lanes(numbers: Sequence[int], top: int) -> tuple[int, int]:
-    """Height of a lane, and where the last one ends."""
+    """Return the height of a lane, and the y coordinate at which the last one ends."""
     lane = 18 if len(numbers) <= 12 else 9
     return lane, top + max(len(numbers), 1) * lane
 
 
 def _names(numbers: Sequence[int], top: int, lane: int) -> list[Element]:
-    """The numbers of partitions, as many as there is room for."""
+    """Return the labels of as many partitions as fit."""
     each = 1 if lane > 12 else 4
     return [
         label(f"p{number}", -6, top + place * lane + lane / 2 + 4, "end")
@@ -171,7 +174,7 @@ def _names(numbers: Sequence[int], top: int, lane: int) -> list[Element]:
 
 
 def _placed(marks: Sequence[Mark], began: int, span: int) -> tuple[list[tuple[Mark, int]], int]:
-    """Each mark with its row, so that none covers another even on a narrow page; and how many rows."""
+    """Assign each mark a row, so that none overlap even on a narrow page. Also return the number of rows."""
     ends: list[float] = []
     placed = []
     for mark in marks:

@@ -1,4 +1,4 @@
-"""How the drill went, in one sentence, and each goal with what was wanted and found."""
+"""Renders the drill's verdict in one sentence, and each goal with its target and result."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _MISSED = {
 
 
 def sentence(report: Mapping[str, Any]) -> list[Part]:
-    """What a reader must know who reads nothing else."""
+    """Return the one-sentence summary of the drill."""
     rows = report["goals"]
     if report["verdict"] == "broken":
         why: Part = users(report["trouble"]) if report["trouble"] else "the report gives no reason."
@@ -52,7 +52,7 @@ def _miss(name: str, wanted: int, found: int | None) -> str:
 
 
 def verdict(report: Mapping[str, Any]) -> Element:
-    """The sentence with its sign; the frame's line differs, too, so that no colour is needed."""
+    """Render the summary with its symbol. The border style differs by verdict too, so that colour is not needed."""
     kind = report["verdict"]
     return element(
         "div", element("p", _SIGNS[kind], kind="sign"), element("p", *sentence(report)), kind=f"verdict {kind}"

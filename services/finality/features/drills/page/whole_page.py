@@ -1,4 +1,4 @@
-"""The page from its head to its end; what it may load is nothing at all."""
+"""Assembles the complete report page. Its content security policy forbids loading any resource."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _PARTS = (goals, recovery, timeline, rates, not_copied, jobs, settings, clean_up
 
 
 def page_of(report: Mapping[str, Any]) -> str:
-    """`report.html` of a report that keeps to `schemas/drill-report.json`."""
+    """Render `report.html` for a report that conforms to `schemas/drill-report.json`."""
     body = element("body", element("main", _top(report), *[part(report) for part in _PARTS]))
     return written(element("html", _head(report), body, lang="en"))
 

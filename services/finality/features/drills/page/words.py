@@ -1,4 +1,4 @@
-"""How the page says figures: each with its unit, none rounded, and what is not known as unknown."""
+"""Formats the report's values: with units, without rounding, and with missing values shown as unknown."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from finality.core.plurals import counted
 __all__ = ["UNKNOWN", "bound", "clock_of", "count", "duration", "figure", "name_of", "plural", "time_of"]
 
 UNKNOWN = "unknown"
-_TIED = "\u00a0"  # a space at which no line ends
+_TIED = "\u00a0"  # a non-breaking space
 _NAMES = {
     "fault_ms": "Time from the fault to the command",
     "led_ms": "Time from the command until every partition has a leader",
@@ -33,17 +33,17 @@ _YES_OR_NO = ("equal", "untouched", "clean", "unnotified", "not_rerun_once", "he
 
 
 def count(number: int | None) -> str:
-    """A number of things."""
+    """Format a count, or "unknown" for None."""
     return UNKNOWN if number is None else f"{number:,}"
 
 
 def plural(number: int, one: str, more: str = "") -> str:
-    """The number with its word. more: the word for any number but 1."""
+    """Format a count with its noun. `more` is the plural form."""
     return counted(number, one, more, grouped=True)
 
 
 def duration(ms: int | None) -> str:
-    """Milliseconds for people, exact: a goal that is missed by 40 ms must not look met."""
+    """Format milliseconds without rounding, because a goal that is missed by 40 ms must not look met."""
     if ms is None:
         return UNKNOWN
     sign, ms = ("−" if ms < 0 else ""), abs(ms)
@@ -57,28 +57,28 @@ def duration(ms: int | None) -> str:
 
 
 def time_of(ms: int) -> str:
-    """A day and time with its zone. ms: since 1970."""
+    """Format a time in ms since 1970 as a date and time in UTC."""
     return datetime.fromtimestamp(ms // 1000, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
 
 
 def clock_of(ms: int) -> str:
-    """A time of day to the millisecond; the zone is for the caller to name."""
+    """Format a UTC time of day to the millisecond. The caller adds the zone."""
     return datetime.fromtimestamp(ms // 1000, UTC).strftime("%H:%M:%S") + f".{ms % 1000:03}"
 
 
 def name_of(figure: str) -> str:
-    """What a figure of the report is called, as a title has it."""
+    """Return the display name of a metric."""
     return _NAMES.get(figure, figure)
 
 
 def figure(name: str, value: int | None) -> str:
-    """A value as its figure counts."""
+    """Format a metric's value as yes or no, a duration or a count."""
     if value is not None and name in _YES_OR_NO:
         return "no" if value else "yes"
     return duration(value) if name.endswith("_ms") else count(value)
 
 
 def bound(name: str, wanted: int) -> str:
-    """What was wanted, as a bound."""
+    """Format a goal's target, such as "at most 10 s"."""
     exact = name in _YES_OR_NO or wanted == 0
     return figure(name, wanted) if exact else f"at most {figure(name, wanted)}"

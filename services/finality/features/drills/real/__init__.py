@@ -1,6 +1,6 @@
-"""A drill of the real namespace: the sites that are in use are switched, with the services and jobs that are there.
+"""Runs a drill in the production namespace, by switching over the live sites with their own services and jobs.
 
-`plan.py` says what would happen and refuses what must not, `steps.py` gives the commands, `kept.py` and `sources.py`
-choose the records that the report needs, `conduct.py` does all of it. Nothing here starts or ends a service, makes or
-removes a topic, or sends an event.
+`plan.py` checks and describes what would happen, `steps.py` runs the commands, `kept.py` and `sources.py` select the
+records for the report, and `conduct.py` runs the whole drill. Nothing here starts or stops a service, creates or
+deletes a topic, or sends an event.
 """

@@ -1,6 +1,6 @@
-"""A drill of the real namespace from its first line to its signed report.
+"""Runs a production drill and writes its signed report.
 
-Whatever goes wrong in the middle, the report is written and says so, and a line says who leads and how to go on.
+If the drill fails midway, the report is still written and says so. A message gives the active site and how to continue.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ __all__ = ["conduct_real"]
 
 
 def conduct_real(plan: Plan, out: Path, key: Path | None, tell: Callable[[str], None]) -> tuple[dict[str, Any], Path]:
-    """Do what was planned; the report, and the folder that holds it."""
+    """Execute the plan, and return the report and its folder."""
     private, public = signing_key(key or KEY)
-    extent = extent_of(plan.context, plan.last)  # people may have thought for long
+    extent = extent_of(plan.context, plan.last)  # Recompute it, because the user may have taken long to confirm.
     with new_folder(out, plan.told.name) as folder:
         document = _report(plan, extent, folder, tell, public)
         write_report(folder, document, private)
@@ -43,7 +43,7 @@ def conduct_real(plan: Plan, out: Path, key: Path | None, tell: Callable[[str], 
 
 
 def _report(plan: Plan, extent: Extent, folder: Path, tell: Callable[[str], None], key: str) -> dict[str, Any]:
-    """Everything but its signature. key: the public one."""
+    """Run the drill, and return the unsigned report. `key` is the public signing key."""
     (folder / "raw").mkdir(parents=True)
     journal = Journal(folder / "raw" / "journal.ndjson", tell)
     journal.note("begin", real=True, epoch=plan.epoch)
@@ -72,7 +72,7 @@ def _go_on(plan: Plan) -> str:
 
 
 class _Drill:
-    """extent: what is kept of both histories. folder: of the report."""
+    """One production drill. `extent` is the part of both histories to save in the report's `folder`."""
 
     def __init__(self, plan: Plan, extent: Extent, folder: Path, journal: Journal) -> None:
         self._plan = plan
@@ -83,7 +83,7 @@ class _Drill:
         self._starts: dict[str, Places] = {}
 
     def run(self) -> str:
-        """Everything but the report; why it could not go to its end, "" where it did."""
+        """Run the drill, without writing the report. Return why it could not finish, or ""."""
         steps, trouble = Steps(self._plan, self._journal), ""
         self._look("before")
         try:
@@ -124,7 +124,7 @@ class _Drill:
             self._journal.tell(f"the drill will miss a goal: {problem}")
 
     def _keep(self, name: str, ends: Mapping[str, Places], written: list[Written]) -> str:
-        """Keep a site's records, all or none; why that could not be done, else ""."""
+        """Save all of a site's records or none. Return the error, or ""."""
         folder = self._folder / "raw" / name
         try:
             site = open_site(self._context, name)
@@ -140,7 +140,7 @@ class _Drill:
         return ""
 
     def _look(self, when: str) -> None:
-        """The topics that there are, with their ids: a drill makes none and removes none."""
+        """Record the existing topics with their IDs, to prove that the drill created and deleted none."""
         for name, row in self._context.sites.items():
             settings = KafkaSettings.of(row.kafka)
             try:

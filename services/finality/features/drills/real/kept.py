@@ -1,10 +1,11 @@
-"""Which part of two real histories a report keeps, and keeping it.
+"""Selects and saves the part of both production histories that a report includes.
 
-All of it, where input and log still hold their first records and are short: then whoever checks the report computes
-every entry again. Else what lies behind the last flushed state of each site, which is a place that was certified. The
-report then also keeps that state of the site that is active in the end, if it is small enough to recompute from.
+If the input and the log are short and still have their first records, everything is saved, and a verifier recomputes
+every entry. Otherwise, the records after each site's last checkpoint are saved, which is a certified position. The
+report then also includes the checkpoint of the finally active site, if it is small enough to recompute from.
 
-Topics grow while they are read. So the end of each log is taken before that of its input, which thus reaches as far.
+Topics grow while they are read. The end offset of each log is therefore fetched before that of its input, so that the
+saved input covers the saved log.
 """
 
 from __future__ import annotations
@@ -27,19 +28,20 @@ from finality.verify.drill_report.folder import MOST_LINES
 
 __all__ = ["MOST_WHOLE", "Extent", "Place", "extent_of", "keep_logs", "require_room"]
 
-MOST_WHOLE = 500_000  # records that are computed again, which takes minutes
+MOST_WHOLE = 500_000  # the most records to recompute, which takes minutes
 _TRIES = 3
 _KINDS = ("log", "input")
-_RECORD = 500  # bytes on disk, packed: mostly less
-_LEAST = 20_000_000  # bytes for what comes meanwhile
+_RECORD = 500  # a generous estimate of a record's compressed size in bytes
+_LEAST = 20_000_000  # bytes reserved for records that arrive during the drill
 
-Place = dict[int, Accepted]  # by partition: acceptance there, and the offsets behind it
+Place = dict[int, Accepted]  # by partition: the acceptance state at the checkpoint, and the offsets after it
 
 
 class Extent(NamedTuple):
-    """places: where the records of each site begin; empty = with the first ones. records: how many there are now.
+    """The records that a report includes.
 
-    states: the checkpoints at those places, for the site whose entries are recomputed.
+    `places` is where each site's records start, or empty for the beginning. `records` is their current number. `states`
+    has the checkpoints at those positions, for the site whose entries are recomputed.
     """
 
     places: dict[str, Place]
@@ -57,8 +59,11 @@ class Extent(NamedTuple):
 
 
 def extent_of(context: Context, last: str = "") -> Extent:
-    """The part to be kept. Raises `Failed` where even that is too much, and what `accepted_of` raises where a site has
-    neither its beginning nor a saved state. last: the site whose state is kept."""
+    """Choose the records to save. `last` is the site whose checkpoint is saved.
+
+    Raises `Failed` if there are too many, and the errors of `accepted_of` if a site has neither its first records nor a
+    checkpoint.
+    """
     sites = [open_site(context, name) for name in context.sites]
     ends = {(site.name, kind): end_offsets(site.kafka, site.names.topic(kind)) for site in sites for kind in _KINDS}
     total = sum([sum(offsets.values()) for offsets in ends.values()])
@@ -78,7 +83,7 @@ def extent_of(context: Context, last: str = "") -> Extent:
 
 
 def _checkpoints(site: OpenSite, place: Place) -> list[Snapshot]:
-    """The checkpoint of each partition, or none if they are too large. `place` moves on where a newer one was saved."""
+    """Return each partition's checkpoint, or none if they are too large. Advances `place` if a newer one was saved."""
     found, items = [], 0
     for partition in sorted(place):
         for _ in range(_TRIES):
@@ -96,14 +101,14 @@ def _checkpoints(site: OpenSite, place: Place) -> list[Snapshot]:
 
 
 def _is_whole(site: OpenSite) -> bool:
-    """Input and log begin with their first records."""
+    """Whether the input and the log still have their first records."""
     if any(any(start_offsets(site.kafka, site.names.topic(kind)).values()) for kind in _KINDS):
         return False
     return not any(begins_with_seed(site.kafka, site.names, number) for number in range(site.genesis.partitions))
 
 
 def _require_few(count: int) -> None:
-    if count > MOST_LINES // 2:  # the other half is for what comes meanwhile
+    if count > MOST_LINES // 2:  # The other half is reserved for records that arrive during the drill.
         raise Failed(
             f"{count:,} records follow the last saved states, which is more than a report can hold; check that "
             "reconcilers are running at both sites, and retry later"
@@ -111,7 +116,7 @@ def _require_few(count: int) -> None:
 
 
 def require_room(out: Path, extent: Extent) -> None:
-    """Raise `DependencyError` where a report would not fit: nobody wants to switch his sites again for that."""
+    """Raise `DependencyError` if the report may not fit on the disk, which would mean repeating the switchovers."""
     there = next(folder for folder in (out.absolute(), *out.absolute().parents) if folder.exists())
     free, needed = shutil.disk_usage(there).free, _LEAST + extent.records * _RECORD
     if free < needed:
@@ -122,10 +127,10 @@ def require_room(out: Path, extent: Extent) -> None:
 
 
 def keep_logs(site: OpenSite, place: Place, folder: Path) -> list[Written]:
-    """Keep control topic, log and input of a site, as far as they reach now. place: where they begin, empty = with
-    their first records."""
+    """Save a site's control topic, log and input up to their current ends, from `place` or else from the beginning."""
     topics = {"control": site.names.control, **{kind: site.names.topic(kind) for kind in _KINDS}}
-    ends = {kind: end_offsets(site.kafka, topic) for kind, topic in topics.items()}  # in this order
+    # The order matters; see the module's docstring.
+    ends = {kind: end_offsets(site.kafka, topic) for kind, topic in topics.items()}
     written = []
     for kind, topic in topics.items():
         starts = {number: _start(place, kind, number) for number in ends[kind]}

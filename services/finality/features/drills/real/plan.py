@@ -1,6 +1,7 @@
-"""What a drill of the real namespace would do, checked before anything is touched.
+"""Plans a production drill and checks it before anything is changed.
 
-Only sites that both run are switched. A step that breaks something, or gives up records, is refused by its number.
+Only switchovers between running sites are allowed. A step that injects a fault or loses records is rejected, with its
+number.
 """
 
 from __future__ import annotations
@@ -20,11 +21,11 @@ from finality.site.takeover.way_back import WayBack
 
 __all__ = ["PATIENCE_S", "Move", "Plan", "moves_of", "plan_of", "require_harmless"]
 
-PATIENCE_S = 600.0  # for what people have to start
+PATIENCE_S = 600.0  # how long the drill waits for operators to start a service
 
 
 class Move(NamedTuple):
-    """A site takes over. wait_s: before that."""
+    """One switchover or failback, after a delay of `wait_s`."""
 
     wait_s: float
     is_return: bool
@@ -32,7 +33,7 @@ class Move(NamedTuple):
 
 
 class Plan(NamedTuple):
-    """first: the site that leads now, in `epoch`. extent: of the records that the report will hold."""
+    """The plan of a production drill. `first` is the active site in `epoch`, and `extent` the records to save."""
 
     told: ScenarioFile
     context: Context
@@ -43,12 +44,12 @@ class Plan(NamedTuple):
 
     @property
     def last(self) -> str:
-        """The site that will lead in the end."""
+        """The site that will be active at the end."""
         return self.moves[-1].to
 
     @property
     def lines(self) -> list[str]:
-        """What people must know before they say yes."""
+        """The lines to show before the user confirms the drill."""
         way = " to ".join([self.first, *(move.to for move in self.moves)])
         return [
             f"this drill runs in the production namespace {self.context.namespace!r}: {self.told.scenario.title}",
@@ -61,7 +62,7 @@ class Plan(NamedTuple):
 
 
 def require_harmless(told: ScenarioFile) -> None:
-    """Raise `UsageError` for a step that is not to be done to sites in use."""
+    """Raise `UsageError` for a step that is not allowed on production sites."""
     for number, step in enumerate(told.scenario.steps):
         fault = _fault_of(step)
         if fault:
@@ -77,7 +78,7 @@ def _fault_of(step: Step) -> str:
 
 
 def moves_of(told: ScenarioFile, first: str, second: str) -> list[Move]:
-    """The steps, with the sites that they mean. Raises `UsageError` for one that would change nothing."""
+    """Resolve the steps to moves between real sites. Raises `UsageError` for one that would change nothing."""
     names, leads, found = dict(zip(SITES, (first, second), strict=True)), first, []
     for number, step in enumerate(told.scenario.steps):
         for time in range(step.times):
@@ -90,15 +91,15 @@ def moves_of(told: ScenarioFile, first: str, second: str) -> list[Move]:
 
 
 def plan_of(told: ScenarioFile, context: Context, first: str) -> Plan:
-    """Everything that is known before. first: the site that should lead now, "" = whichever does.
+    """Plan a drill. `first` is the site that must be active now, or "" for either.
 
-    Raises whatever an ordinary takeover would refuse with, and `UsageError` for what cannot be drilled.
+    Raises the errors of an ordinary takeover, and `UsageError` if the drill is not possible.
     """
     require_harmless(told)
     if len(context.sites) != 2:
         raise UsageError(f"{context.path} defines {counted(len(context.sites), 'site')}, but a drill needs two")
     if first:
-        context.site(first)  # refuses a name that is not there
+        context.site(first)  # Raises an error for an unknown site.
     leads = leading_site(context)
     if first not in ("", leads.name):
         raise UsageError(f"{leads.name} is active, not {first}; omit --first")

@@ -1,7 +1,7 @@
-"""What producers wrote while the real namespace was drilled, and whether ingest has read it.
+"""Saves what producers wrote during a production drill, and checks whether ingest has read it.
 
-A report says that nothing was lost if the leading input names each of these records. Ingest leaves out what says
-nothing of any job, without a trace; so such records are left out here, too, by the same translators.
+A report says that nothing was lost if the active site's input refers to each of these records. Ingest silently skips
+records that contain no job event, so this module skips them too, with the same source adapters.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ Places = dict[tuple[str, int], int]  # an offset by source topic and partition
 
 
 def ends_of(site: OpenSite) -> Places:
-    """Where the source topics of a site end, as far as they can be read."""
+    """Return the committed end offsets of a site's source topics."""
     return {
         (topic, partition): end
         for topic in topic_names(site.kafka, site.names.raw(""))
@@ -37,15 +37,15 @@ def ends_of(site: OpenSite) -> Places:
 
 
 def read_upto(site: OpenSite) -> Places:
-    """Up to where ingest has read them."""
-    ends = ends_of(site)  # before the question, so that nothing falls between
+    """Return the offsets up to which ingest has read a site's source topics."""
+    ends = ends_of(site)  # Fetch the ends first, so that no record falls between the two queries.
     return ends | {
         (row.topic, row.partition): min(row.first, ends.get((row.topic, row.partition), 0)) for row in _unread(site)
     }
 
 
 def unread_before(site: OpenSite, ends: Places) -> list[str]:
-    """Source topics in which ingest has not come to these ends."""
+    """Return the source topics in which ingest has not reached these offsets."""
     return sorted({row.topic for row in _unread(site) if row.first < ends.get((row.topic, row.partition), 0)})
 
 
@@ -54,7 +54,10 @@ def _unread(site: OpenSite) -> Any:
 
 
 def keep_sources(site: OpenSite, starts: Places, ends: Places, folder: Path) -> tuple[dict[str, str], list[Written]]:
-    """Keep what lies between; the id of each topic, by its name without the namespace, and how much it was."""
+    """Save the source records between two sets of offsets.
+
+    Return each topic's ID by its name without the namespace, and the sizes written.
+    """
     ids, written = {}, []
     speaks = speaks_of(site.context, site.names)
     for topic in sorted({topic for topic, _ in ends}):
@@ -74,7 +77,7 @@ def _between(site: OpenSite, topic: str, starts: Places, ends: Places) -> Iterat
 
 
 def speaks_of(context: Context, names: Names) -> Callable[[str, Record], bool]:
-    """Whether ingest makes input records of a source topic's record: events, or the record itself as rejected."""
+    """Return a test of whether ingest writes a source record to the input, either as events or as a rejected record."""
     sources, tenants, prefix = sources_of(context), TenantSources(context.sources), names.raw("")
 
     def speaks(topic: str, record: Record) -> bool:
@@ -82,7 +85,7 @@ def speaks_of(context: Context, names: Names) -> Callable[[str, Record], bool]:
         source = pick(sources, topic.removeprefix(prefix), value, record.headers) or tenants.named_in(record.headers)
         try:
             return source is None or bool(source.map(value, record.headers).events)
-        except Exception:  # whatever it is, ingest rejects the record
+        except Exception:  # After any error, ingest rejects the record.
             return True
 
     return speaks

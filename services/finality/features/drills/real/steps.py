@@ -1,6 +1,7 @@
-"""The steps of a drill of the real namespace: the ordinary commands, one after the other.
+"""Runs the steps of a production drill with the ordinary commands, one after the other.
 
-People, or who watches their services, start what a command names; each of them gets the same time for that.
+Operators or their process supervisor start the services that a command lists. Each step gives them the same time for
+that.
 """
 
 from __future__ import annotations
@@ -23,11 +24,15 @@ from finality.site.takeover.way_back import WayBack
 __all__ = ["Steps"]
 
 _LOOK_S = 1.0
-_NUMBER = re.compile(r"[0-9.]+")  # grows while one waits
+_NUMBER = re.compile(r"[0-9.]+")  # Numbers are ignored when messages are compared, because they change while waiting.
 
 
 class Steps:
-    """leads: the site that leads, as far as is known. ends: of the source topics by site, when it has settled."""
+    """Runs the moves of a plan.
+
+    `leads` is the last known active site. `ends` has the end offsets of each site's source topics, once `settle` has
+    run.
+    """
 
     def __init__(self, plan: Plan, journal: Journal) -> None:
         self.leads = plan.first
@@ -37,15 +42,17 @@ class Steps:
         self.ends: dict[str, Places] = {}
 
     def run(self) -> None:
-        """All moves. Raises `Failed` where one does not come to its end in time."""
+        """Run all moves. Raises `Failed` if one does not finish in time."""
         for move in self._plan.moves:
             self._ask_for(f"before {move.to} becomes active", f"ingest --from {self.leads} --site {move.to}")
             time.sleep(move.wait_s)
             self._move(move)
 
     def settle(self) -> None:
-        """Wait until ingest has read what lies in the source topics now. Returns when the time is over, too: the report
-        tells what is missing."""
+        """Wait until ingest has read the source topics to their current ends.
+
+        A timeout is not an error, because the report shows what is missing.
+        """
         sites = [open_site(self._context, name) for name in self._context.sites]
         ends = [ends_of(site) for site in sites]
 
@@ -77,7 +84,7 @@ class Steps:
         self._ask_for("from now on", f"ingest --site {move.to}", f"copier --from {move.to} --site {old}")
 
     def _ask_for(self, when: str, *services: str) -> None:
-        """Name services that somebody else starts."""
+        """Print the services that the operator must start."""
         self._say(f"required {when}, unless already running ('finality serve' starts these automatically):")
         for words in services:
             self._say(f"  start: finality run {words}")
@@ -86,7 +93,7 @@ class Steps:
         take_over(self._context, Wanted(planned=True, forced=False, to=home.site), PATIENCE_S, self._say)
 
     def _refusal(self, to: str) -> str:
-        """Why a planned takeover would be refused now, "" where it would not."""
+        """Return why a switchover would be rejected now, or ""."""
         try:
             take_over(self._context, Wanted(planned=True, forced=False, to=to), 0, lambda line: None, dry_run=True)
         except (Failed, DependencyError) as error:
@@ -94,7 +101,10 @@ class Steps:
         return ""
 
     def _wait(self, trouble: Callable[[], str]) -> str:
-        """Ask until there is no trouble, or the time is over; the last answer. Each new one is told."""
+        """Poll `trouble` until it is empty or the time is up, and return its last result.
+
+        Each new result is printed.
+        """
         deadline, known = time.monotonic() + PATIENCE_S, ""
         while (answer := trouble()) and time.monotonic() < deadline:
             if _NUMBER.sub("", answer) != known:

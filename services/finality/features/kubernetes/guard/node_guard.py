@@ -41,9 +41,10 @@ class _Victim(NamedTuple):
 
 
 class NodeGuard:
-    """batch_job: the key of a Job, given its namespace and UID, if its contract has the class `batch`, and else "".
+    """Cordons nodes and evicts batch Pods.
 
-    cordoned: the nodes that it has cordoned, or would have. evictions: the number of requests by result.
+    `batch_job` maps a Job's namespace and UID to its key if its contract has the class `batch`, and otherwise to "".
+    `cordoned` has the nodes that it has cordoned, or would have. `evictions` counts the requests by result.
     """
 
     def __init__(
@@ -74,7 +75,7 @@ class NodeGuard:
         self._uncordon(set(), "The guard has stopped.", time.time_ns())
 
     def _uncordon(self, keep: set[str], reason: str, now: int) -> None:
-        """This also finds what an earlier leader has left."""
+        """Uncordon the marked nodes that are not in `keep`, including those that an earlier leader cordoned."""
         pages = self._client.pages(NODES.path(), {"labelSelector": f"{CORDONED_BY}={self._mark}"})
         marked = {node["metadata"]["name"] for nodes, _ in pages for node in nodes}
         advised = self.cordoned if self._advises else set()
@@ -94,7 +95,7 @@ class NodeGuard:
             return
         is_closed, is_ours = bool(node["spec"].get("unschedulable")), name in self.cordoned
         if is_closed != is_ours and not (self._advises and is_ours):
-            return  # An operator has cordoned or uncordoned it, and that decision stands.
+            return  # An operator has cordoned or uncordoned it, which the guard does not override.
         victims = sorted(self._victims(name), key=lambda victim: victim.pod["metadata"]["creationTimestamp"])
         if victims and (is_ours or self._cordon(node, now)):
             for victim in victims[: -_TRIES - 1 : -1]:  # The newest Pod loses the least work.
@@ -102,7 +103,7 @@ class NodeGuard:
                     return
 
     def _victims(self, node: str) -> Iterator[_Victim]:
-        """Only the Pods of Jobs, because nothing would replace a bare Pod."""
+        """Yield a node's running batch Pods. Only those of Jobs count, because nothing would replace a bare Pod."""
         query = {"fieldSelector": f"spec.nodeName={node},status.phase=Running"}
         for namespace in self._options.namespaces or ("",):
             for pod in (pod for pods, _ in self._client.pages(PODS.path(namespace), query) for pod in pods):
