@@ -1,4 +1,5 @@
-"""Long-running services, one file or folder each. None imports another; drivers come by constructor.
+"""The long-running services, each in one module or package. They receive their drivers through their constructors.
 
-Every service is a synchronous loop with one public `step()`, so that a simulator can run the same loop.
+No service imports another. Each is a synchronous loop with one public `step()`, so that the simulator can run the same
+code.
 """

@@ -1,7 +1,7 @@
-"""The learner: folds the input like a voter, never votes, and says what it would say otherwise than the quorum.
+"""The learner: a non-voting replica that folds the input and reports where its entries differ from the quorum's.
 
-To try out a build against the real input before it gets a vote. It goes on after a difference, since one is what it
-looks for; it needs no Redis and disturbs nobody.
+It is for testing a new build against real input before that build becomes a voter. It continues after a difference,
+needs no Redis, and does not affect the other replicas.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from finality.core.quorum.state_topic import CommitRecord
 
 __all__ = ["Learner", "LearnerStart"]
 
-_WAITING = 100_000  # entries of one side that may wait for the other
+_WAITING = 100_000  # the most entries of one side that may be buffered while the other catches up
 
 
 class LearnerStart(NamedTuple):
-    """A certified state to start from instead of the genesis, and its place in both logs."""
+    """A certified state to start from instead of the genesis, and its position in both logs."""
 
     state: State
     marker: CommitRecord
@@ -52,12 +52,14 @@ class _Place:
 
     @property
     def is_level(self) -> bool:
-        """The own fold has come to where the log is."""
+        """Whether this learner's fold has caught up with the certified log."""
         return self.input.position >= self.log.tip.position > 1
 
 
 class Learner:
-    """See the module's head. name: its replica id, for alerts. starts: of partitions whose input has expired."""
+    """The learner service. `name` is its replica ID in alerts, and `starts` is for partitions whose input has
+    expired.
+    """
 
     def __init__(
         self,
@@ -80,7 +82,7 @@ class Learner:
         self.places = {one: _Place(genesis_value, one, home, (starts or {}).get(one)) for one in partitions}
 
     def step(self) -> int:
-        """One round; how many records it read. Whichever log is far ahead of the other waits for it."""
+        """Run one iteration, and return the number of records read. Reading pauses on a log that is far ahead."""
         read = 0
         own, certified = (max(sizes) for sizes in zip(*self._waiting(), strict=True))
         if certified <= _WAITING:
@@ -104,11 +106,11 @@ class Learner:
         return read
 
     def figures(self) -> list[Figure]:
-        """Numbers for whoever watches."""
+        """Return the service's metrics."""
         return by_label("finality_compared_entries_total", self._counts())
 
     def close(self) -> None:
-        """Say what was found."""
+        """Log a summary of the comparison."""
         self._tell()
 
     def _counts(self) -> Counter[str]:
@@ -141,7 +143,7 @@ class Learner:
             place.comparison.feed([(position, row.index, row.entry) for row in made], ())
 
     def _differences(self) -> list[Alert]:
-        """One alert for each partition that has any: its first difference, and how many there are."""
+        """Return one alert for each partition with differences, which gives the first one and their number."""
         found = []
         for partition, place in self.places.items():
             first = min(place.comparison.first.values(), key=lambda row: row.position, default=None)

@@ -1,11 +1,12 @@
-"""The projector: the certified log as plain topics, exactly once for readers that know nothing of us.
+"""The projector: publishes the certified log to the output topics, exactly once, for ordinary Kafka consumers.
 
-Each certified entry goes to one plain topic, with its index and epoch in headers, in one transaction per batch and
-target partition. Each target's own tail says where to go on; nothing is inferred from one target about another, and no
-offsets are stored. Digest entries go to every plain topic as `mark` records, so that a quiet topic keeps a tail.
+Each certified entry goes to one output topic, with its index and epoch in headers. There is one transaction for each
+batch and target partition. No offsets are stored: the last record of each target partition determines where to resume,
+independently of the others. Digest entries go to every output topic as `mark` records, so that a quiet topic still has
+a recent last record.
 
-Where the log no longer begins with its first record, or never did (a site that began with a verified state), a topic
-that holds nothing begins with a mark: from its index on the topic is whole.
+The log's first records may have been deleted, or may never have existed at a site that started from a verified state.
+An empty output topic then starts with a mark, and is complete from that mark's index on.
 
 | entry | topic |
 | --- | --- |
@@ -16,7 +17,7 @@ that holds nothing begins with a mark: from its index on the topic is whole.
 | digest | mark in all four |
 | control | none |
 
-Invariants held here: I11 all marks meet after faults stop · I13 a dead letter keeps its bytes.
+This module enforces invariants I11 (all progress converges once faults stop) and I13 (a dead letter keeps its bytes).
 """
 
 from __future__ import annotations
@@ -39,13 +40,16 @@ from finality.core.transfer import Transfer
 
 __all__ = ["Projector", "ProjectorOptions"]
 
-_BLOCKS = 20  # log records read in one step; what many of them hold leaves the processor's cache before it is written
+_BLOCKS = 20  # log records per step; a larger batch falls out of the CPU cache before it is written
 
 
 class ProjectorOptions(NamedTuple):
-    """batch: records of one transaction. window: records waiting for a target before the log is read no further.
-    poll_s: how long a step waits for a record; quiet_s: the same after two such waits without work, and the time
-    between two looks at all targets."""
+    """The projector's tuning options.
+
+    `batch` is the number of records per transaction. Reading pauses when `window` records are waiting for one target.
+    `poll_s` is the poll timeout. `quiet_s` is the timeout after two empty polls, and also the interval at which all
+    targets are checked.
+    """
 
     batch: int = 2_000
     window: int = 20_000
@@ -54,9 +58,13 @@ class ProjectorOptions(NamedTuple):
 
 
 class _Target:
-    """One plain topic's partition. opened_at: when its tail was read (monotonic ns), -1 once the log was seen to reach
-    it. begins: index of the mark that it must begin with, 0 = with the first entry, -1 = that mark is to come. read:
-    what the log has for it, not yet in the link. timed: an entry that it lacks, and when its block was appended."""
+    """The projector's state for one partition of an output topic.
+
+    - `opened_at` is when its last index was read (monotonic ns), or -1 once the log is known to reach that index.
+    - `begins` is the index of the mark that it must start with: 0 for the first entry, or -1 until that mark is read.
+    - `read` has the entries for it that are not yet in `link`.
+    - `timed` is one unpublished entry and its block's append time, for the latency metric.
+    """
 
     __slots__ = ("begins", "link", "opened", "opened_at", "read", "timed")
 
@@ -70,10 +78,11 @@ class _Target:
 
 
 class Projector:
-    """See the module's head. raw: the input record at a position of a partition, found by its hash.
+    """The projector service, which writes the output topics in `topics`.
 
-    open_sink: the sink of a (topic, partition). marks: greatest index written, by partition and topic. late: which
-    (topic, partition) hold nothing, while the views begin behind the first entry. topics: those that it writes.
+    `raw` fetches the input record with a given partition, position and hash. `open_sink` opens the sink of a (topic,
+    partition). `late` lists the (topic, partition) pairs that are empty although the views start after the log's first
+    entry.
     """
 
     def __init__(
@@ -110,11 +119,14 @@ class Projector:
         self._records = {partition: PlainRecords(view.tip.stream, partition) for partition, view in views.items()}
         self._times = Spread()
         self.counts: Counter[str] = Counter()
-        self.outcomes: Counter[str] = Counter(dict.fromkeys(OUTCOMES, 0))  # made for the plain topic, by outcome
+        self.outcomes: Counter[str] = Counter(dict.fromkeys(OUTCOMES, 0))  # published outcomes, by outcome
         self.codes: Counter[str] = Counter()  # dead letters, by code
 
     def step(self) -> int:
-        """Read the log, hand batches to idle sinks, take their reports. The number of log records read."""
+        """Read the log, submit batches to idle sinks and process their reports.
+
+        Return the number of log records read.
+        """
         read = self._read_log() if self._has_room() else 0
         now = self._clock.monotonic_ns()
         if read:
@@ -133,14 +145,14 @@ class Projector:
 
     @property
     def marks(self) -> dict[int, dict[str, int]]:
-        """Greatest index in each target, -1 unknown."""
+        """The highest published index by partition and topic, or -1 if unknown."""
         return {
             partition: {topic: target.link.tail for topic, target in targets.items()}
             for partition, targets in self._targets.items()
         }
 
     def figures(self) -> list[Figure]:
-        """Numbers for whoever watches."""
+        """Return the service's metrics."""
         return [
             *by_label("finality_outcomes_total", self.outcomes),
             *by_label("finality_dead_letter_codes_total", self.codes),
@@ -167,7 +179,7 @@ class Projector:
         return self.drained()
 
     def drained(self) -> bool:
-        """Nothing waits for any target."""
+        """Whether every target is open and has no pending records."""
         return not any(
             len(target.link) or target.read or target.link.tail < 0
             for targets in self._targets.values()
@@ -175,7 +187,7 @@ class Projector:
         )
 
     def close(self) -> None:
-        """Stop; what was not committed is written by the next one."""
+        """Close the sinks. The next projector writes whatever was not committed."""
         for targets in self._targets.values():
             for target in targets.values():
                 target.link.close()
@@ -210,8 +222,12 @@ class Projector:
         return len(records)
 
     def _fill(self, partition: int, target: _Target) -> None:
-        """Make the records that the target lacks. Not before its tail is known: retention may have taken the bytes of a
-        dead letter that lies there. One whose bytes cannot be had now is taken again in the next step."""
+        """Build the records that the target is missing.
+
+        This must wait until the target's last index is known, because retention may have deleted the raw bytes of a
+        dead letter that is already published. If the bytes cannot be fetched now, the entry is retried in the next
+        step.
+        """
         link, read, make = target.link, target.read, self._records[partition].make
         tail = link.tail
         while read:
@@ -255,7 +271,7 @@ class Projector:
             link.send()
 
     def _check_ahead(self, partition: int, topic: str, target: _Target) -> None:
-        """A target that holds more than the log, read to an end fetched later, was written from a log that is gone."""
+        """Raise LOG_SHRUNK if the target is ahead of the log, even after reading to an end offset fetched later."""
         if target.opened_at < 0:
             return
         end = self._log.end(partition)
@@ -271,13 +287,16 @@ class Projector:
 
 
 def _ways(targets: Mapping[str, _Target]) -> dict[str, tuple[_Target, ...]]:
-    """Where entries go, by their kind."""
+    """Map each kind of entry to its targets."""
     ways = {kind: (targets[topic],) for kind, topic in TOPICS.items() if topic in targets}
     return {**ways, "digest": tuple(targets.values())}
 
 
 def _begun_by_another(topic: str, partition: int) -> DependencyError:
-    """Two projectors began an empty topic at different places: what the other one left out must be read again."""
+    """Return the error for two projectors that started an empty topic at different indexes.
+
+    A restart rereads the log.
+    """
     error = DependencyError(
         f"another projector has just started writing to {topic} partition {partition}; restart this one"
     )

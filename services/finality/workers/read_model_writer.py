@@ -1,14 +1,13 @@
-"""Keeps the table of jobs up to the certified log: what was published, and nothing else, one write after the other.
+"""Keeps the job table up to date with the certified log, using only certified entries and sequential writes.
 
-It reads the log by itself, from where the model's own mark stands; so a store that was emptied, went back in time or
-was away for a day needs no repair, and plain topics never wait for it. Several writers of a partition take turns by
-chance and do no harm: a write counts only if it follows on the mark.
+The writer has its own log reader, which starts at the table's checkpoint. A store that was emptied, rolled back or
+unavailable for a day therefore needs no repair, and the output topics never wait for it. Several writers can safely
+share a partition, because a write applies only if it starts at the current checkpoint.
 
-Where retention took the log's first record, or the one at the mark, a model begins with the jobs that the fold's last
-flushed state remembers, and goes on in the log from there. While one writer does that, others wait for it, unless it
-stands still.
+If retention has deleted the log's first record or the one at the checkpoint, the table is seeded with the jobs in the
+fold's last saved state and continues in the log from there. Other writers wait while one is seeding, unless it stalls.
 
-Bounds: `queue` writes of about `rows` jobs each wait for the store; then the log is read no further.
+Reading pauses while `queue` writes of about `rows` jobs each are waiting for the store.
 """
 
 from __future__ import annotations
@@ -44,8 +43,11 @@ __all__ = ["ReadModelOptions", "ReadModelWriter"]
 
 
 class ReadModelOptions(NamedTuple):
-    """rows: jobs of one write, more only where one block has more. look_s: between two looks at idle marks. still_s:
-    after which a model that another writer has begun, and not gone on with, is begun anew."""
+    """The writer's tuning options.
+
+    `rows` is the number of jobs per write, which only a single large block exceeds. `look_s` is the interval between
+    checkpoint reads while idle. After `still_s` without progress, another writer's seeding is restarted.
+    """
 
     rows: int = 500
     queue: int = 8
@@ -54,9 +56,13 @@ class ReadModelOptions(NamedTuple):
 
 
 class _Partition:
-    """view: acceptance over what was read. mark: what the store says, None = to be asked. last: end of the queue.
-    reached: an offset that the log is known to hold, -1 = none. waiting: the mark of another one's beginning, and when
-    it was first seen. beginning: writes that come before those of the log, None = there are no more."""
+    """The writer's state for one partition.
+
+    - `view` reads the log. `reached` is an offset that the log is known to contain, or -1.
+    - `mark` is the stored checkpoint, or None if it must be fetched. `last` is the checkpoint after all queued writes.
+    - `waiting` is the checkpoint of another writer's seeding, and when it was first seen.
+    - `beginning` yields the seeding writes, which precede those from the log. It is None when there are no more.
+    """
 
     __slots__ = (
         "beginning",
@@ -89,10 +95,12 @@ class _Partition:
 
 
 class ReadModelWriter:
-    """See the module's head. views: fresh ones. build: random id of this process, for models that it begins. origin:
-    where a partition's model begins when its log no longer holds the record at an offset; None while it does.
+    """The service that writes the job table.
 
-    counts: rows written, writes that came too late (`moved`), models begun anew (`begun`).
+    `views` must not have read anything yet. `build` is a random ID of this process, which marks the tables that it
+    creates. `origin` returns a partition's starting point if its log no longer has the record at an offset, and
+    otherwise None. `counts` counts written `rows`, writes that lost the compare-and-set (`moved`) and recreated tables
+    (`begun`).
     """
 
     def __init__(
@@ -108,7 +116,7 @@ class ReadModelWriter:
         self._origin = origin
         self._parts = {partition: _Partition(view) for partition, view in views.items()}
         self._log = log
-        self._portion = Portion(100, least=1)  # the plain topics have their turn between two steps
+        self._portion = Portion(100, least=1)  # small, because the projector runs between two steps
         self._store = store
         self._clock = clock
         self._build = build
@@ -117,7 +125,10 @@ class ReadModelWriter:
         self.counts: Counter[str] = Counter()
 
     def step(self) -> int:
-        """Ask for marks that are not known, read a little of the log, offer what follows. Log records read."""
+        """Fetch unknown checkpoints, or else read a batch of the log and write it.
+
+        Return the number of log records read.
+        """
         if any(part.mark is None for part in self._parts.values()):
             if self._clock.monotonic_ns() >= self._look_at:
                 self._look()
@@ -127,14 +138,14 @@ class ReadModelWriter:
         return read
 
     def figures(self) -> list[Figure]:
-        """Numbers for whoever watches."""
+        """Return the service's metrics."""
         return [
             Figure("finality_table_rows_total", self.counts["rows"]),
             Figure("finality_table_lag_records", self.behind()),
         ]
 
     def behind(self) -> int:
-        """Log records that the store does not cover yet, as far as ends are known; -1 when something is unknown."""
+        """Return the table's lag in log records, or -1 if an end offset or a checkpoint is unknown."""
         total = 0
         for partition, part in self._parts.items():
             end = self._log.end(partition)
@@ -145,7 +156,7 @@ class ReadModelWriter:
         return total
 
     def close(self) -> None:
-        """Free the connections; the next writer goes on from the marks."""
+        """Close the connections. The next writer resumes from the stored checkpoints."""
         self._log.close()
         self._store.close()
 
@@ -153,7 +164,7 @@ class ReadModelWriter:
         return all(part.beginning is None and len(part.queue) < self._options.queue for part in self._parts.values())
 
     def _look(self) -> None:
-        """Ask where the model stands, and go on from there."""
+        """Fetch the stored checkpoints, and resume from any that have changed."""
         now = self._clock.monotonic_ns()
         marks = self._store.exchange((), self._parts)
         if marks is None:
@@ -165,7 +176,7 @@ class ReadModelWriter:
 
     def _resume(self, partition: int, text: bytes) -> None:
         part = self._parts[partition]
-        part.mark = None  # so that it is asked again if this does not end well
+        part.mark = None  # If this method fails, the checkpoint is fetched again.
         part.queue.clear()
         part.beginning = None
         part.gathered = {}
@@ -190,7 +201,7 @@ class ReadModelWriter:
             part.beginning = self._beginning(partition, part, mark, origin)
 
     def _is_another_ones(self, part: _Partition, text: bytes) -> bool:
-        """Another writer is writing the first rows of this model, and was not seen to stand still."""
+        """Whether another writer is seeding this table and has not stalled."""
         if not is_being_begun(text, self._build):
             return False
         now = self._clock.monotonic_ns()
@@ -201,7 +212,7 @@ class ReadModelWriter:
     def _beginning(
         self, partition: int, part: _Partition, mark: Checkpoint, origin: ReadModelStart
     ) -> Iterator[Extension]:
-        """The remembered jobs as writes, each made when its turn comes; only the last one leaves a mark that counts."""
+        """Lazily yield the writes that seed the table. Only the last one leaves a valid checkpoint."""
         rows = (row_of(job, word) for job, word in origin.words)
         written, some = 0, list(islice(rows, self._options.rows))
         while True:
@@ -229,7 +240,7 @@ class ReadModelWriter:
         return len(records)
 
     def _close(self, part: _Partition, record: Record) -> None:
-        """What was gathered up to a record becomes one write."""
+        """Queue the rows that were collected up to a record as one write."""
         after = encode_checkpoint(Checkpoint(part.build, record.offset + 1, part.view.tip, part.since))
         part.queue.append(Extension(record.partition, part.last, after, rows_of(part.gathered), part.fresh))
         part.last, part.fresh, part.gathered = after, False, {}

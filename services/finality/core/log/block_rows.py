@@ -65,7 +65,7 @@ def follow_rows(rows: list[BlockRow], tip: LogTip, links: list[bytes], own: Iter
     chain, position, ordinal = tip.chain, tip.position, tip.ordinal
     index, stream, fold = tip.index, tip.stream, tip.fold
     control: bytes | None = None
-    is_ours = False  # so far the chain is that of `own`
+    is_ours = False  # true while the chain matches that of `own`
     for row, known in zip(rows, joined(own, repeat(None)), strict=False):
         index += 1
         entry = b"" + row.entry  # half of what `bytes()` costs

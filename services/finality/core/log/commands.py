@@ -1,4 +1,4 @@
-"""What a command record says, and which bytes are none."""
+"""Defines the command record, and decodes and validates it."""
 
 from __future__ import annotations
 
@@ -24,14 +24,24 @@ _BRACKETS = re.compile(rb'"(?:[^"\\]|\\.)*"|[\[\]{}]')
 
 
 class CommandRecord(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
-    """The value of a command record. Which fields count depends on `op`:
+    """The value of a command record. `op` determines which fields are used:
 
-    contract: document · contract-delete: tenant, name · voters: sites · fold: fold · epoch: site, generation (number 0)
-    · namespace: namespace · quarantine, release: job · gap: topic, partition, since, upto
-    · from fold version 3 on: close: job (keys separated by line feeds) · limit: tenant, upto (0 = no limit)
-    · rerun: job, name (the action, a line feed, and who asks), upto (seconds until the request expires)
-    · rollout: document, upto (percent), job (its plan) · rollout-end: tenant, name, job (the reason)
-    if_version: a contract is changed only if this is its newest version ("" = must be new).
+    - contract: `document`. With `if_version`, it applies only if that is the contract's latest version ("" = new).
+    - contract-delete: `tenant`, `name`
+    - voters: `sites`
+    - fold: `fold`
+    - epoch: `site`, `generation` (its number is 0)
+    - namespace: `namespace`
+    - quarantine, release: `job`
+    - gap: `topic`, `partition`, `since`, `upto`
+
+    Fold version 3 adds these:
+
+    - close: `job` (keys separated by line feeds)
+    - limit: `tenant`, `upto` (0 = no limit)
+    - rerun: `job`, `name` (the action, a line feed, and the requester), `upto` (seconds until the request expires)
+    - rollout: `document`, `upto` (percent), `job` (its plan)
+    - rollout-end: `tenant`, `name`, `job` (the reason)
     """
 
     epoch: int
@@ -57,10 +67,10 @@ _decoder = msgspec.json.Decoder(CommandRecord)
 
 
 def decode_command(value: bytes) -> CommandRecord | None:
-    """The command in a record's value, None when it is none.
+    """Decode a command record's value, or return None if it is invalid.
 
-    Texts are UTF-8, and nothing is nested more than `MAX_DEPTH` levels deep: how deep a parser can go differs between
-    versions of Python, and replicas must agree about what a command is. Only a contract may exceed `MAX_COMMAND`.
+    It must be UTF-8 and nested at most `MAX_DEPTH` levels deep, because the parser's depth limit differs between Python
+    versions and all replicas must agree on what is valid. Only a contract may exceed `MAX_COMMAND` bytes.
     """
     try:
         value.decode()
@@ -75,7 +85,7 @@ def decode_command(value: bytes) -> CommandRecord | None:
 
 
 def is_gap(command: CommandRecord) -> bool:
-    """A gap names a source partition (Kafka's topic id, number) and the offsets `since` <= x < `upto` that are lost."""
+    """Whether a gap command has a valid source partition (topic ID and number) and lost range `since` <= x < `upto`."""
     return (
         _TOPIC_ID.fullmatch(command.topic) is not None
         and 0 <= command.partition < 10**9
@@ -84,12 +94,12 @@ def is_gap(command: CommandRecord) -> bool:
 
 
 def is_limit(command: CommandRecord) -> bool:
-    """A limit names a tenant as job keys spell it, and a number of open jobs."""
+    """Whether a limit command has a valid tenant, spelled as in job keys, and a valid number of open jobs."""
     return _TENANT.fullmatch(command.tenant) is not None and 0 <= command.upto <= MAX_INT
 
 
 def is_rerun(command: CommandRecord) -> bool:
-    """A rerun names an action, who asks for it, and an expiry of at most 30 days."""
+    """Whether a rerun command has a valid action, a requester, and an expiry of at most 30 days."""
     action, _, requester = command.name.partition("\n")
     return _ACTION.fullmatch(action) is not None and 0 < len(requester) <= 200 and 0 < command.upto <= 30 * 86_400
 

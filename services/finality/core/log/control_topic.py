@@ -1,7 +1,7 @@
-"""The control topic, read: commands in their one true order.
+"""Interprets the control topic's records as one ordered sequence of commands. It does no I/O.
 
-Writers number their commands as the next after what they read. Two who do so at once write the same number: the first
-in log order counts, the other is ignored, and its writer sees that and tries again. Pure.
+A writer gives its command the number after the last one that it read. If two writers use the same number, the first
+record in the topic wins. The other is ignored, which its writer detects before it retries.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from finality.core.records import COMMAND, FORCED, GENESIS, KIND, Record
 
 __all__ = ["RESTORED", "ControlLog", "Numbered"]
 
-RESTORED = b"restored"  # The kind of a record that marks a restore. It is no command, so no fold sees it.
+RESTORED = b"restored"  # The kind of a record that marks a restore. It is not a command, so the fold never sees it.
 
 
 class Numbered(NamedTuple):
-    """A command that counts. place: (epoch, number). offset: in the control topic."""
+    """An accepted command. `place` is its (epoch, number), and `offset` is its offset in the control topic."""
 
     place: tuple[int, int]
     value: bytes
@@ -29,13 +29,16 @@ class Numbered(NamedTuple):
 
 
 class ControlLog:
-    """Commands accepted from a prefix of the control topic. genesis: value of its first record, None before.
+    """The commands accepted from a prefix of the control topic, and the configuration that they define.
 
-    active: the home that the commands so far make active, None before genesis. order: the command that made it so,
-    None in the first epoch. is_forced: whether the old site was lost then. since: how many commands lie before the last
-    forced takeover: some of them may have been folded nowhere that counts, and what holds was given again.
-    homes: who was active in each epoch. forced: the epochs that began with a forced takeover. rules: the sites with
-    their voters, at the start and after each change.
+    - `genesis` is the value of the genesis record, and `active` is the active site and generation. Both are None until
+      the genesis record is read.
+    - `order` is the command that activated that site, or None in the first epoch. `is_forced` is true if that was a
+      forced failover.
+    - `since` is the number of commands up to the last forced failover. Some of them may never have been folded in the
+      surviving history, so those still in effect were reissued.
+    - `homes` maps each epoch to its active site, and `forced` lists the epochs that started with a forced failover.
+    - `rules` lists the sites with their voters, initially and after each change.
     """
 
     def __init__(self) -> None:
@@ -45,12 +48,12 @@ class ControlLog:
         self.active: Home | None = None
         self.order: Numbered | None = None
         self.is_forced = False
-        self.forced_at = 0  # when the last forced takeover or restore took place, in ns UTC
+        self.forced_at = 0  # the time of the last forced failover or restore, in ns UTC
         self.restored_at = 0
         self.homes: dict[int, Home] = {}
         self.forced: set[int] = set()
         self.rules: list[tuple[Voters, ...]] = []
-        self.fold = 1  # the version that the commands so far ask for
+        self.fold = 1  # the fold version that the commands so far select
         self._gaps: dict[tuple[str, int], list[tuple[int, int]]] = {}
         self._losses: list[InputLoss] = []
         self._by_place: dict[tuple[int, int], int] = {}
@@ -64,7 +67,7 @@ class ControlLog:
         return other
 
     def read(self, record: Record) -> None:
-        """Take the next record of the topic."""
+        """Process the next record of the topic."""
         kind = next((content for name, content in record.headers if name == KIND), None)
         if kind == GENESIS and self.genesis is None and record.value is not None:
             self.genesis = record.value
@@ -124,11 +127,11 @@ class ControlLog:
 
     @property
     def leads(self) -> ActiveSite | None:
-        """Who leads by the commands so far."""
+        """The active site and its epoch, according to the commands read so far."""
         return None if self.active is None else ActiveSite(self.last[0], *self.active)
 
     def over_gaps(self, topic: str, partition: int, offset: int) -> int:
-        """Where a reader that stands at an offset of a source partition goes on: behind the closed gaps there."""
+        """Return the offset at which to resume reading a source partition, skipping any closed gaps at `offset`."""
         for since, upto in self._gaps.get((topic, partition), ()):
             if since <= offset < upto:
                 offset = upto
@@ -152,7 +155,7 @@ class ControlLog:
         return found
 
     def after(self, epoch: int, number: int) -> Numbered | None:
-        """The command that a fold at (epoch, number) has to take next."""
+        """Return the command that follows (epoch, number), or None if there is none yet."""
         if (epoch, number) == (1, 0):
             return self.commands[0] if self.commands else None
         place = self._by_place.get((epoch, number))

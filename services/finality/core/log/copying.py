@@ -1,14 +1,15 @@
-"""One partition of `input` or `log` on its way to another site. Pure.
+"""Decides which records of one `input` or `log` partition to replicate to another site, and verifies the copy. No I/O.
 
-Acceptance runs at both ends: only what counts at the source is copied, and only what was read back at the target, and
-counts there, is copied. So copiers that overlap can do no more than repeat the one true order.
+The acceptance rules run at both ends. Only records that are accepted at the source are sent, and a record counts as
+replicated only after it has been read back and accepted at the target. Overlapping copiers can therefore only write
+duplicates, and never change the order.
 
-What comes back is held against what was read at the source. The very same bytes need no second computation: they lead
-to the same tip. Anything else goes through acceptance; if it counts there and is not what the source says, somebody
-else has written into the copy, and the copier stops with the place. Since records are compared themselves, a copier
-needs no input chain, and hashes nothing that comes back as it was sent.
+Each record read back is compared with the one read at the source. Identical bytes lead to the same tip, so they need no
+further check. Any other record goes through acceptance. If it is accepted but differs from the source, another client
+has written to the copy, and the copier stops and reports the position. Because it compares the records themselves, a
+copier needs no input hash chain and hashes nothing that comes back unchanged.
 
-Invariant held here: I10 logs of two sites share the prefix.
+This module enforces invariant I10: the logs of two sites share a prefix.
 """
 
 from __future__ import annotations
@@ -28,24 +29,24 @@ Tip = InputTip | LogTip
 
 
 class Tail(Protocol):
-    """Acceptance over one partition of a topic, as far as it was read. place: how many records counted."""
+    """Applies the acceptance rules to one partition as it is read. `place` counts the accepted records."""
 
     home: Home
     place: int
 
     @property
     def tip(self) -> Tip:
-        """What acceptance holds."""
+        """The acceptance state after the last accepted record."""
 
     def take(self, record: Record) -> str:
-        """Take the next record: "" when it counts, else the reason why not."""
+        """Process the next record. Return "" if it is accepted, or else the reason for ignoring it."""
 
     def follow(self, tip: Tip) -> None:
-        """The next record counts and leads to this tip, as is known from elsewhere."""
+        """Advance by one record to a tip that has already been verified elsewhere."""
 
 
 class InputTail:
-    """A `Tail` of `input`: the place is the position. chained: see `accept_input`."""
+    """The `Tail` of an input partition, whose `place` is the input position. For `chained`, see `accept_input`."""
 
     def __init__(self, home: Home, tip: InputTip | None = None, chained: bool = True) -> None:
         self.home = home
@@ -70,7 +71,7 @@ class InputTail:
 
 
 class LogTail:
-    """A `Tail` of `log`."""
+    """The `Tail` of a partition of the certified log."""
 
     def __init__(self, home: Home, tip: LogTip, place: int = 0) -> None:
         self.home = home
@@ -94,10 +95,10 @@ class LogTail:
 
 
 class Copy:
-    """See the module's head. name: of the partition at the target, for messages.
+    """The replication state of one partition. `name` identifies the target partition in messages.
 
-    ignored: records that do not count, by end and reason; `target.COPY_REPEAT` are copies that lie there twice.
-    taken_over: a record of the target's own counts there: it leads itself.
+    `ignored` counts unaccepted records by side and reason. For example, `target.COPY_REPEAT` counts duplicate copies.
+    `taken_over` becomes true when the target accepts a record of its own, which means that it is now the active site.
     """
 
     def __init__(self, name: str, source: Tail, target: Tail) -> None:
@@ -106,11 +107,15 @@ class Copy:
         self.target = target
         self.ignored: Counter[str] = Counter()
         self.taken_over = False
-        self._wanted: deque[tuple[Out, Tip]] = deque()  # read at the source, not yet at the target; the tip after it
-        self._ahead: deque[tuple[Tip, bytes]] = deque()  # what another copier has written, before we read as far
+        # records that are not yet confirmed at the target, each with the tip after it
+        self._wanted: deque[tuple[Out, Tip]] = deque()
+        # records that another copier wrote before this one read them at the source
+        self._ahead: deque[tuple[Tip, bytes]] = deque()
 
     def read(self, record: Record) -> Out | None:
-        """Take a record of the source; the record for the target, None when there is nothing to copy."""
+        """Process a source record, and return the record to write to the target, or None if there is nothing
+        to copy.
+        """
         reason = self.source.take(record)
         if reason:
             self.ignored["source." + reason] += 1
@@ -138,11 +143,13 @@ class Copy:
 
     @property
     def ahead(self) -> bool:
-        """The target holds more than was read at the source: another copier is faster, or the source lost records."""
+        """Whether the target is ahead of the source reader, because another copier is faster or the source lost
+        records.
+        """
         return bool(self._ahead)
 
     def landed(self, record: Record) -> None:
-        """Take a record that was read at the target. Raises `IntegrityFault` (COPY_DIFFERS)."""
+        """Check a record that was read back from the target. Raises `IntegrityFault` (COPY_DIFFERS)."""
         if self.taken_over:
             return
         if self._wanted:
@@ -172,7 +179,7 @@ class Copy:
 
 
 def _said(tip: Tip, record: Record | Out) -> tuple[Tip, bytes]:
-    """What is equal at both ends when a record is the same: the tip after it, and of input its content."""
+    """Return a value that identifies a record at both sites: the tip after it and, for input, a hash of its content."""
     if isinstance(tip, LogTip):
         return tip, b""
     return tip, input_next(ZERO_HASH, tip.position, record.key, record.value, carried(record.headers))
@@ -184,5 +191,5 @@ def rebuild_advice(site: str) -> str:
 
 
 def carried(headers: Headers) -> list[tuple[str, bytes | None]]:
-    """The headers without that of a copy."""
+    """Return the headers without the copy header."""
     return [pair for pair in headers if pair[0] != COPY]

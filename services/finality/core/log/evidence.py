@@ -30,7 +30,7 @@ class Finding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, gc=False)
 
 
 class Findings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, gc=False):
-    """The findings by item. basis: the hash of the job's facts that they rest on. number: the greatest one counts."""
+    """The findings by item. `basis` hashes the job facts that they refer to. The highest `number` wins."""
 
     basis: str = ""
     items: dict[str, Finding] = {}

@@ -1,8 +1,8 @@
-"""Genesis: the first record of every input partition, and everything that is fixed by it.
+"""Defines the genesis record, which is the first record of every input partition and fixes a site's initial setup.
 
-It names the partition count, the fold's parameters and version, the voters of every site, and which site begins. The
-fold reads no settings: what is not in the log does not exist for it. `stream_id` is the hash of these very bytes, so
-two histories that began differently can never be mixed up.
+It specifies the partition count, the fold's parameters and version, each site's voters, and the first active site. The
+fold reads no settings, only the log. `stream_id` is the hash of this record's exact bytes, so two histories with
+different genesis records can never be confused.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from finality.core.signing import is_key
 
 __all__ = ["FOLD_VERSION", "FOLD_VERSIONS", "Genesis", "Parameters", "Voters", "decode_genesis", "encode_genesis"]
 
-FOLD_VERSION = 4  # with which a new site begins
+FOLD_VERSION = 4  # the version with which a new site starts
 FOLD_VERSIONS = (1, 2, 3, 4)  # all that this build can compute
 PARTITIONER: Literal["sha256-8"] = "sha256-8"
 
@@ -26,9 +26,9 @@ LogTimeMode = Literal["ticks", "events"]
 
 
 class Voters(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """Who votes at a site, and how many equal votes certify. quorum > half of the voters.
+    """A site's voters, and the number of equal votes that certifies an entry. `quorum` must be a majority.
 
-    keys: their public keys in the same order (Ed25519, 64 hex digits); without any, votes are not signed.
+    `keys` has the voters' Ed25519 public keys (64 hex digits) in the same order. If it is empty, votes are not signed.
     """
 
     quorum: int
@@ -42,16 +42,18 @@ class Voters(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defau
 
     @property
     def has_sound_keys(self) -> bool:
-        """One for each voter, or none at all."""
+        """Whether there is a valid key for each voter, or no key at all."""
         return not self.keys or (len(self.keys) == len(self.voters) and all(map(is_key, self.keys)))
 
 
 class Parameters(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Parameters of the fold. Durations in nanoseconds as decimal text.
+    """The parameters of the fold. Durations are in nanoseconds, as decimal strings.
 
-    digest_every: input records between two digests. hold_max, hold_for: bounds of events held behind a gap, where the
-    contract names none. memory, max_finished: how long, and how many, finished jobs are remembered. settle: rule of
-    the built-in contract ("none" or a duration). log_time: `ticks`, or `events` (greatest occurred time; for replays).
+    - `digest_every` is the number of input records between two digests.
+    - `hold_max` and `hold_for` limit the events held after a revision gap, unless the contract sets its own limits.
+    - `memory` and `max_finished` limit how long and how many finished jobs are remembered.
+    - `settle` is the settle time of the built-in contract.
+    - `log_time` is `ticks`, or `events` to follow the latest event time, as replays do.
     """
 
     digest_every: int = 10_000
@@ -73,7 +75,7 @@ class Genesis(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     partitions: int
     site: str
     sites: tuple[Voters, ...]
-    fold_version: int = 1  # what a record means that does not say
+    fold_version: int = 1  # the version of records that lack this field
     kind: Literal["genesis"] = "genesis"
     partitioner: Literal["sha256-8"] = PARTITIONER
 
@@ -87,7 +89,7 @@ def decode_genesis(value: bytes) -> Genesis:
 
 
 def encode_genesis(genesis: Genesis) -> bytes:
-    """Checked canonical bytes of a genesis. Raises `UsageError` naming what does not fit together."""
+    """Validate a genesis document and encode it canonically. Raises `UsageError` if it is inconsistent."""
     if not 1 <= genesis.partitions <= 4096:
         raise UsageError(f"partitions = {genesis.partitions}: use 1 to 4096")
     names = [row.site for row in genesis.sites]

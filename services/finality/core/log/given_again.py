@@ -1,8 +1,9 @@
-"""Commands that are given again in a new epoch, after a site was lost. Pure.
+"""Selects the commands to reissue in a new epoch after a forced failover. It does no I/O.
 
-Its control topic may be lost with it, so everything that holds (contracts, voters, fold version) is given again. And
-each partition takes commands in their order, but at its own pace: some may have folded a last one that others never
-saw. It cannot be taken back; so all get it again. The fork report names the commands that never reached the new site.
+The lost site's control topic may be gone, so all configuration that is still in effect (contracts, voters, fold
+version) is reissued. Partitions also process commands at their own pace, so some may have folded a final command that
+others never saw. That cannot be undone, so the command is reissued to all of them. The fork report lists the commands
+that never reached the new site.
 """
 
 from __future__ import annotations
@@ -32,10 +33,11 @@ class _Named(msgspec.Struct):
 def to_give_again(
     saved: Sequence[CommandRecord], folded: Sequence[Mapping[_Place, bytes]], given: Sequence[bytes] = ()
 ) -> list[CommandRecord]:
-    """The commands to give, in their order, without a place.
+    """Return the commands to reissue, in order and without an epoch or number.
 
-    saved: commands that make what held some time ago. folded: by partition, what it took since then, and perhaps
-    before: (epoch, number) and value. given: values of the new epoch, which need not be repeated.
+    `saved` has the commands that recreate an earlier configuration. `folded` has, for each partition, the commands that
+    it has processed since then (and possibly earlier), by (epoch, number). `given` has the commands that the new epoch
+    already contains, which are not repeated.
     """
     known = [command for command in map(bare, given) if command is not None]
     last: dict[object, CommandRecord] = {matter_of(command): command for command in saved}
@@ -57,7 +59,7 @@ def is_superseded(
 ) -> bool:
     """Whether the new epoch already has this one of the `wanted` commands, or a change that it would undo.
 
-    newer: the last bare command of the new epoch on each matter.
+    `newer` maps each subject (see `matter_of`) to the new epoch's last command about it, in `bare` form.
     """
     if command.op == "rollout" and (place := contract_named(command)) is not None:
         contract = newer.get(("contract", *place))
@@ -67,7 +69,7 @@ def is_superseded(
 
 
 def bare(value: bytes) -> CommandRecord | None:
-    """The command without its place, and without the condition that it met once."""
+    """Decode a command, and clear its epoch, its number and its `if_version` condition, which it has already met."""
     command = decode_command(value)
     return None if command is None else replace(command, epoch=0, number=0, if_version=None)
 
@@ -82,7 +84,7 @@ def contract_named(command: CommandRecord) -> tuple[str, str] | None:
 
 
 def matter_of(command: CommandRecord) -> object:
-    """What a command rules. Of those on the same matter the last one holds."""
+    """Return a key for the subject that a command changes. Among commands with the same key, the last one wins."""
     if command.op in ("contract", "rollout"):
         place = contract_named(command)
         return bytes(command.document) if place is None else (command.op, *place)

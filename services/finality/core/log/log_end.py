@@ -1,9 +1,10 @@
-"""Where a certified log stands, told from its last records. Pure.
+"""Estimates the tip of a certified log from its last records. It does no I/O.
 
-Acceptance needs the whole log, which may be long. For a look at a running site its end is enough: one block is taken on
-trust as the beginning, and acceptance decides about everything behind it. So what deposed or wrong writers appended
-does not count here either, unless it is the block that was trusted; therefore each of the first ones is tried, and the
-one from which most follows is believed. `finality verify` proves; this tells.
+Full acceptance needs the whole log, which may be long, but a status check needs only its end. This module trusts one
+block as a starting point, and applies the acceptance rules to everything after it. Records of deposed or faulty leaders
+are therefore ignored, unless the trusted block is one of them. To guard against that, each of the first few blocks is
+tried, and the one with the most accepted successors wins. The result is an estimate, and only `finality verify` proves
+it.
 """
 
 from __future__ import annotations
@@ -29,8 +30,11 @@ def tip_of_tail(
     homes: Mapping[int, Home] | None = None,
     rules: Sequence[tuple[Voters, ...]] = (),
 ) -> LogTip:
-    """The likeliest tip. first: of the empty log, with the voters that rule now. records: the last ones, in order.
-    homes: who led in which epoch, as far as it is known. rules: voters that may have ruled where these begin."""
+    """Return the most likely tip, given the log's last records in order.
+
+    `first` is the tip of the empty log, with the current voters. `homes` maps epochs to their active sites, as far as
+    they are known. `rules` lists the voter sets that may have been in effect at the first record.
+    """
     if records and records[0].offset == 0:
         return _follow(first, home, records)[0]
     best, most, tried = first, -1, 0
@@ -42,7 +46,7 @@ def tip_of_tail(
                 start = _after(replace(first, active=active, sites=sites), block)
                 tip, count = _follow(start, home, records[place + 1 :])
                 best, most = (tip, count) if count > most else (best, most)
-                if most >= len(records) - place - 1:  # No later beginning can do better.
+                if most >= len(records) - place - 1:  # No later starting block can do better.
                     return best
             tried += 1
     return best
@@ -60,7 +64,7 @@ def tip_of_unbroken_tail(
 
 
 def tip_after(tip: LogTip, home: Home, records: Sequence[Record]) -> LogTip | None:
-    """The tip after these records, or None if one of them does not count."""
+    """Return the tip after these records, or None if any of them is not accepted."""
     tip, count = _follow(tip, home, records)
     return tip if count == len(records) else None
 

@@ -1,12 +1,12 @@
-"""The copy that a foreign mirror makes, such as Kafka's own MirrorMaker 2, read as if a copier had made it. Pure.
+"""Makes a topic that a third-party mirror such as MirrorMaker 2 wrote look as if the copier had written it. No I/O.
 
-A mirror copies every record and says nothing about places. Which of them count is decided by the rule of their source,
-where no copy header stands; so that rule is run here once more, and each record that counts gets the header that a
-copier would have written. Everybody who reads such a site reads it through this, and no other code knows of mirrors.
+A mirror copies every record and adds no positions. This module reapplies the source's acceptance rules, which expect no
+copy header, and gives each accepted record the header that a copier would have written. All readers of such a site go
+through this module, so no other code needs to know about mirrors.
 
-A record that the mirror repeated or lost shifts all places behind it: the next block shows another input chain, and
-standby and `verify` name the place. After a takeover the site's own records count, and a mirror that still runs would
-count as well: it must lose its write access first.
+If the mirror duplicates or loses a record, all later positions shift. The next block then has a different input hash,
+and the standby and `verify` report the position. After a failover, the site accepts its own records, and would also
+accept those of a mirror that is still running. The mirror must therefore lose its write access first.
 """
 
 from __future__ import annotations
@@ -20,13 +20,16 @@ __all__ = ["Mirrored"]
 
 
 class Mirrored:
-    """One partition. source: acceptance at the beginning of its source."""
+    """Adds copy headers to one mirrored partition. `source` is the acceptance state at the start of its source."""
 
     def __init__(self, source: Tail) -> None:
         self._source = source
 
     def read(self, record: Record) -> Record:
-        """The record as a copier would have left it; one that does not count at its source has no copy header."""
+        """Return the record as a copier would have written it.
+
+        One that the source did not accept gets no copy header.
+        """
         headers = carried(record.headers)
         if not self._source.take(record):
             headers.append((COPY, encode_copy(CopyMark(self._source.place, record.offset))))

@@ -1,15 +1,15 @@
-"""Packs: many events of one source partition in one input record, from fold version 2 on. Pure.
+"""Encodes and decodes packs: input records that hold many events of one source partition (fold version 2 and later).
 
 | part | content |
 | --- | --- |
 | `fn-kind` | `pack` |
-| `fn-src` | as on an event record: where the first event was read, and what the writer sent here before it |
-| `fn-steps` | for each further event, how many offsets behind the one before: `N`, or `N.ORDINAL` (else 0) |
-| `fn-traces` | only where a source record had one: the `traceparent` of each event, `-` for none |
-| value | the events, each as in a record of its own, one a line |
+| `fn-src` | as on an event record: the first event's source coordinate and its predecessor |
+| `fn-steps` | for each further event, its offset minus the previous event's: `N`, or `N.ORDINAL` (default 0) |
+| `fn-traces` | each event's `traceparent`, or `-`; present only if a source record had one |
+| value | the events, one on each line, encoded as in single records |
 
-A pack says what its events would say one by one, each naming the one before it. Who looks for single events asks
-`single_records`, and need not know of packs.
+A pack is equivalent to its events as single records, each naming the previous one as its predecessor. Code that needs
+single events can call `single_records` and ignore packs.
 """
 
 from __future__ import annotations
@@ -53,8 +53,10 @@ Place = tuple[int, int]  # as `Coordinate`
 
 
 class Pack(NamedTuple):
-    """What a pack holds. first: mark of the first event. places, values: of all events. traces: of all, b"" where an
-    event has none; or nothing at all."""
+    """The content of a pack. `first` is the first event's source header, and `places` and `values` cover all events.
+
+    `traces` has one item for each event (b"" for none), or is empty.
+    """
 
     first: SourceMark
     places: Sequence[Place]
@@ -63,7 +65,7 @@ class Pack(NamedTuple):
 
 
 def is_packable_trace(trace: bytes) -> bool:
-    """Whether a `traceparent` can stand in a list."""
+    """Whether a `traceparent` can be stored in the space-separated `fn-traces` header."""
     return trace != _NO_TRACE and _TRACE.fullmatch(trace) is not None
 
 
@@ -84,8 +86,8 @@ def encode_pack(pack: Pack) -> tuple[bytes, Headers]:
 
 
 def read_pack(value: bytes | None, headers: Headers) -> Pack:
-    """The events of a pack's record. Raises `Rejected` (BAD_PACK) for one that no writer of ours has made."""
-    known = dict(reversed(headers))  # of equal names the first one counts
+    """Decode a pack record. Raises `Rejected` (BAD_PACK) if it is malformed."""
+    known = dict(reversed(headers))  # Of duplicate headers, the first one wins.
     steps, traces = known.get(STEPS) or b"", known.get(TRACES)
     values = (value or b"").split(b"\n")
     try:
@@ -106,7 +108,7 @@ def read_pack(value: bytes | None, headers: Headers) -> Pack:
 
 
 def _places(first: Coordinate, steps: bytes) -> list[Place] | None:
-    """None where the steps are none."""
+    """Expand the `fn-steps` header into coordinates, or return None if it is malformed."""
     if not steps:
         return [first]
     try:
@@ -123,7 +125,7 @@ def _places(first: Coordinate, steps: bytes) -> list[Place] | None:
 
 
 def events_in(record: Record) -> int:
-    """How many events a record of the input log may hold: one, but for a pack."""
+    """Return the most events that an input record can hold, which is one unless it is a pack."""
     if (KIND, PACK) not in record.headers:
         return 1
     steps = next((content for name, content in record.headers if name == STEPS), None)
@@ -131,9 +133,9 @@ def events_in(record: Record) -> int:
 
 
 def single_records(records: Iterable[Record]) -> Iterator[Record]:
-    """The same records, with an event record for each event of a pack; it lies where the pack lies, and has no key.
+    """Yield the records with each pack expanded into event records, which have the pack's offset and no key.
 
-    A pack that is none stays as it is.
+    A malformed pack is yielded unchanged.
     """
     for record in records:
         if (KIND, PACK) not in record.headers:

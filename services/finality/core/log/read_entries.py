@@ -1,11 +1,10 @@
-"""What a certified log says, for readers: entries with their proof, in index order. Pure.
+"""Extracts certified entries with their proofs from a partition's log records, in index order. It does no I/O.
 
-Feeds on the records of one partition's log in order and keeps only what acceptance takes. Listings, proofs and the
-projector read the log through this.
+Only accepted records are used. Listings, proofs and the projector read the log through this module.
 
-A log may be long, or have lost its beginning. Then a reader begins in the middle, at a place where it knows the tip.
-What lies before needs no acceptance: a block whose entries hash on to a certified chain value was certified itself,
-whoever wrote it (`leads_to`).
+A log may be long, or retention may have deleted its start. A reader can then start in the middle, at an offset where it
+knows the tip. Earlier blocks need no acceptance check: a block whose entries hash to a certified chain value is itself
+certified, regardless of its writer (`leads_to`).
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ __all__ = ["CertifiedEntry", "LogStart", "LogView", "entries_of", "leads_to"]
 
 
 class CertifiedEntry(msgspec.Struct, frozen=True, gc=False):
-    """One certified entry and where it stands. offset: of its block in the log. voters: who computed the same."""
+    """One certified entry with its proof. `offset` is its block's offset, and `voters` computed the same hash."""
 
     number: int
     position: int
@@ -49,8 +48,11 @@ class CertifiedEntry(msgspec.Struct, frozen=True, gc=False):
 
 
 class LogStart(NamedTuple):
-    """A place in the middle of a log. tip: acceptance before the record at `offset`. earlier: offsets of certified
-    blocks before that, which the reader wants too."""
+    """A starting point in the middle of a log.
+
+    `tip` is the acceptance state before the record at `offset`. `earlier` lists the offsets of earlier certified blocks
+    that the reader also needs.
+    """
 
     tip: LogTip
     offset: int
@@ -63,8 +65,10 @@ class LogStart(NamedTuple):
 
 
 class LogView:
-    """Acceptance over one partition's log, from its beginning or from `start`. ignored: records that do not count, by
-    reason."""
+    """Reads certified entries from one partition's log, from the beginning or from `start`.
+
+    `ignored` counts unaccepted records by reason.
+    """
 
     def __init__(self, genesis_value: bytes, partition: int, home: Home, start: LogStart | None = None) -> None:
         self.tip: LogTip = (
@@ -117,12 +121,12 @@ def leads_to(record: Record, stream: bytes, index: int, chain: bytes) -> list[Ce
     try:
         entries = entries_of(block, stream, record.offset)
     except (ValueError, struct.error):
-        return []  # made up by somebody
+        return []  # The block is malformed or forged.
     return entries if entries and (entries[-1].number, entries[-1].chain) == (index, chain) else []
 
 
 def entries_of(block: Block, stream: bytes, offset: int) -> list[CertifiedEntry]:
-    """The entries of a block that counts, each with its link of the chain. offset: where the block lies."""
+    """Return the entries of an accepted block at `offset`, each with its chain hash."""
     return _entries(block, _links(block, stream), offset)
 
 

@@ -1,4 +1,4 @@
-"""Which source records a stretch of an input log came from. Pure."""
+"""Finds the source coordinates (topic, partition, offset) that a range of input records came from. It does no I/O."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ Marks = dict[tuple[str, int], Coordinate]
 
 
 def marks_of(records: Iterable[Record]) -> Marks:
-    """The last coordinate from each source partition, whether the fold takes its record or not."""
+    """Return the highest coordinate of each source partition, including records that the fold would drop."""
     found: Marks = {}
     for place, at in places_of(records):
         found[place] = max(found.get(place, at), at)
@@ -30,7 +30,10 @@ def marks_of(records: Iterable[Record]) -> Marks:
 
 
 def move_mark(headers: Headers, marks: Marks) -> tuple[tuple[str, int], Coordinate] | None:
-    """The source place of a record that the fold takes as new, whose mark then moves; None for any other one."""
+    """If the fold would accept the record as new, advance `marks` and return its source coordinate.
+
+    Else return None.
+    """
     for name, content in headers:
         if name == SOURCE:
             try:
@@ -46,7 +49,7 @@ def move_mark(headers: Headers, marks: Marks) -> tuple[tuple[str, int], Coordina
 
 
 def folded_marks(records: Iterable[Record], before: Marks) -> Marks:
-    """The fold's marks after these records: one that lies behind a gap is there, but does not count."""
+    """Return the fold's source positions after these records. A record that follows a gap does not advance them."""
     marks = dict(before)
     for record in single_records(records):
         move_mark(record.headers, marks)
@@ -66,8 +69,10 @@ def predecessors(records: Iterable[Record]) -> Marks:
 
 
 def least_offsets(records: Iterable[Record], known: Mapping[tuple[str, int], Coordinate]) -> dict[tuple[str, int], int]:
-    """The least source offset that these records name, by source topic (as `SourceMark` names it) and partition; of
-    those only that lie behind what is known: the others are repeats."""
+    """Return the lowest source offset in these records, by source topic ID and partition.
+
+    Coordinates at or below the `known` ones are duplicates, and are ignored.
+    """
     found: dict[tuple[str, int], int] = {}
     for place, at in places_of(records):
         if place not in known or at > known[place]:
@@ -76,7 +81,7 @@ def least_offsets(records: Iterable[Record], known: Mapping[tuple[str, int], Coo
 
 
 def places_of(records: Iterable[Record]) -> Iterator[tuple[tuple[str, int], Coordinate]]:
-    """Where each of their events was read."""
+    """Yield the source partition and coordinate of each event in the records."""
     for record in single_records(records):
         for name, content in record.headers:
             if name != SOURCE:
@@ -84,5 +89,5 @@ def places_of(records: Iterable[Record]) -> Iterator[tuple[tuple[str, int], Coor
             try:
                 place, at, _ = decode_place(content or b"")
             except Rejected:
-                continue  # as the fold does
+                continue  # The fold ignores such a record too.
             yield place, at

@@ -23,7 +23,7 @@ __all__ = [
 
 EVERY_SOURCE = "*"
 VALIDATOR = "validator"  # This scope includes no source, only what the validator sends.
-# Only the fold heeds a scope with this prefix. The validator knows the position of each item that a collector watches.
+# Only the fold uses a scope with this prefix. The validator knows the position of each item that a collector watches.
 COLLECTOR = "collector:"
 MAX_SCOPES = 100
 _MAX_SCOPE_LENGTH = 512
@@ -32,7 +32,7 @@ Gap = tuple[int, int]  # the first and the last moment at which reports could no
 
 
 class Tick(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
-    """Times are ns UTC.
+    """A tick, with times in ns UTC. `behind` lists the sources that lag, and `gaps` the periods without intake.
 
     Each scope in `behind` is `TENANT/SOURCE`, `TENANT/`, `*`, `validator`, `collector:TENANT/SOURCE`,
     `collector:*/SOURCE` or `collector:TENANT/*`.

@@ -1,1 +1,1 @@
-"""One replica: its own results, its votes, and the state that it goes on from."""
+"""The pure logic of a replica: its hash chain, its votes, and saving and restoring its state."""

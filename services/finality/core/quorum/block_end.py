@@ -1,4 +1,4 @@
-"""Where the next block ends, measured as the window grows: it is asked for at every exchange of votes."""
+"""Computes where the next block may end. It works incrementally, because every exchange of votes needs the result."""
 
 from __future__ import annotations
 
@@ -19,9 +19,11 @@ _entry, _kind, _position = attrgetter("entry"), attrgetter("kind"), attrgetter("
 
 
 class BlockEnd:
-    """The greatest index at which a block that begins with the window may end: before the input record that would take
-    it past 900 kB (only a single record's larger entries are cut inside), and at a control entry that cannot share its
-    block."""
+    """Tracks the highest index at which a block that starts at the window's first entry may end.
+
+    A block ends before the input record that would take it over 900 kB, unless that record's entries alone are larger.
+    It also ends at a control entry that cannot share its block.
+    """
 
     __slots__ = ("_end", "_first", "_is_final", "_size")
 
@@ -35,7 +37,7 @@ class BlockEnd:
         self._is_final = False
 
     def of(self, window: deque[OwnEntry], fold: int = 1) -> int:
-        """The index; the window must not be empty. fold: the version of the block."""
+        """Return that index for a non-empty window. `fold` is the block's fold version."""
         if window[0].number != self._first:
             self._begin(window[0].number)
         if not self._is_final:

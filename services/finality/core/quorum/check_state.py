@@ -1,22 +1,22 @@
-"""Whether what lies in `state` may be gone on from. Pure.
+"""Verifies a saved state from the `state` topic before a replica resumes from it. It does no I/O.
 
-Nothing is believed because it lies there. The commit record must be whole and of this very history; the log must still
-hold the block that certified its digest, accepted from the tip that the commit record names; the items must add up to
-that digest; and the input must still hold the record at which it was taken, hashing to the same input chain. Then, and
-only then, a replica goes on from here as if it had folded everything itself.
+Nothing in the topic is trusted. The commit record must be intact and belong to this history. The log must still contain
+the block that certified its digest, and that block must be accepted from the tip in the commit record. The items must
+add up to that digest. The input must still contain the record at which the state was saved, with the same input hash.
+Only then does a replica resume as if it had folded everything itself.
 
-Each check has a reason with a name; all but one leave the way to the beginning open, where input and log reach back.
-LOG_SHRUNK does not: a commit record is written only after its block was read back, so a log that lacks it has lost what
-was certified.
+Each failed check has a named reason. After all but one, the replica can still start from the beginning if the input and
+the log reach back that far. LOG_SHRUNK is fatal: a commit record is written only after its block was read back, so a
+log without that block has lost certified data.
 
-| reason | says |
+| reason | meaning |
 | --- | --- |
 | NO_FLUSH | there is no commit record |
 | MARKER_DAMAGED, OTHER_HISTORY | the commit record was changed; it belongs to topics of another genesis |
-| BLOCK_GONE, LOG_SHRUNK | retention took the block; the log ends before it, or holds another one |
-| ITEM_DAMAGED, DIGEST_DIFFERS | an item cannot be read; the items are not those of the digest |
-| VOTERS_DIFFER | the commit record's tip trusts others than the state that the digest proves |
-| INPUT_GONE, INPUT_DIFFERS | retention took the input record; another one lies there |
+| BLOCK_GONE, LOG_SHRUNK | retention deleted the block; the log ends before it, or has a different one |
+| ITEM_DAMAGED, DIGEST_DIFFERS | an item cannot be read; the items do not match the digest |
+| VOTERS_DIFFER | the commit record's tip has other voters than the certified state |
+| INPUT_GONE, INPUT_DIFFERS | retention deleted the input record; a different record is at its offset |
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ from finality.core.records import Record
 
 __all__ = ["REASONS", "check_input", "commit_of", "covers_deleted", "find_block", "restore_state"]
 
-REASONS: Mapping[str, str] = {  # for people; LOG_SHRUNK ends the process and says so itself
+REASONS: Mapping[str, str] = {  # Messages for users. LOG_SHRUNK is fatal and has its own.
     "BLOCK_GONE": "retention deleted the block that certifies the saved state",
     "DIGEST_DIFFERS": "the saved state is not what was certified",
     "INPUT_DIFFERS": "the input record at the end of the saved state has changed",
@@ -54,7 +54,7 @@ _DIGEST_START = b'{"digest":'
 
 
 def commit_of(contents: Contents, genesis: bytes, partition: int) -> CommitRecord | str:
-    """The commit record of what was read, or a reason."""
+    """Return the saved state's commit record, or the reason why it is unusable."""
     if contents.marker is None:
         return "NO_FLUSH"
     marker = decode_commit(contents.marker)
@@ -82,7 +82,7 @@ def find_block(
 
 
 def _holds(block: Block, tip: LogTip, marker: CommitRecord) -> bool:
-    """The chain value at the commit record's index is the commit record's, and the digest stands before it."""
+    """Whether the block has the commit record's chain hash at its index, and contains its digest up to there."""
     value, index, digest = tip.chain, tip.index, ""
     for row in block.entries:
         index += 1
@@ -96,7 +96,7 @@ def _holds(block: Block, tip: LogTip, marker: CommitRecord) -> bool:
 
 
 def restore_state(contents: Contents, genesis: bytes, marker: CommitRecord) -> State | str:
-    """The state that the items make, when they are those of the commit record's digest."""
+    """Rebuild the state from its items and check it against the commit record. Return it, or the reason for failure."""
     try:
         items = chain((marker.header,), contents.items())
         first = decode_genesis(genesis)
@@ -119,7 +119,7 @@ def covers_deleted(marker: CommitRecord, first: int) -> bool:
 
 
 def check_input(record: Record | None, home: Home, marker: CommitRecord) -> str:
-    """Empty when the input still holds the record at which the digest was taken."""
+    """Return "" if the input still has the record at which the digest was taken, or else the reason for failure."""
     if record is None:
         return "INPUT_GONE"
     answer = accept_input(record.key, record.value, record.headers, marker.before, home)

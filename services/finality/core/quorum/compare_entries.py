@@ -1,17 +1,17 @@
-"""Own entries held against certified ones, entry by entry: what a new build would say otherwise. Pure.
+"""Compares a learner's entries with the certified ones, to show how a new build's results differ. It does no I/O.
 
-A chain tells that two histories differ, and from there on says nothing more. Whoever tries out a build wants to know
-what differs, how often, and what does not. So entries are matched by what they are about: input position, job, and the
-order among that job's entries there. An additional entry then shifts nothing.
+A hash chain shows only the first point at which two histories differ. To evaluate a build, an operator needs to know
+what differs and how often. Entries are therefore matched by input position, job, kind, and their order among those, so
+that one extra entry does not shift the others.
 
-| class | the learner |
+| class | the learner's entry |
 | --- | --- |
-| EQUAL | says the same, byte for byte |
-| MISSING | says nothing where the quorum says something |
-| EXTRA | says something where the quorum says nothing |
-| `kind: field, …` | says it with other values in these fields |
+| EQUAL | is identical, byte for byte |
+| MISSING | is absent, but the quorum has one |
+| EXTRA | has no certified counterpart |
+| `kind: field, …` | has different values in these fields |
 
-A position is compared when both have gone past it.
+A position is compared once both sides have passed it.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ Said = tuple[int, int, bytes]  # position, index in its chain, entry
 
 
 class Difference(NamedTuple):
-    """The first one of its class. number: index in the certified chain; 0 for EXTRA."""
+    """The first difference of one class. `number` is its index in the certified chain, or 0 for EXTRA."""
 
     name: str
     number: int
@@ -38,7 +38,7 @@ class Difference(NamedTuple):
 
 
 class Comparison:
-    """One partition. counts: entries by class. first: the first difference of each class."""
+    """Compares one partition. `counts` counts entries by class, and `first` has the first difference of each class."""
 
     def __init__(self) -> None:
         self.counts: Counter[str] = Counter()
@@ -47,13 +47,13 @@ class Comparison:
         self._certified: deque[Said] = deque()
 
     def feed(self, own: Iterable[Said], certified: Iterable[Said]) -> None:
-        """Take entries of either side, each in order."""
+        """Queue the learner's and the certified entries for comparison, each in order."""
         self._own.extend(own)
         self._certified.extend(certified)
 
     @property
     def waiting(self) -> tuple[int, int]:
-        """Entries not compared yet, own and certified."""
+        """The numbers of own and certified entries that are not yet compared."""
         return len(self._own), len(self._certified)
 
     def compare(self, before: int) -> None:

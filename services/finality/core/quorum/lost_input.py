@@ -1,8 +1,8 @@
 """Continues the fold after retention has deleted input records that no saved state covers.
 
-The certified log still says what those records led to. So the state at its last entry is rebuilt from the saved state
-and the entries since, and the fold continues from there with the input that is left. Every replica does this from the
-same certified data, so all arrive at the same state, and the hash chain continues without a fork.
+The certified log still contains the results of those records. The state at its last entry is therefore rebuilt from the
+saved state and the later entries, and the fold continues from there with the remaining input. Every replica does this
+from the same certified data, so all arrive at the same state, and the hash chain continues without a fork.
 
 | Entry | Effect on the state |
 | --- | --- |

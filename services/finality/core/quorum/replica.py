@@ -1,17 +1,20 @@
-"""One replica of one partition: its fold, its chain, and what it makes of the certified log. Pure.
+"""One replica of one partition: it folds the input, builds its hash chain, and checks that against the certified log.
 
-A replica feeds on two logs. Input records go through acceptance and the fold; each entry extends the replica's own
-chain and waits in a *window*. Attested-log records go through acceptance; a block that was accepted is compared with
-the window as soon as the own fold has read the input that the block covers: equal, the entries leave it; different, the
-replica is *quarantined*: it computed something else than a quorum did, and says at which index and whether its input or
-its fold differs. From then on it folds no more. Quarantine is derived, never stored: a restart computes it again.
+The module does no I/O. Accepted input records go through the fold, and each resulting entry extends the replica's own
+chain and waits in a *window* of uncertified entries. Each accepted block of the certified log is compared with the
+window once the fold has read the input that the block covers. Matching entries leave the window. On a mismatch the
+replica is *quarantined*: it reports the index and whether its input or its fold differs from the quorum's, and stops
+folding. Quarantine is never stored, so a restart derives it again.
 
-Equal entries from different input are a difference, too: votes name the input, so such a replica would never again be
-of a quorum, and nobody would know why.
+Equal entries from different input also count as a mismatch. Votes include the input hash, so such a replica would
+otherwise never be part of a quorum again, without any visible reason.
 
-Invariants held here: I1 same input prefix, same entries (compared at every block) · I6 blocks are built only from the
-window, on a tip equal to the own chain; so nothing is published that the own fold has not computed (I9) · I8 quarantine
-is derived.
+This module enforces these invariants:
+
+- I1: the same input prefix gives the same entries. This is checked at every block.
+- I6: blocks are built only from the window, on a tip that matches the replica's own chain. A replica therefore never
+  publishes what its own fold has not computed (I9).
+- I8: quarantine is derived.
 """
 
 from __future__ import annotations
@@ -51,13 +54,14 @@ from finality.core.records import COMMAND, COPY, Record
 
 __all__ = ["AcceptedBlock", "OwnEntry", "Quarantine", "Replica", "Start", "accepted_block"]
 
-_MARK = 8  # bytes kept of each input chain value: enough to say whose fault a difference is
+_MARK = 8  # bytes kept of each input hash; enough to tell whether the input or the fold differs
 
 
 class Quarantine(NamedTuple):
-    """Where the own chain left the certified one. cause: INPUT (the input read differs) or FOLD.
+    """The point at which a replica's chain diverged from the certified one. `cause` is INPUT or FOLD.
 
-    number: the first index that differs, or the last of the block where only the input does. position: of its input.
+    `number` is the first index that differs, or the block's last index if only the input differs. `position` is the
+    corresponding input position.
     """
 
     number: int
@@ -66,9 +70,10 @@ class Quarantine(NamedTuple):
 
 
 class AcceptedBlock(NamedTuple):
-    """An accepted block: where it lies, acceptance before and after it. log_records: accepted before it.
+    """An accepted block's offset, and the tips before and after it. `log_records` counts the accepted records before
+    it.
 
-    marks: a checksum of 4 bytes for each entry from index `first` on; empty where nothing will be compared.
+    `marks` has a 4-byte checksum for each entry from index `first` on. It is empty if no comparison will need it.
     """
 
     offset: int
@@ -80,11 +85,12 @@ class AcceptedBlock(NamedTuple):
 
 
 class Replica:
-    """See the module's head. home: where the logs that are read lie.
+    """The state of one replica of one partition. `home` is the site and generation whose logs it reads.
 
-    tip: the accepted log's. number, chain: of the own fold. counts: what was ignored, by log and reason.
-    marker: of the newest digest, whose block may still be to come. needs_checkpoint: the saved state from which
-    this replica started has lost its input record.
+    `tip` is the tip of the certified log, while `number` and `chain` are the index and hash of the replica's own last
+    entry. `counts` counts ignored records by log and reason. `marker` is the commit record of the latest digest, which
+    may not be certified yet. `needs_checkpoint` means that the saved state from which this replica started has lost its
+    input record.
     """
 
     def __init__(self, genesis_value: bytes, partition: int, home: Home) -> None:
@@ -106,17 +112,18 @@ class Replica:
         self.log_records = 0  # accepted log records, the position in a copied log
         self.term_offset = -1
         self._version = self.genesis.fold_version
-        self._ahead: deque[AcceptedBlock] = deque()  # accepted, and the own fold has not read so far
-        self._inputs = bytearray()  # beginnings of the own input chain values, from `_inputs_from` on
+        self._ahead: deque[AcceptedBlock] = deque()  # accepted blocks that the fold has not reached yet
+        self._inputs = bytearray()  # prefixes of this replica's input hashes, from position `_inputs_from` on
         self._inputs_from = 1
         self.marker: CommitRecord | None = None
         self.needs_checkpoint = False
         self._uncertified: deque[CommitRecord] = deque()
-        self._offered: tuple[bytes, Block] | None = None  # until the next record of the log is read
+        # this replica's last proposed block, until the next log record is read
+        self._offered: tuple[bytes, Block] | None = None
 
     @classmethod
     def restore(cls, genesis_value: bytes, partition: int, home: Home, start: Start) -> Replica:
-        """A replica that goes on from a verified state instead of from genesis."""
+        """Create a replica that resumes from a verified state instead of from the genesis record."""
         _require_known(start.block.tip.fold)
         replica = cls(genesis_value, partition, home)
         replica.fold = Fold(replica.genesis, start.state)
@@ -136,7 +143,7 @@ class Replica:
     # -- input --------------------------------------------------------------------------------
 
     def feed(self, record: Record) -> int:
-        """Take one input record; how many entries it made."""
+        """Process one input record, and return the number of entries that it produced."""
         answer = accept_input(record.key, record.value, record.headers, self.input, self.home)
         if isinstance(answer, str):
             self.counts["input." + answer] += 1
@@ -167,7 +174,10 @@ class Replica:
         return len(made)
 
     def _extend(self, made: list[Made], read: InputTip) -> None:
-        """The own chain goes on. A fold version rules from the index after the command's entry."""
+        """Extend the replica's chain with new entries.
+
+        A new fold version applies from the index after its control entry.
+        """
         stream, version, chain, position = self.tip.stream, self._version, self.chain, read.position
         for entry in made:
             index, ordinal = entry.index, entry.ordinal
@@ -186,7 +196,7 @@ class Replica:
         self.chain, self.number = rows[-1].chain, made[-1].index
 
     def _mark_digest(self, digest: DigestEntry, offset: int, before: InputTip) -> None:
-        """A digest was taken: the state may be flushed as it is now, when its block has come."""
+        """Create the commit record for a new digest. The state can be saved once a block has certified that digest."""
         header, tip = self.fold.state.header, self.input
         marker = CommitRecord(
             tip.position, offset, before, tip, self.number, self.chain, digest.digest, digest.items, header
@@ -197,7 +207,7 @@ class Replica:
     # -- certified log -------------------------------------------------------------------------
 
     def read_log(self, record: Record) -> bool:
-        """Take one record of the certified log. True when it was accepted."""
+        """Process one record of the certified log, and return True if it was accepted."""
         offered, self._offered = self._offered, None
         if offered is not None and offered[0] == record.value and all(name != COPY for name, _ in record.headers):
             answer = accept_decoded(offered[1], self.tip, self.home, False, [], self.window)
@@ -216,7 +226,7 @@ class Replica:
         return True
 
     def _compare(self, record: Record, before: LogTip) -> None:
-        """A block was accepted: compare it now, or when the own fold has read as far."""
+        """Compare an accepted block with the window now, or queue it until the fold has read that far."""
         tip = self.tip
         if self.quarantine is not None:
             return
@@ -232,8 +242,10 @@ class Replica:
                 self._part(block)
 
     def _settle(self, block: AcceptedBlock) -> bool:
-        """Take a block's entries out of the window, if they are what this replica computed from the same input; its
-        digests may then be flushed."""
+        """Remove a block's entries from the window if this replica computed the same ones from the same input.
+
+        The digests among them may then be saved. Returns False on a mismatch.
+        """
         tip = block.tip
         own = self._row(tip.index)
         if own is None or own.chain != tip.chain or self._input_mark(tip.position) != tip.input_chain[:_MARK]:
@@ -248,7 +260,7 @@ class Replica:
         return True
 
     def _part(self, block: AcceptedBlock) -> None:
-        """The own chain has left the certified one within this block: say where, and stop."""
+        """Quarantine the replica, and find the first entry of this block that differs from its own."""
         tip = block.tip
         own = self._row(tip.index)
         number = tip.index if own is not None and own.chain == tip.chain else block.first
@@ -267,7 +279,7 @@ class Replica:
         self._uncertified.clear()
 
     def _input_mark(self, position: int) -> bytes:
-        """The beginning of the own input chain value at a position, b"" when it is not known."""
+        """Return the prefix of this replica's input hash at a position, or b"" if it is not known."""
         at = (position - self._inputs_from) * _MARK
         return bytes(self._inputs[at : at + _MARK]) if at >= 0 else b""
 
@@ -281,7 +293,7 @@ class Replica:
     # -- voting and publishing ----------------------------------------------------------------
 
     def chain_at(self, number: int) -> bytes | None:
-        """The own chain value at an index at or after the accepted tip, None when it is not known."""
+        """Return this replica's chain hash at an index at or after the certified tip, or None if it is not known."""
         if number == self.tip.index and self.agrees:
             return self.tip.chain
         row = self._row(number)
@@ -293,12 +305,12 @@ class Replica:
         return None if row is None else HashAtIndex(row.chain, row.position, row.input_chain)
 
     def row_at(self, number: int) -> OwnEntry | None:
-        """The row of the own chain at an index after the accepted tip."""
+        """Return this replica's entry at an index after the certified tip, or None."""
         return self._row(number)
 
     @property
     def agrees(self) -> bool:
-        """The own fold has reached the accepted tip and computed the same."""
+        """Whether this replica has reached the certified tip with the same results."""
         return self.quarantine is None and not self._ahead and self.number >= self.tip.index
 
     def block(self, last: int, voters: tuple[VoterRow, ...]) -> Block | None:
@@ -327,7 +339,10 @@ class Replica:
         )
 
     def offer(self, block: Block) -> bytes:
-        """The value of a block's record. Read back, it is known by these bytes: judged as any other, but not parsed."""
+        """Encode a block for appending, and cache it.
+
+        When it is read back, it is checked as usual but not parsed again.
+        """
         self._offered = encode_log_record(block), block
         return self._offered[0]
 
@@ -339,7 +354,7 @@ class Replica:
 
 
 def accepted_block(record: Record, before: LogTip, tip: LogTip, log_records: int) -> AcceptedBlock:
-    """All that is kept of the block that moved the accepted tip."""
+    """Summarise an accepted block, with a checksum of each entry for a later comparison."""
     block = decode_log_record(record.value)
     assert isinstance(block, Block)
     marks = [_mark_of(row.position, row.ordinal, bytes(row.entry)) for row in block.entries]
@@ -357,13 +372,16 @@ def _require_known(fold: int) -> None:
 
 
 def _mark_of(position: int, ordinal: int, entry: bytes) -> int:
-    """Tells entries apart for people; whether they are equal is said by the chain."""
+    """Return a checksum that locates a differing entry for diagnosis. Only the hash chain decides equality."""
     return crc32(entry, (position * 31 + ordinal) & 0xFFFFFFFF)
 
 
 class Start(NamedTuple):
-    """Where a restored replica goes on: behind an input position, with the chain value of the last entry made there,
-    and behind the block that certified this entry."""
+    """The point at which a restored replica resumes.
+
+    It has the state after an input position, the chain hash of the last entry produced there, and the block that
+    certified that entry.
+    """
 
     state: State
     chain: bytes

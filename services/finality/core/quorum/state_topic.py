@@ -1,18 +1,18 @@
-"""How the state of a fold lies in the compacted topic `state`. Pure.
+"""Defines how a fold's state is stored in the compacted `state` topic, and reads it back. It does no I/O.
 
-A *flush* is one transaction: the items that changed, then a *commit record*. What a reader has read counts when its
-commit record comes, so a flush is never seen in part.
+A *flush* is one transaction with the changed items, followed by a *commit record*. A reader applies records only when
+their commit record arrives, so it never sees a partial flush.
 
 | key | value |
 | --- | --- |
-| an item's key (`state.py`) | `position body`: the digest's position that found it changed, canonical JSON |
+| an item's key (`state.py`) | `position body`: the position of the digest that saw the change, and canonical JSON |
 | the same, when the body is too large for one record | `position +pieces piece`; the others under `key NUL number` |
-| any of these | null: the item is gone |
-| `marker` | `seal marker`: SHA-256 of the JSON that follows |
+| any of these | null: the item was deleted |
+| `marker` | `seal marker`: the SHA-256 of the commit record's JSON, and that JSON |
 
-The header item changes at every digest and stands in the commit record. A commit record holds what it takes to go on
-behind it, and to prove that this is allowed: the input record at which the digest was taken, with what acceptance held
-before it, and the block that certified the digest, with the tip before it.
+The header item changes at every digest, so it is stored in the commit record. The commit record also has what a replica
+needs to verify the state and resume from it: the input record at which the digest was taken and the block that
+certified the digest, each with the tip before it.
 """
 
 from __future__ import annotations
@@ -31,17 +31,18 @@ from finality.core.records import Record
 __all__ = ["MARKER", "CommitRecord", "Contents", "Held", "decode_commit", "encode_commit", "held_in", "records_of"]
 
 MARKER = b"marker"
-Held = dict[bytes, int]  # of each item record in the topic: its key, and the hash of its value behind the position
+Held = dict[bytes, int]  # maps each item record's key to the hash of its value, without the position
 _Values = dict[bytes, bytes | None]
 _Row = tuple[bytes, int, bytes | None]  # key, age, value
 _PIECE = 900_000  # bytes
 
 
 class CommitRecord(msgspec.Struct, forbid_unknown_fields=True):
-    """The fold after the input record at a digest position.
+    """Identifies a saved state: the fold after the input record at a digest position.
 
-    index, chain: last entry made up to there. before, after: acceptance around that record; offset: where it lies.
-    block_offset: of the block that certified `index`, -1 while there is none; tip, log_records: acceptance before it.
+    `index` and `chain` belong to the last entry up to that point. `offset` is the input record's offset, and `before`
+    and `after` are the input tips around it. `block_offset` is the offset of the block that certified `index`, or -1
+    until there is one. `tip` and `log_records` are the acceptance state before that block.
     """
 
     position: int
@@ -62,13 +63,13 @@ _marker_decoder = msgspec.json.Decoder(CommitRecord)
 
 
 def encode_commit(marker: CommitRecord) -> bytes:
-    """The value of a commit record."""
+    """Encode a commit record, prefixed with its checksum."""
     body = encode(marker)
     return sha256(body).hexdigest().encode() + b" " + body
 
 
 def decode_commit(value: bytes) -> CommitRecord | None:
-    """The commit record in a value, None when it is none or was changed."""
+    """Decode a commit record, or return None if it is invalid or its checksum does not match."""
     seal, _, body = value.partition(b" ")
     if sha256(body).hexdigest().encode() != seal:
         return None
@@ -91,8 +92,10 @@ def records_of(item: bytes) -> Iterator[tuple[bytes, bytes]]:
 
 
 def held_in(records: Iterable[Record]) -> tuple[Held, int]:
-    """What the committed records of a partition leave: its item records, and the position of the last commit record, 0
-    when none can be read."""
+    """Replay a partition's committed records, and return the remaining item records and the last commit's position.
+
+    The position is 0 if no commit record is readable.
+    """
     held: Held = {}
     position = 0
     for record in records:
@@ -108,23 +111,23 @@ def held_in(records: Iterable[Record]) -> tuple[Held, int]:
 
 
 class Contents:
-    """What a partition of `state` says up to its last commit record. Feeds on its committed records in order.
+    """Collects the saved state from the committed records of a `state` partition, up to its last commit record.
 
-    records: how many were read. marker: the value of the last commit record, None before the first. is_ordered: `items`
-    gives the finished jobs in the order of their outcomes.
+    `records` counts the records read. `marker` is the last commit record's value, or None before the first.
+    `is_ordered` is true if `items` yields the finished jobs in the order of their outcomes.
     """
 
     def __init__(self) -> None:
         self.is_ordered = False
         self.records = 0
         self.marker: bytes | None = None
-        self._values: _Values = {}  # the last word on each key; None = gone, though it stands in a run
-        self._flush: _Values = {}  # read, its commit record has not come yet
-        self._runs = SortedRuns(list[_Row])  # of what there was too much of
+        self._values: _Values = {}  # the latest value of each key; None deletes a key that is still in a run
+        self._flush: _Values = {}  # records whose commit record has not arrived yet
+        self._runs = SortedRuns(list[_Row])  # compressed overflow of the two dictionaries
         self._counting = 0  # runs whose commit record was read
 
     def read(self, key: bytes | None, value: bytes | None) -> None:
-        """Take the next record."""
+        """Process the next record."""
         self.records += 1
         if key != MARKER:
             self._flush[key or b""] = value
@@ -144,7 +147,7 @@ class Contents:
             self._pack_values()
 
     def read_all(self, records: Sequence[tuple[bytes | None, bytes | None]]) -> None:
-        """Take the next records, each as its key and its value."""
+        """Process the next records, given as (key, value) pairs."""
         for key, value in records:
             Contents.read(self, key, value)
 
@@ -154,13 +157,13 @@ class Contents:
             self._counting = len(self._runs)
 
     def _pack(self, values: _Values) -> None:
-        """A run whose rows stand before those of older runs with the same key."""
+        """Move values into a compressed run, whose rows sort before older rows with the same key."""
         age = -len(self._runs)
         self._runs.add([(key, age, value) for key, value in values.items()])
         values.clear()
 
     def rows(self) -> Iterator[tuple[bytes, bytes]]:
-        """The item records that count, as they lie there, in order of their keys."""
+        """Yield the committed item records as stored, in key order."""
         age = -len(self._runs)
         last: bytes | None = None
         for key, _, value in self._runs.merged(
@@ -172,12 +175,12 @@ class Contents:
 
     @property
     def values(self) -> Mapping[bytes, bytes]:
-        """The same as a mapping, which takes much memory where there are many."""
+        """The result of `rows` as a mapping, which needs a lot of memory for a large state."""
         return dict(self.rows())
 
     def items(self) -> Iterator[bytes]:
-        """The items, without the header. Raises ValueError for what is no item's record."""
-        large: dict[bytes, bytes] = {}  # pieces of an item, which follow each other
+        """Yield the state items except the header. Raises ValueError for a malformed record."""
+        large: dict[bytes, bytes] = {}  # the pieces of one large item, which are adjacent
         whole = b""
         for key, value in self.rows():
             if b"\0" in key:
@@ -196,7 +199,7 @@ class Contents:
 
 
 def _joined(key: bytes, pieces: Mapping[bytes, bytes]) -> bytes:
-    """An item from its pieces; there may be others, of what it was before."""
+    """Join the pieces of a large item, and ignore leftover pieces of its earlier versions."""
     count, _, first = pieces[key][1:].partition(b" ")
     parts = [key, b"\0", first]
     for number in range(1, int(count)):

@@ -1,17 +1,19 @@
-"""Votes: what replicas attest to each other, and what a quorum of attestations proves.
+"""Defines the votes that replicas exchange, the vote store's interface, and the rules for reaching a quorum.
 
-A vote is not a promise but a *fact*: "at index n I computed chain value h, at this input position, with this input
-chain". A fact may be lost, repeated, read late or outlive its author, and stays true. So the store that carries facts
-may lose everything (I7): certifying only ever *waits* for facts, it never relies on one being absent.
+A vote states a *fact*: "at index n, I computed chain hash h, at this input position and with this input hash". It
+commits the voter to nothing, and stays true if it is lost, duplicated or read late, or if its author has stopped. The
+vote store may therefore lose everything (I7): certification only waits for votes, and never relies on a vote being
+absent.
 
-A voter is an id, not a process: two processes or two boots of one id have one vote between them. A voter that showed
-two values at an index has lost the right to speak about that index and all behind it, until its row is dropped.
+A voter is an ID, not a process, so two processes or boots with one ID share one vote. If a voter reports two different
+values at an index, its votes at that index and later are ignored until its row is dropped.
 
-Votes name no term and survive leader changes. They name no epoch either: the command that opens one makes an entry,
-so the vote at that entry's index (position and input chain are in it) is the proof that the command was folded.
+Votes contain no term, so they survive leader changes. They contain no epoch either. The command that starts an epoch
+produces an entry, so the vote at that entry's index, with its position and input hash, proves that the command was
+folded.
 
-Left out: who leads and when (the reconciler's), signatures (checked where blocks are verified), and everything about
-Redis (`redis/`), of which this module knows only the port.
+Leader election is in the reconciler, signatures are checked with the blocks, and the Redis implementation is in
+`redis/`.
 """
 
 from __future__ import annotations
@@ -57,7 +59,7 @@ class HashAtIndex(NamedTuple):
 
 
 class Proposal(msgspec.Struct, frozen=True):
-    """A leader's tip. It only lines votes up; nothing is believed because it was proposed."""
+    """A leader's proposal of the index to vote on. It only aligns the votes, and proves nothing."""
 
     term: int
     index: int
@@ -67,7 +69,7 @@ class Proposal(msgspec.Struct, frozen=True):
 
 
 class Vote(msgspec.Struct, frozen=True):
-    """One attested fact. signature: Ed25519 over it, b"" when the site does not sign."""
+    """One voter's attestation of a fact. `signature` is its Ed25519 signature, or b"" if the site does not sign."""
 
     replica: str
     boot: str
@@ -84,7 +86,7 @@ class Vote(msgspec.Struct, frozen=True):
 
 
 class Conflict(msgspec.Struct, frozen=True):
-    """Two different facts of one voter at one index: evidence, kept as it was shown."""
+    """Two different votes of one voter at one index, kept unchanged as evidence."""
 
     index: int
     first: Vote
@@ -92,10 +94,10 @@ class Conflict(msgspec.Struct, frozen=True):
 
 
 class VoterState(msgspec.Struct, frozen=True):
-    """All that one voter says about one partition.
+    """One voter's row in the vote store for one partition.
 
-    boot, clock_ns: of the last write (wall clock, ns UTC). votes: at most `KEEP_VOTES`, least recently written first.
-    conflict: the one at the lowest index.
+    `boot` and `clock_ns` (wall clock, ns UTC) come from its last write. `votes` has at most `KEEP_VOTES` votes, least
+    recently written first. `conflict` is the conflict with the lowest index.
     """
 
     replica: str
@@ -106,7 +108,10 @@ class VoterState(msgspec.Struct, frozen=True):
 
 
 class LeaderLease(msgspec.Struct, frozen=True):
-    """Who may try to lead. A hint: it spares duels and decides nothing. remaining_ms: at the time of reading."""
+    """The lease that selects which replica tries to lead. It only prevents competing elections, and is not a lock.
+
+    `remaining_ms` is the time left when the lease was read.
+    """
 
     owner: str
     boot: str
@@ -114,7 +119,10 @@ class LeaderLease(msgspec.Struct, frozen=True):
 
 
 class PartitionView(msgspec.Struct, frozen=True):
-    """One partition as read after the writes of the same exchange. rows: by voter id; absent voters have none."""
+    """One partition's data, read after the writes of the same exchange.
+
+    `rows` has the voters that have written, by ID.
+    """
 
     lease: LeaderLease | None
     proposal: Proposal | None
@@ -122,7 +130,7 @@ class PartitionView(msgspec.Struct, frozen=True):
 
 
 class LeaseWrite(msgspec.Struct, frozen=True):
-    """Acquire a free lease (or keep one's own), renew it while still held, release it. ttl_ms is unused by release."""
+    """Acquires a free or already held lease, renews a held one, or releases it. A release ignores `ttl_ms`."""
 
     partition: int
     verb: LeaseVerb
@@ -137,7 +145,7 @@ class ProposeWrite(msgspec.Struct, frozen=True):
 
 
 class VoteWrite(msgspec.Struct, frozen=True):
-    """Write the own row: clock (wall, ns UTC) and votes, of which the last `KEEP_VOTES` stay. No votes = clock only."""
+    """Updates this voter's row with its wall clock (ns UTC) and any new votes. The last `KEEP_VOTES` votes are kept."""
 
     partition: int
     votes: tuple[Vote, ...]
@@ -148,20 +156,21 @@ Write = LeaseWrite | ProposeWrite | VoteWrite
 
 
 class VoteStore(Protocol):
-    """Carries leases, proposals and rows between the replicas of a site. It may forget anything at any time."""
+    """Shares leases, proposals and votes between the replicas of a site. It may lose any data at any time."""
 
     def exchange(
         self, writes: Sequence[Write], reads: Mapping[int, Collection[str]]
     ) -> dict[int, PartitionView] | None:
-        """Write, then read, in one round trip; the views show the effect of the writes.
+        """Write and then read in one round trip, so that the returned views include the writes.
 
-        reads: partition → voter ids whose rows are wanted (voters change by command, each partition at its own
-        index, so the caller says which). None: not reachable in time; then any of the writes may have happened, or
-        happen yet. Never raises for trouble on the way: every write is repeated by comparing it with the next view.
+        `reads` maps each partition to the voter IDs whose rows are needed. The caller specifies them, because each
+        partition changes its voters at its own index. The result is None if the store did not respond in time, and any
+        write may then have happened or may still happen. Network errors never raise: the caller compares the next view
+        with its writes and repeats the missing ones.
         """
 
     def close(self) -> None:
-        """Free the connections. Never raises."""
+        """Close the connections. Never raises."""
 
 
 def certify(
@@ -170,11 +179,11 @@ def certify(
     voters: Collection[str],
     quorum: int,
 ) -> tuple[int, tuple[Vote, ...]] | None:
-    """The greatest index at which `quorum` distinct voters attest the leader's own fact, and their votes by voter id.
+    """Return the highest index at which `quorum` distinct voters agree with the leader, and their votes by voter ID.
 
-    own: the leader's fact at an index; None for one that it no longer holds, has not reached, or does not want.
-    The voter id is the row's key: the store lets nobody else write under it. Votes of ids outside `voters` and votes
-    at or behind a voter's conflict count for nothing (I4).
+    `own` returns the leader's fact at an index, or None if the leader has dropped it, has not reached it, or does not
+    want to certify it. A row's key is the voter ID, and the store lets only that voter write it. Votes from IDs outside
+    `voters`, and votes at or after a voter's conflict, are ignored (I4).
     """
     found: dict[int, dict[str, Vote]] = {}
     for replica in sorted(rows):
@@ -192,7 +201,7 @@ def certify(
 
 
 def _countable(row: VoterState) -> dict[int, Vote]:
-    """One vote an index, below the first index at which this voter contradicted itself."""
+    """Return one vote per index, below the first index at which this voter contradicted itself."""
     votes: dict[int, Vote] = {}
     limit = None if row.conflict is None else row.conflict.index
     for vote in row.votes:
@@ -205,10 +214,10 @@ def _countable(row: VoterState) -> dict[int, Vote]:
 
 
 def merge_rows(one: VoterState, other: VoterState) -> VoterState:
-    """The union of what a voter wrote to two stores. Facts only add up, so no majority of stores is needed.
+    """Merge a voter's rows from two stores. Votes only accumulate, so no majority of stores is needed.
 
-    A voter that told the stores different facts at one index is in conflict there, as if it had told one store both.
-    Raises `ValueError` for rows of different voters.
+    Different facts at one index in the two stores are a conflict, just as they would be in one store. Raises
+    `ValueError` for rows of different voters.
     """
     if one.replica != other.replica:
         raise ValueError(f"rows of {one.replica} and {other.replica} are no union")
@@ -224,7 +233,7 @@ def merge_rows(one: VoterState, other: VoterState) -> VoterState:
 
 
 def quorum_index(rows: Mapping[str, VoterState], voters: Collection[str], quorum: int) -> int:
-    """The greatest index that `quorum` of the voters have reached, by what they attest; 0 when too few attest."""
+    """Return the highest index that `quorum` voters have reached according to their votes, or 0 if too few voted."""
     reached = sorted(
         (max(vote.index for vote in row.votes) for replica, row in rows.items() if replica in voters and row.votes),
         reverse=True,
@@ -235,7 +244,7 @@ def quorum_index(rows: Mapping[str, VoterState], voters: Collection[str], quorum
 def is_outvoted(
     rows: Mapping[str, VoterState], own: Callable[[int], HashAtIndex | None], voters: Collection[str], quorum: int
 ) -> bool:
-    """A quorum attests one fact where `own` knows another: it will never agree with whoever computed `own`."""
+    """Whether a quorum has voted for a fact that contradicts `own`, so that it can never agree with this replica."""
     others: Counter[tuple[int, HashAtIndex]] = Counter()
     for replica, row in rows.items():
         if replica in voters:
@@ -247,10 +256,10 @@ def is_outvoted(
 
 
 def quorum_clock(clocks: Mapping[str, int], voters: Collection[str], quorum: int) -> int | None:
-    """The `quorum`-th greatest clock of the voters, ns UTC. clocks: of those that are alive, by voter id.
+    """Return the `quorum`-th highest clock of the live voters in ns UTC, or None if too few are alive.
 
-    At least `quorum` voters hold that this moment has come, so fewer than `quorum` fast clocks cannot move log time
-    ahead; and fewer than `quorum` slow ones cannot hold it back while all vote. None when too few are alive.
+    At least `quorum` voters agree that this time has been reached. Fewer than `quorum` fast clocks therefore cannot
+    move log time ahead, and a slow minority cannot hold it back while all voters are alive.
     """
     found = sorted((clock for replica, clock in clocks.items() if replica in voters), reverse=True)
     return found[quorum - 1] if len(found) >= quorum else None

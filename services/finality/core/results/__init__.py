@@ -1,1 +1,1 @@
-"""What others read: output topics, dead letters, the table of jobs."""
+"""Defines the data that Finality publishes: output topic records, dead letters, the job table and node reports."""

@@ -1,8 +1,8 @@
-"""The share of jobs that met their contract, of those that ended in a time or should have.
+"""Represents the success rate: the share of jobs that met their contract, among those that ended or were due.
 
-Each first outcome counts once, at the log time at which it was certified, in the second in which that lies. So every
-site that holds the same log says the same for the same time. Corrections that come later change nothing: the number
-says what was known when the job ended.
+Each first outcome counts once, in the second of log time in which it was certified. Every site with the same log
+therefore reports the same rate for the same period. Later amendments do not change it, so it reflects what was known
+when the job ended.
 
 `index/changes.py` does the counting, with the definition of a miss in `index/misses.py`.
 """
@@ -15,17 +15,17 @@ __all__ = ["Achieved"]
 
 
 class Achieved(NamedTuple):
-    """Jobs that met their contract, and that missed it."""
+    """The numbers of jobs that met and missed their contract."""
 
     met: int = 0
     missed: int = 0
 
     @property
     def all(self) -> int:
-        """Both."""
+        """The total number of jobs."""
         return self.met + self.missed
 
     @property
     def percent(self) -> float | None:
-        """That met it; None where no job says anything."""
+        """The percentage of jobs that met their contract, or None if there are no jobs."""
         return 100 * self.met / self.all if self.all else None

@@ -94,7 +94,10 @@ class JobReference(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class JobReport(msgspec.Struct, frozen=True, omit_defaults=True):
-    """key: from an earlier answer. seen: when the agent first saw the job. number: orders the summaries."""
+    """An agent's report on one job.
+
+    `key` comes from an earlier response, `seen` is when the agent first saw the job, and `number` orders the summaries.
+    """
 
     reference: JobReference
     key: Annotated[str, Meta(max_length=512)] = ""
@@ -123,7 +126,10 @@ class JobPolicy(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class JobAnswer(msgspec.Struct, frozen=True, omit_defaults=True):
-    """key: "" if Finality does not know the job yet; nothing of its report was stored then."""
+    """The API's response to a `JobReport`.
+
+    If Finality does not know the job yet, `key` is "" and nothing was stored.
+    """
 
     key: str = ""
     policy: JobPolicy = JobPolicy()

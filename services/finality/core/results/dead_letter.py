@@ -1,7 +1,8 @@
-"""Dead letters as they lie in their plain topic: what was refused, why, and where it came from. Pure.
+"""Parses the records of the dead-letter topic, and suggests a fix for each cause. It does no I/O.
 
-A letter's *place* is `PARTITION:INDEX` in the certified log. A source record that was too large for one letter lies in
-several, in order. Whatever is sent again carries the place that it had before (`REPLAY`), so that it is not sent twice.
+A dead letter is identified by its `PARTITION:INDEX` in the certified log (its *place*). A source record that is too
+large for one dead letter is split over several, in order. A replayed record carries its original source offset in the
+`REPLAY` header, so that it is not replayed twice.
 """
 
 from __future__ import annotations
@@ -51,12 +52,12 @@ _REMEDIES: Mapping[str, str] = {
     ),
     "UNKNOWN_FORMAT": "no source recognises its format; replay it with --source, or see 'finality sources suggest'",
 }
-_FINAL = frozenset({"BEYOND_MEMORY", "LEASE_REFUSED", "NO_LEASE"})  # sent again, it changes nothing
+_FINAL = frozenset({"BEYOND_MEMORY", "LEASE_REFUSED", "NO_LEASE"})  # A replay of these would change nothing.
 _OPTIONS: Mapping[str, str] = {"UNKNOWN_FORMAT": " --source SOURCE"}
 
 
 class SourceOffset(NamedTuple):
-    """A record's place in its source topic. topic_id: Kafka's."""
+    """A record's location in its source topic. `topic_id` is Kafka's topic ID."""
 
     topic_id: str
     partition: int
@@ -69,8 +70,10 @@ class SourceOffset(NamedTuple):
 
 
 class Letter(NamedTuple):
-    """One dead letter. number: its index in the certified log. job: "" where nobody could read it. origin: None for
-    what no source topic held. at: wall time of its publication, ms."""
+    """One dead letter. `number` is its index in the certified log, and `at` is its publication time in ms.
+
+    `job` is "" if the job key was unreadable. `origin` is None if the record did not come from a source topic.
+    """
 
     partition: int
     number: int
@@ -84,19 +87,19 @@ class Letter(NamedTuple):
 
     @property
     def fault(self) -> dict[str, str]:
-        """What is wrong with it, for people: one line (detail), the field, what stood there, what belongs there."""
+        """The explanation for users: a one-line `detail`, and the `field` with its `found` and `wanted` values."""
         told = dict(self.headers)
         names = ("detail", "field", "found", "wanted")
         return {name: (told.get(FAULT + name) or b"").decode("utf-8", "replace") for name in names}
 
     @property
     def place(self) -> str:
-        """How people name it."""
+        """The ID that users see, `PARTITION:INDEX`."""
         return f"{self.partition}:{self.number}"
 
 
 def letter_of(record: Record) -> Letter | None:
-    """The letter in a record of the plain topic, None for a mark."""
+    """Parse a record of the dead-letter topic, or return None if it is a progress mark."""
     headers = dict(record.headers)
     index = index_of(record.headers)
     if index is None or headers.get("ce_type") == MARK_TYPE:
@@ -124,7 +127,10 @@ def raw_headers(headers: Headers) -> Headers:
 
 
 def is_event(value: bytes) -> bool:
-    """True for an event of ours: the fold refused it, so these are not the bytes that its source sent."""
+    """Whether the value is a canonical event.
+
+    If so, the fold rejected it, and it is not the source's original record.
+    """
     try:
         return is_job_key(decode_event(value).job)
     except (msgspec.DecodeError, UnicodeDecodeError):
@@ -141,13 +147,13 @@ def limited_events(letters: Iterable[Letter]) -> list[bytes]:
 
 
 def place_of(text: str) -> tuple[int, int] | None:
-    """Partition and index in `PARTITION:INDEX`, None when it is not of that form."""
+    """Parse `PARTITION:INDEX`, or return None if the text has another form."""
     partition, _, index = text.partition(":")
     return (int(partition), int(index)) if partition.isdecimal() and index.isdecimal() else None
 
 
 def remedy(letter: Letter) -> str:
-    """What a person can do about it."""
+    """Return advice on how to fix the cause of a dead letter."""
     known = _REMEDIES.get(letter.code)
     return known or (
         "fix its topic or the source's settings, then replay it; if the record itself is invalid, fix its producer "
@@ -156,7 +162,7 @@ def remedy(letter: Letter) -> str:
 
 
 def ways_out(letter: Letter) -> list[str]:
-    """Commands for what `remedy` says, with what each is for; none where nothing is to be done."""
+    """Return the labelled commands that carry out the `remedy`, or none if there is nothing to repair."""
     if letter.code in _FINAL:
         return []
     return [
@@ -167,5 +173,5 @@ def ways_out(letter: Letter) -> list[str]:
 
 
 def codes_of(letters: Iterable[Letter]) -> list[str]:
-    """The causes that occur, in order."""
+    """Return the distinct error codes of the dead letters, sorted."""
     return sorted({letter.code for letter in letters})

@@ -1,7 +1,7 @@
-"""Which jobs somebody asks for. Pure: commands and programs mean the same by the same words.
+"""Filters jobs by key, name, tenant, source, outcome and end time, in the same way for the CLI and the client.
 
-A pattern is held against the whole job key, `*` standing for any text, slashes included. A word without a star is
-looked for anywhere in the key, unless it is a whole key itself.
+A pattern is matched against the whole job key, and `*` matches any text, including slashes. A pattern without wildcards
+matches anywhere in the key, unless it is a complete key itself.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from finality.core.results.read_model import LatestEntry
 
 __all__ = ["OPEN", "FoundJob", "JobFilter", "find_jobs"]
 
-OPEN = "OPEN"  # stands for jobs without an outcome
+OPEN = "OPEN"  # the filter value for jobs without an outcome
 
 
 class FoundJob(NamedTuple):
-    """A job, its partition, and what was said last of it."""
+    """A matching job with its partition and its latest entry."""
 
     key: str
     partition: int
@@ -32,11 +32,11 @@ class FoundJob(NamedTuple):
 
 
 class JobFilter:
-    """Conditions that a job must meet, all of them; "" and 0 ask for nothing.
+    """Conditions that a job must all meet. An argument of "" or 0 sets no condition.
 
-    outcome: one of the five or OPEN, in any case. since: ended then or later, ns UTC; a job that is open, or of whose
-    end no time is known, did not. name: a pattern for the job's name or series, where a word without a star matches
-    anywhere. Raises `UsageError` for words that no job can fit.
+    `outcome` is one of the five outcomes or OPEN, and is case-insensitive. `since` (ns UTC) selects jobs that ended at
+    or after that time, which excludes open jobs and unknown end times. `name` is a pattern for the job's name or
+    series, and matches anywhere if it has no wildcards. Raises `UsageError` for a filter that no job could match.
     """
 
     def __init__(
@@ -76,7 +76,7 @@ class JobFilter:
         return self._glob is None or self._glob.matches(key)
 
     def takes(self, key: str, word: LatestEntry) -> bool:
-        """The job meets all conditions."""
+        """Whether the job meets all conditions."""
         if self.outcome is not None and word.outcome != self.outcome:
             return False
         if self.since and not (word.outcome and word.ended and int(word.ended) >= self.since):
@@ -91,12 +91,12 @@ class JobFilter:
 
 
 def find_jobs(jobs: Mapping[str, tuple[int, LatestEntry]], wanted: JobFilter) -> list[FoundJob]:
-    """The jobs that a filter takes, by key."""
+    """Return the jobs that match a filter, sorted by key."""
     return [FoundJob(key, *row) for key, row in sorted(jobs.items()) if wanted.takes(key, row[1])]
 
 
 def _forms(what: str, name: str) -> frozenset[str]:
-    """A part of a key as it was typed, and as it stands there."""
+    """Return a key part both as typed and percent-encoded."""
     if not name:
         return frozenset()
     try:
@@ -106,7 +106,7 @@ def _forms(what: str, name: str) -> frozenset[str]:
 
 
 def _outcome(word: str) -> str | None:
-    """None = any, "" = jobs without one."""
+    """Normalise an outcome filter. None means any outcome, and "" means open jobs."""
     if not word:
         return None
     known = (*OUTCOMES, OPEN)

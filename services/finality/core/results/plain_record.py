@@ -1,14 +1,14 @@
-"""How a certified entry looks in a plain topic: CloudEvents in binary mode, with its place in headers. Pure.
+"""Converts certified entries to output topic records: CloudEvents in binary mode, with their log index in headers.
 
 | header | content |
 | --- | --- |
 | `ce_specversion`, `ce_id`, `ce_source`, `ce_type`, `ce_subject` | CloudEvents 1.0; id: stream, partition, index |
-| `content-type` | of the value |
-| `fn-partition`, `fn-index`, `fn-epoch` | place in the certified log; the same at every site |
-| `fn-entry` | dead letters only: the entry, the value being the raw bytes that were rejected |
-| `fn-src`, `fn-raw-NAME` | dead letters only: where the record lay in its source topic, and the headers it had there |
-| `fn-fault-NAME` | dead letters only: `field`, `found`, `wanted`, and `detail`, one line made of them, where known |
-| `fn-part` | dead letters only: `K/N` where a record was too large for one; the parts in order are its bytes |
+| `content-type` | the type of the value |
+| `fn-partition`, `fn-index`, `fn-epoch` | the position in the certified log, which is the same at every site |
+| `fn-entry` | dead letters only: the entry, because the value holds the rejected raw bytes |
+| `fn-src`, `fn-raw-NAME` | dead letters only: the record's source coordinates and its original headers |
+| `fn-fault-NAME` | dead letters only: `field`, `found`, `wanted` and the one-line `detail`, if known |
+| `fn-part` | dead letters only: `K/N` if a large record was split; the parts in order are its bytes |
 
 Source: CloudEvents 1.0, Kafka protocol binding 1.0.2, binary content mode.
 """
@@ -36,7 +36,7 @@ __all__ = [
 
 INDEX = "fn-index"
 MARK_TYPE = b"dev.finality.mark.v1"
-TOPICS = {  # of each kind of entry; a digest goes to all of them, as a mark
+TOPICS = {  # by kind of entry; a digest goes to all topics as a progress mark
     "delta": "deltas",
     "command": "commands",
     "outcome": "outcomes",
@@ -54,8 +54,11 @@ _TYPES["mark"] = ("ce_type", MARK_TYPE)
 
 
 class Said(msgspec.Struct, gc=False):
-    """What a plain record needs of an entry. sha256 not empty: its value is the raw input record at `position` with
-    that hash. outcome, code: how a job ended; why a record was rejected."""
+    """The fields of an entry that are needed to build its output record.
+
+    If `sha256` is set, the record's value is the raw input record at `position`, which has that hash. `code` is the
+    reason for a rejection.
+    """
 
     kind: str
     job: str = ""
@@ -70,7 +73,7 @@ read_said = msgspec.json.Decoder(Said).decode
 
 
 class PlainRecords:
-    """Makes the records of one partition. What many of them have in common was made before."""
+    """Builds the output records of one partition, with their common headers precomputed."""
 
     __slots__ = ("_epoch", "_epoch_pair", "_id", "_partition", "_source")
 
@@ -83,7 +86,10 @@ class PlainRecords:
         self._epoch_pair: Pair = (_EPOCH, b"0")
 
     def make(self, attested: CertifiedEntry, kind: str, job: str, raw: Record | None = None) -> Out:
-        """The record of an entry. kind: as its type says it. raw: the input record of a dead letter."""
+        """Build the output record of an entry.
+
+        `kind` determines `ce_type`, and `raw` is a dead letter's input record.
+        """
         if attested.epoch != self._epoch:
             self._epoch, self._epoch_pair = attested.epoch, (_EPOCH, b"%d" % attested.epoch)
         number = b"%d" % attested.number
@@ -111,8 +117,10 @@ class PlainRecords:
 
 
 class Projected(msgspec.Struct, frozen=True, gc=False):
-    """One record to come. sha256 not empty: its value is the raw input record at `position` with that hash.
-    result: the outcome, or why a record was rejected."""
+    """An output record that is still to be built. `result` is the outcome or the rejection code.
+
+    If `sha256` is set, the record's value is the raw input record at `position`, which has that hash.
+    """
 
     attested: CertifiedEntry
     kind: str
@@ -123,12 +131,12 @@ class Projected(msgspec.Struct, frozen=True, gc=False):
     result: str = ""
 
     def out(self, partition: int, stream: bytes, raw: Record | None) -> Out:
-        """The record. raw: the input record of a dead letter."""
+        """Build the record. `raw` is the input record of a dead letter."""
         return PlainRecords(stream, partition).make(self.attested, "mark" if self.mark else self.kind, self.job, raw)
 
 
 def project(attested: CertifiedEntry) -> list[tuple[str, Projected]]:
-    """(plain topic, record to come) for each topic that an entry goes to."""
+    """Return (output topic, pending record) for each topic that an entry goes to."""
     said = read_said(attested.entry)
     if said.kind == "digest":
         return [(topic, Projected(attested, "mark", "", 0, "", True)) for topic in PLAIN_TOPICS]
@@ -141,7 +149,7 @@ def project(attested: CertifiedEntry) -> list[tuple[str, Projected]]:
 
 
 def index_of(headers: Headers) -> int | None:
-    """The index in a plain record's headers, None for a record that is none of ours."""
+    """Return the log index in an output record's headers, or None if Finality did not write the record."""
     for name, content in headers:
         if name == INDEX and content is not None and content.isdigit():
             return int(content)

@@ -1,14 +1,15 @@
-"""The table of jobs: the latest word on every job, kept outside of the log so that listings need not read all of it.
-Pure.
+"""Defines the job table, a read model with each job's latest entry, so that listings need not read the whole log.
 
-Rows of a partition stand beside a *mark*: up to which place of the certified log they are true. A write names the mark
-that it found and the one that it leaves, and counts only if the first still stands. So whoever comes late, twice or to
-an emptied store changes nothing: he reads the mark and goes on from there. The position is in the data, once more.
+Each partition's rows are stored with a checkpoint (a *mark*): the point in the certified log up to which they are
+current. A write is a compare-and-set from one checkpoint to the next. A late or duplicate write, or one to an emptied
+store, therefore changes nothing, and its writer rereads the checkpoint and resumes from there.
 
-A reader takes the rows, then the log from the mark on, and is exact however far behind the model is.
+A reader loads the rows and then reads the log from the checkpoint on, so its result is exact however far the table
+lags.
 
-A model that is begun when the log has lost its first record begins with what the fold's state remembers of jobs
-(`remembered.py`). Such rows take many writes; until the last one the mark's offset is below 0, and nobody believes it.
+If retention has deleted the start of the log, a new table is seeded with the jobs in the fold's state
+(`remembered_jobs.py`). Seeding takes many writes. Until the last one, the checkpoint's offset is negative and readers
+ignore the table.
 """
 
 from __future__ import annotations
@@ -41,12 +42,15 @@ __all__ = [
 ]
 
 MAX_ROW_MESSAGE = 256
-MANY = b"+"  # instead of places: more than a row holds
+MANY = b"+"  # replaces the block offsets if there are too many for a row
 
 
 class Checkpoint(msgspec.Struct, frozen=True):
-    """Rows are true up to the log's `offset`, where acceptance stood at `tip`. build: who began this model anew. since:
-    what the fold had forgotten before this index is not in it, 0 = everything is."""
+    """The rows are current up to the log's `offset`, where the acceptance state was `tip`.
+
+    `build` identifies the writer that created this table. Jobs that the fold had evicted before index `since` are
+    missing, and 0 means that the table is complete.
+    """
 
     build: str
     offset: int
@@ -55,12 +59,11 @@ class Checkpoint(msgspec.Struct, frozen=True):
 
 
 class LatestEntry(msgspec.Struct, array_like=True, omit_defaults=True, gc=False):
-    """What was said last of a job. index: of that entry. outcome "": it is open.
+    """A summary of a job's latest entry, which has the log index `index`. `outcome` is "" while the job is open.
 
-    ended: ns UTC as text; when its source says that it ended, else when its outcome was decided. "": nobody knows, or
-    it is open. None: the row was written by a release that kept no times.
-
-    message: the part of it that has the error. url: only a finished job has it, because most deltas do not.
+    `ended` (ns UTC, as a string) is the end time that the source reported, or else the time of the outcome. It is "" if
+    unknown or if the job is open, and None if an older release wrote the row. `message` is the excerpt that contains
+    the error. Only a finished job has a `url`, because most deltas have none.
     """
 
     index: int
@@ -77,8 +80,11 @@ class LatestEntry(msgspec.Struct, array_like=True, omit_defaults=True, gc=False)
 
 
 class JobRow(NamedTuple):
-    """One job's part of a write. offsets: of the blocks that speak of it, none = not known. word: encoded, b"" when
-    none is new."""
+    """One job's part of a write to the table.
+
+    `offsets` lists the blocks with entries about the job, and is empty if they are unknown. `word` is the encoded
+    `LatestEntry`, or b"" if it has not changed.
+    """
 
     job: bytes
     offsets: tuple[int, ...]
@@ -86,7 +92,7 @@ class JobRow(NamedTuple):
 
 
 class Extension(NamedTuple):
-    """Rows that lead a partition from one mark to the next, both encoded. fresh: begin with nothing."""
+    """A write of rows that moves a partition from one encoded checkpoint to the next. `fresh` clears it first."""
 
     partition: int
     before: bytes
@@ -96,7 +102,7 @@ class Extension(NamedTuple):
 
 
 class ReadModelStart(NamedTuple):
-    """Where a model begins when the log's first record is gone. words: of the jobs that are remembered there."""
+    """The starting point of a table when the start of the log is gone. `words` has the jobs in the fold's state."""
 
     tip: LogTip
     offset: int
@@ -104,21 +110,21 @@ class ReadModelStart(NamedTuple):
 
 
 class ReadModelStore(Protocol):
-    """Where the table of jobs lies. Never raises for what a server does or holds, never waits longer than its
-    time-out."""
+    """The storage of the job table. It never raises for server errors or bad data, and never exceeds its timeout."""
 
     def exchange(self, writes: Sequence[Extension], partitions: Iterable[int]) -> dict[int, bytes] | None:
-        """Offer writes, at most one of a partition; the marks that stand afterwards (b"" = none) of `partitions`.
+        """Attempt at most one write per partition, and return the resulting checkpoints of `partitions` (b"" for none).
 
-        None: no answer, so that the writes may have counted or not. Offering them again does no harm.
+        Returns None if the store did not respond, so the writes may or may not have been applied. Retrying them is
+        safe.
         """
 
     def close(self) -> None:
-        """Free the connection. Never raises."""
+        """Close the connection. Never raises."""
 
 
 class _Said(msgspec.Struct, gc=False):
-    """What a row needs of an entry."""
+    """The fields of an entry that a row needs."""
 
     kind: str
     contract: tuple[str, str] = ("", "")
@@ -143,12 +149,12 @@ _WORDS = ("delta", "outcome", "amendment")
 
 
 def encode_checkpoint(mark: Checkpoint) -> bytes:
-    """The mark as it is stored."""
+    """Encode a checkpoint for storage."""
     return _encoder.encode(mark)
 
 
 def decode_checkpoint(text: bytes, stream: bytes) -> Checkpoint | None:
-    """The mark in stored text, None when it is none, or one of another history than `stream`."""
+    """Decode a stored checkpoint. Return None if it is invalid, incomplete, or from another history than `stream`."""
     try:
         mark = _marks.decode(text)
     except (msgspec.DecodeError, ValueError):
@@ -157,7 +163,7 @@ def decode_checkpoint(text: bytes, stream: bytes) -> Checkpoint | None:
 
 
 def is_being_begun(text: bytes, by: str) -> bool:
-    """The stored mark is that of a model whose first rows are being written, by another build than this one."""
+    """Whether the stored checkpoint shows that a writer other than `by` is still seeding the table."""
     try:
         mark = _marks.decode(text)
     except (msgspec.DecodeError, ValueError):
@@ -166,7 +172,7 @@ def is_being_begun(text: bytes, by: str) -> bool:
 
 
 def latest_entry_of(attested: CertifiedEntry) -> tuple[str, LatestEntry | None]:
-    """The job that an entry names ("" = none), and the word if it is one."""
+    """Return the key of an entry's job (or ""), and its summary if it is a delta, outcome or amendment."""
     said = _said.decode(attested.entry)
     job, outcome = said.job, said.outcome
     if job.startswith(PROBE_PREFIX):
@@ -189,7 +195,7 @@ def latest_entry_of(attested: CertifiedEntry) -> tuple[str, LatestEntry | None]:
 
 
 def gather(entries: Iterable[CertifiedEntry], into: dict[str, tuple[list[int], LatestEntry | None]]) -> None:
-    """Add what entries say to the jobs of a write."""
+    """Collect each job's block offsets and latest entry into `into`, for one write."""
     for attested in entries:
         job, word = latest_entry_of(attested)
         if not job:
@@ -206,7 +212,7 @@ def gather(entries: Iterable[CertifiedEntry], into: dict[str, tuple[list[int], L
 
 
 def rows_of(gathered: dict[str, tuple[list[int], LatestEntry | None]]) -> list[JobRow]:
-    """The rows of a write."""
+    """Encode the result of `gather` as rows."""
     return [row_of(job, word, offsets) for job, (offsets, word) in gathered.items()]
 
 
@@ -216,7 +222,7 @@ def row_of(job: str, word: LatestEntry | None, offsets: Iterable[int] = ()) -> J
 
 
 def read_row(text: bytes) -> tuple[tuple[int, ...] | None, LatestEntry] | None:
-    """Places (None: too many to be kept) and word of a stored row, None when it is none."""
+    """Decode a stored row into its block offsets (None if too many) and latest entry. Return None if it is invalid."""
     places, _, word = text.partition(b"[")
     try:
         offsets = None if places == MANY else tuple([int(place) for place in places.split(b",")])

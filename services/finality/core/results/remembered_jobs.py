@@ -1,8 +1,8 @@
-"""What a fold's state says of its jobs, in the words of the table of jobs. Pure.
+"""Derives rows of the job table from a fold's state. It does no I/O.
 
-Whoever has lost the beginning of a log can still say how each job stands that the fold remembers: all open ones, and
-the finished ones of its memory. The last word on a job is a function of its evidence, which is what the state keeps;
-only where in the log it was said is not known any more.
+Even after retention has deleted the start of the log, the state gives the status of every open job and of every
+finished job that is not yet evicted. A job's latest entry is a function of its evidence, which the state keeps. Only
+the entry's location in the log is lost.
 """
 
 from __future__ import annotations
@@ -23,15 +23,17 @@ __all__ = ["entries_of_state"]
 
 
 def entries_of_state(state: State, index: int) -> Iterator[tuple[str, LatestEntry]]:
-    """(job, latest word) of every job in a state. index: of the digest that certified it, which stands for that of the
-    word where no outcome was said."""
+    """Yield (job key, latest entry) for every job in a state.
+
+    `index` is that of the digest that certified the state. It is used as the entry index of jobs without an outcome.
+    """
     for key in chain(state.tombstones, state.jobs):
         if key.startswith(PROBE_PREFIX):
             continue
         job = state.jobs.get(key) or state.revive(key)
         assert job is not None
         if not job.final and not job.signature:
-            continue  # nothing was said yet
+            continue  # The job has no entry yet.
         contract = job.contract
         delta = judge(job, contract)[1]
         outcome = outcome_of(job, contract, delta, job.flags) if job.final else ""

@@ -1,6 +1,6 @@
-"""The copier: accepted records of input and log to the other site, input first, held against what lands there.
+"""The copier, which replicates the accepted input and log records to another site and verifies them there.
 
-`loop.py` is the service, `stream.py` the way into one topic of the other site.
+Input is replicated before the log. `loop.py` is the service, and `stream.py` writes to one topic of the other site.
 """
 
 from finality.workers.copier.loop import Copier, CopierInterfaces, CopierOptions, Tails

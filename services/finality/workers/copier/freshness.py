@@ -1,4 +1,4 @@
-"""Up to which moment one topic of the other site holds all that the source held: how much would be lost now."""
+"""Measures the replication lag of one topic in time, which shows how much a failover would lose now."""
 
 from __future__ import annotations
 
@@ -8,20 +8,23 @@ __all__ = ["Freshness"]
 
 
 class Freshness:
-    """See the module's head. at: that moment, monotonic ns; the copier's start while none is known.
+    """Tracks `at`, the latest time (monotonic ns) up to which the target has everything that the source had.
 
-    Under steady load something is always under way, so the end of one moment is followed until the target has it.
+    It is the copier's start time until the first measurement. Under steady load some records are always in flight, so
+    the tracker samples one end offset and waits until the target has reached it.
     """
 
     __slots__ = ("_end", "_place", "at")
 
     def __init__(self, now: int) -> None:
         self.at = now
-        self._end: End | None = None  # of the source, when it was asked for
-        self._place = -1  # of the last record before that end, once it was read
+        self._end: End | None = None  # the sampled end offset of the source
+        self._place = -1  # the position of the last record before that end, once it is read
 
     def look(self, end: End | None, position: int, read: int, held: int) -> None:
-        """Compare. end, position: offsets at the source. read, held: places reached at the source and at the target."""
+        """Update `at`. `end` and `position` are source offsets; `read` and `held` are the source's and target's
+        positions.
+        """
         if self._end is None:
             self._end, self._place = end, -1
         if self._end is None:

@@ -1,12 +1,14 @@
-"""The copier's loop: read the source, write the target, read it back. Single-threaded; `step()` never blocks for long.
+"""The copier's loop, which reads the source, writes the target, and reads the target back to verify it.
 
-Each partition's input goes first. A log record waits until the input up to its last position was read back at the
-target, equal to the source's: so no site ever holds an outcome whose events it lacks (I9).
+It is single-threaded, and `step()` never blocks for long.
 
-A step serves the partitions that have something under way; all of them are looked at some times a second.
+Each partition's input is replicated first. A log record waits until the input up to its last position has been read
+back and verified at the target, so that no site ever has an outcome without its events (I9).
 
-It stops where its own target becomes the active site: after the epoch command of a planned takeover and the block that
-holds its entry, or as soon as the target has opened an epoch by itself. Then there is nothing more to say to it.
+Each step serves the partitions with pending records, and all partitions are checked several times a second.
+
+The copier stops when its target becomes the active site. In a switchover, that is after the epoch command and the block
+with its entry. Otherwise it is as soon as the target has started an epoch on its own.
 """
 
 from __future__ import annotations
@@ -31,13 +33,17 @@ from finality.workers.copier.stream import Stream, partition_of
 
 __all__ = ["Copier", "CopierInterfaces", "CopierOptions", "Tails"]
 
-_SLICE = 500  # records read in one step; ten times as many leave the processor's cache before they are copied
+_SLICE = 500  # records per step; ten times as many would fall out of the CPU cache before they are copied
 
 
 class CopierOptions(NamedTuple):
-    """batch: records handed over at once. window, window_bytes: what one partition may have under way before the source
-    is read no further. poll_s: how long a step waits for a record; quiet_s: the same when none came for half as long,
-    and the time between two looks at all partitions. inspect_s: time between two looks at settings."""
+    """The copier's tuning options.
+
+    `batch` is the number of records per submit. Reading pauses when a partition has `window` records or `window_bytes`
+    bytes in flight. `poll_s` is the poll timeout. `quiet_s` is the timeout after half that time without records, and
+    also the interval at which all partitions are checked. `inspect_s` is the interval between checks of the topic
+    settings.
+    """
 
     batch: int = 1_000
     window: int = 20_000
@@ -48,9 +54,9 @@ class CopierOptions(NamedTuple):
 
 
 class CopierInterfaces(NamedTuple):
-    """What the loop needs from outside. Source readers stand behind what the target holds, target readers at its end.
+    """The copier's dependencies. Source readers start after what the target contains, and target readers at its end.
 
-    inspect: raises a named fault when the topics of either site are not as they must be.
+    `inspect` raises an `IntegrityFault` if the topics of either site are misconfigured.
     """
 
     source_input: RecordReader
@@ -65,14 +71,14 @@ class CopierInterfaces(NamedTuple):
 
 
 class Tails(NamedTuple):
-    """What the target holds of one partition when the copier begins."""
+    """The acceptance state of one target partition's input and log when the copier starts."""
 
     input: InputTail
     log: LogTail
 
 
 class _Flow:
-    """One topic of one partition, from the source to the target. has_news: records came since it was served."""
+    """Replicates one partition of one topic. `has_news` is true if records have arrived since the last `serve`."""
 
     def __init__(self, copy: Copy, source: RecordReader, stream: Stream, partition: int, batch: int, now: int) -> None:
         self.copy = copy
@@ -81,7 +87,8 @@ class _Flow:
         self._partition = partition
         self.fresh = Freshness(now)
         self.has_news = True
-        self._lead: tuple[int, int] | None = None  # place of a target that was ahead of the source, when it was seen
+        # the target's position when it was seen ahead of the source, and that time
+        self._lead: tuple[int, int] | None = None
 
     def _land(self, records: Sequence[Record]) -> int:
         self.has_news = True
@@ -91,7 +98,7 @@ class _Flow:
         return self.copy.target.place
 
     def serve(self, clock: Clock, probe: StepHook) -> None:
-        """Take what the sink reports, hand over what waits."""
+        """Process the sink's reports, and submit the waiting records."""
         link, partition = self.link, self._partition
         self.has_news = False
         if link.poll():
@@ -102,23 +109,23 @@ class _Flow:
             probe.at("copy.submitted", partition)
         if not self.copy.ahead:
             self._lead = None
-        elif self._lead is None or self._lead[0] <= self.copy.source.place:  # another copier may stay ahead for long
+        elif self._lead is None or self._lead[0] <= self.copy.source.place:  # Another copier may stay ahead for long.
             self._lead = self.copy.target.place, clock.monotonic_ns()
         else:
             self._check_source(self._lead[1])
 
     def look(self) -> None:
-        """Take note of how fresh the copy is."""
+        """Update the measurement of the replication lag."""
         copy, at = self.copy, self._partition
         self.fresh.look(self._source.end(at), self._source.position(at), copy.source.place, copy.target.place)
 
     def lacks(self) -> int | None:
-        """Records of the source that the target is not known to hold; None before an end is known."""
+        """Return the replication lag in records, or None while the source's end offset is unknown."""
         unread = unread_of(self._source, self._partition)
         return None if unread is None else unread + max(self.copy.source.place - self.copy.target.place, 0)
 
     def _check_source(self, since: int) -> None:
-        """A target that held more than the source, read to an end asked for later, was filled from what is gone."""
+        """Raise LOG_SHRUNK if the target is still ahead after the source was read to an end offset fetched later."""
         end = self._source.end(self._partition)
         if end is None or end.fetched_at <= since or self._source.position(self._partition) < end.offset:
             return
@@ -130,7 +137,7 @@ class _Flow:
 
 
 class _Lane:
-    """One partition. held: log records whose input has not landed yet, with the position that they wait for."""
+    """Replicates one partition's input and log. `held` has the log records that wait for an input position."""
 
     def __init__(self, tails: Tails, input_flow: _Flow, log_flow: _Flow) -> None:
         self.home = tails.input.home
@@ -143,7 +150,7 @@ class _Lane:
 
     @property
     def over(self) -> bool:
-        """The target leads itself from here on, and holds what there was to say."""
+        """Whether replication is finished: the target is now active and has everything that it needs."""
         if self._began_over:
             return True
         if self.tails.input.tip.active != self.home:
@@ -153,23 +160,23 @@ class _Lane:
         return not planned or self.log.copy.taken_over or self.tails.log.tip.position >= source.place
 
     def is_standby_after(self, epoch: float) -> bool:
-        """Whether another site has taken over in a later epoch. A takeover reaches the partitions one by one."""
+        """Whether another site has become active in a later epoch. That change reaches the partitions one by one."""
         tip = self.tails.input.tip
         return tip.epoch > epoch and tip.active != self.home
 
     @property
     def is_busy(self) -> bool:
-        """Something came, or the target is not known to hold everything yet."""
+        """Whether records have arrived or are not yet confirmed at the target."""
         input_flow, log_flow = self.input, self.log
         return bool(input_flow.has_news or log_flow.has_news or self.held or len(input_flow.link) or len(log_flow.link))
 
     def hold(self, position: int, record: Out) -> None:
-        """Keep a log record until the input up to a position has landed."""
+        """Hold a log record until the input up to `position` is confirmed at the target."""
         self.held.append((position, record))
         self.held_size += len(record.value or b"")
 
     def release(self) -> None:
-        """Let go the log records whose input has landed."""
+        """Release the held log records whose input is confirmed at the target."""
         place = self.tails.input.place
         while self.held and self.held[0][0] <= place:
             record = self.held.popleft()[1]
@@ -178,7 +185,7 @@ class _Lane:
 
 
 class Copier:
-    """See the module's head. source: where the records come from. tails: what the target holds, by partition."""
+    """The replication service. `source` is the site to copy from, and `tails` has the target's state by partition."""
 
     def __init__(
         self, source: Home, tails: Mapping[int, Tails], ports: CopierInterfaces, options: CopierOptions | None = None
@@ -208,9 +215,10 @@ class Copier:
         )
 
     def step(self) -> int:
-        """One round; how many records it read.
+        """Run one iteration, and return the number of records read.
 
-        Raises `Fenced` when the target leads itself in every partition, or no longer leads where the copy has stopped.
+        Raises `Fenced` when the target is active in every partition, or has become a standby again after replication
+        stopped for some.
         """
         landed = self._input.step(_SLICE) + self._log.step(_SLICE)
         now = self._ports.clock.monotonic_ns()
@@ -248,18 +256,20 @@ class Copier:
         lane.log.look()
 
     def _wait_s(self, now: int) -> float:
-        """A record of the input is often followed by one of the log, for which nothing else wakes the loop."""
+        """Return the poll timeout. It is short after input, because a log record often follows and cannot wake the
+        loop.
+        """
         if now - self._heard_at < 0.5e9 * self._options.quiet_s or any(lane.is_busy for lane in self._lanes.values()):
             return self._options.poll_s
         return self._options.quiet_s
 
     @property
     def marks(self) -> dict[int, tuple[int, int]]:
-        """By partition: input position and number of log records that were read back at the target."""
+        """The input position and the number of log records that are confirmed at the target, by partition."""
         return {partition: (tails.input.place, tails.log.place) for partition, tails in self._tails.items()}
 
     def figures(self) -> list[Figure]:
-        """Numbers for whoever watches."""
+        """Return the service's metrics."""
         now, found = self._ports.clock.monotonic_ns(), []
         for partition, lane in dict(self._lanes).items():
             place = str(partition)
@@ -273,14 +283,16 @@ class Copier:
 
     @property
     def ignored(self) -> Counter[str]:
-        """Records that do not count, by topic, end and reason (`input.target.COPY_REPEAT`: they lie there twice)."""
+        """The counts of unaccepted records by topic, side and reason, such as `input.target.COPY_REPEAT` for
+        duplicates.
+        """
         found: Counter[str] = Counter()
         for kind, copy in self._copies:
             found.update({f"{kind}.{reason}": count for reason, count in copy.ignored.items()})
         return found
 
     def close(self) -> None:
-        """Stop; what is under way may land, the next copier finds out."""
+        """Close the connections. In-flight records may still be written, which the next copier detects."""
         self._input.close()
         self._log.close()
         self._ports.source_input.close()
@@ -316,7 +328,7 @@ class Copier:
         return len(records)
 
     def _inspect(self) -> None:
-        """Compare the settings now and then; a site that is away is not waited for here."""
+        """Check the topic settings periodically, and skip the check if a site is unreachable."""
         now = self._ports.clock.monotonic_ns()
         if now - self._inspected_at < self._options.inspect_s * 1e9:
             return

@@ -1,13 +1,16 @@
-"""The stream sink: many records on their way at once, for readers that run acceptance.
+"""A pipelined sink that writes to a topic of the other site without transactions.
 
-One plain producer writes all partitions of a topic and waits for no answer, so that distance costs one round trip,
-however many records are copied. It is not idempotent: acceptance drops what lands twice or behind a hole. An
-acknowledgement proves nothing; what counts is what is read back. After any delivery error the producer is purged and
-dropped. What it had on its way may still land, so each partition is read to an end that was asked for later, and goes
-on behind what was accepted up to there. A record may then lie twice in the target; it counts once.
+One producer writes all partitions of a topic without waiting for responses, so network distance costs one round trip
+regardless of the number of records. The producer is not idempotent, because readers apply the acceptance rules and
+ignore duplicates and records after a gap. A record counts as written only when it is read back, not when it is
+acknowledged.
 
-A record that is acknowledged and does not count, though it was read, is sent again; a target that keeps refusing it is
-named.
+After any delivery error, the producer is purged and discarded. Its in-flight records may still be written, so each
+partition is read up to an end offset fetched after the error, and resumes after the last accepted record. The target
+may then contain a record twice, but accepts it only once.
+
+A record that is acknowledged but not accepted when read back is sent again. If the target keeps ignoring it, the sink
+raises COPY_REFUSED.
 """
 
 from __future__ import annotations
@@ -23,12 +26,12 @@ from finality.core.records import Out, Record
 
 __all__ = ["Stream", "StreamSink", "partition_of"]
 
-partition_of = attrgetter("partition")  # of a record, or of a report
-_REFUSALS = 3  # times that a record may be read and not count, before it is named
+partition_of = attrgetter("partition")  # of a record or a delivery report
+_REFUSALS = 3  # how often a record may be written and not accepted before COPY_REFUSED
 
 
 class Stream:
-    """One topic of the target. drops: how many producers were dropped; last_error: why the last one was."""
+    """Writes one topic of the target. `drops` counts discarded producers, and `last_error` is the latest cause."""
 
     def __init__(self, topic: str, reader: RecordReader, appender: Appender, clock: Clock) -> None:
         self.topic = topic
@@ -40,12 +43,15 @@ class Stream:
         self._sinks: dict[int, StreamSink] = {}
 
     def sink(self, partition: int, place: int, take: Callable[[Sequence[Record]], int]) -> StreamSink:
-        """The sink of a partition whose accepted tail is `place`. take: acceptance of records read back; the tail."""
+        """Create the sink of a partition whose last accepted position is `place`.
+
+        `take` applies the acceptance rules to records that were read back, and returns the new position.
+        """
         self._sinks[partition] = StreamSink(self, partition, place, take)
         return self._sinks[partition]
 
     def step(self, limit: int) -> int:
-        """Read back what has landed, and take the reports; how many records were read."""
+        """Read records back from the target and process delivery reports. Return the number of records read."""
         records = self.reader.poll(limit, 0)
         for partition, rows in groupby(records, partition_of):
             self._sinks[partition].read(list(rows))
@@ -77,23 +83,25 @@ class StreamSink:
         self._take = take
         self._place = place
         self._reported = -1
-        self._rest: deque[Out] = deque()  # handed over, and not yet taken by the producer, whose queue is full
+        self._rest: deque[Out] = deque()  # submitted records that do not fit into the producer's queue yet
         self._in_flight = 0
         self._sent = place
-        self._quiet_since = -1  # the last report came then, nothing is in flight
+        self._quiet_since = -1  # when the last in-flight record was reported, or -1
         self._doubt_since = -1
         self._refusals = 0
 
     def read(self, records: Sequence[Record]) -> None:
-        """Records of the target."""
+        """Process records that were read back from the target."""
         place = self._take(records)
         if place != self._place:
             self._place = place
             self._refusals = 0
 
     def delivered(self, reports: Sequence[Delivery]) -> str:
-        """Reports of the producer; an error among them. Raises `IntegrityFault` (COPY_REFUSED) when trying again would
-        not help."""
+        """Process delivery reports, and return their first error or "".
+
+        Raises `IntegrityFault` (COPY_REFUSED) for a permanent error.
+        """
         self._in_flight -= len(reports)
         self._quiet_since = self._stream.clock.monotonic_ns() if self._in_flight == 0 else -1
         error = ""
@@ -105,7 +113,7 @@ class StreamSink:
         return error
 
     def dropped(self, now: int) -> None:
-        """The producer was dropped with all that was in flight."""
+        """Reset the sink after the producer was discarded with its in-flight records."""
         self._rest.clear()
         self._in_flight = 0
         self._quiet_since = -1

@@ -1,5 +1,8 @@
-"""Ingest: `loop.py` is the service, `map_batch.py` makes its records, `commits.py` says which source offsets it may
-store."""
+"""The ingest service, which converts source records to events and appends them to the input log.
+
+`loop.py` is the service, `map_batch.py` builds its records, and `commits.py` decides which source offsets it may
+commit.
+"""
 
 from finality.workers.ingest.loop import Ingest, IngestOptions, Roles
 from finality.workers.ingest.map_batch import PartitionKey, by_job, by_root
