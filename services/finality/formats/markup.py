@@ -22,7 +22,7 @@ _HIDDEN = re.compile(
 
 
 def plain(text: str) -> str:
-    r"""Replace each invisible or direction-changing character with an escape code such as `\\u202e`."""
+    r"""Replace each invisible or direction-changing character with an escape code such as `\u202e`."""
     return _HIDDEN.sub(lambda found: f"\\u{ord(found[0]):04x}", text)
 
 

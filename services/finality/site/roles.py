@@ -1,4 +1,4 @@
-"""What each site is, as all control topics together say it, and what is still to be done after a takeover."""
+"""Derives each site's role from all control topics, and lists the steps that remain after a takeover."""
 
 from __future__ import annotations
 
@@ -31,9 +31,10 @@ _STARTING_MS = 120_000
 
 
 class Said(NamedTuple):
-    """What a site says: who leads by its control topic, whether that was a forced takeover, its topics' generation.
+    """One site's view, from its control topic.
 
-    is_forked: its topics hold a history that the active site did not continue.
+    `leads` is the active site, `is_forced` is true if that took over in a failover, and `generation` is that of this
+    site's topics. `is_forked` is true if its topics hold a history that the active site did not continue.
     """
 
     leads: ActiveSite
@@ -43,7 +44,7 @@ class Said(NamedTuple):
 
 
 def statuses_of(context: Context, names: Sequence[str]) -> list[dict[str, Any]]:
-    """The documents of these sites, see `schemas/cli/site-status.json`."""
+    """Return the status documents of these sites; see `schemas/cli/site-status.json`."""
     said: dict[str, Said] = {}
     opened: dict[str, OpenSite] = {}
     controls: dict[str, ControlLog] = {}
@@ -52,7 +53,7 @@ def statuses_of(context: Context, names: Sequence[str]) -> list[dict[str, Any]]:
             site = open_site(context, name)
             control = read_control(site.kafka, site.names)
         except FinalityError:
-            continue  # its own document says why
+            continue  # The site's own document reports the error.
         if control.leads is not None:
             opened[name], controls[name] = site, control
             said[name] = Said(control.leads, control.is_forced, site.names.generation)
@@ -65,7 +66,10 @@ def statuses_of(context: Context, names: Sequence[str]) -> list[dict[str, Any]]:
 
 
 def _is_forked(site: OpenSite, newest: ControlLog) -> bool:
-    """The site's own log cannot tell, because a voter may still certify the command of a failover there."""
+    """Whether a failover forked the site's history.
+
+    The site's own log does not show this, because a voter may still certify the failover's command there.
+    """
     if not newest.forced or newest.leads is None or newest.leads.site == site.name:
         return False
     try:
@@ -103,8 +107,11 @@ def _stopped_components(context: Context, reports: Sequence[ProcessReport], now:
 
 
 def roles_of(name: str, names_itself: bool | None, said: Mapping[str, Said]) -> dict[str, Any]:
-    """Role, generation and debts of a site. names_itself: its log says that it leads; None: it could not be asked.
-    said: by site, of those that answer."""
+    """Return a site's role, its generation and its pending steps (`debts`).
+
+    `names_itself` is true if the site's own log records it as active, and None if it is unreachable. `said` has the
+    view of each reachable site.
+    """
     own = said.get(name)
     if own is None:
         return {"role": "unknown", "generation": None, "debts": []}

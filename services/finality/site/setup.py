@@ -1,4 +1,4 @@
-"""Topics and genesis of all sites of a configuration."""
+"""Creates the topics, the genesis record and the ACLs at all configured sites."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _DAY_NS = 86_400 * 10**9
 
 
 def sites_of(context: Context) -> dict[str, admin.KafkaSite]:
-    """The sites of a configuration as set-up sees them, with their newest topics. Raises what keeps us out of one."""
+    """Return the configured sites with their newest topics. Raises if one is unreachable or rejects the credentials."""
     names = Names.of(context.namespace)
     clusters = {name: KafkaSettings.of(site.kafka) for name, site in context.sites.items()}
     for settings in clusters.values():
@@ -53,10 +53,11 @@ def apply_setup(
     *,
     creates: bool = True,
 ) -> admin.Applied:
-    """Create what is missing at every site; safe to repeat. creates: make topics, or else wait for who does.
+    """Create what is missing at every site. This is safe to repeat.
 
-    An option that is None is taken from the existing installation, or has its default in a new one. A configured site
-    that a running installation does not have yet is added to it.
+    Without `creates`, it waits for an administrator to create the topics. An option that is None is taken from the
+    existing installation, or has its default in a new one. A configured site that a running installation does not have
+    yet is added to it.
     """
     sites = {name: site._replace(creates=creates) for name, site in sites_of(context).items()}
     controls = {name: _control_of(site) for name, site in sites.items()}
@@ -87,7 +88,7 @@ def _names(rule: tuple[Voters, ...]) -> set[str]:
 
 
 def _control_of(site: admin.KafkaSite) -> ControlLog:
-    """The list of topics is asked first, because a read takes two seconds to conclude that a topic is absent."""
+    """Read the control topic. Topics are listed first, because a read takes two seconds to find one absent."""
     exists = site.names.control in topic_names(site.settings, site.names.control)
     return control_at(site.settings, site.names) if exists else ControlLog()
 
@@ -132,25 +133,28 @@ def _require_unchanged(
 
 
 def planned_topics(context: Context, partitions: int, generation: int = 1) -> list[TopicPlan]:
-    """What `apply_setup` creates at each site with three brokers; asks nobody."""
+    """Return the topics that `apply_setup` creates at a site with three brokers. This contacts no server."""
     return topics(Names.of(context.namespace, generation), partitions, 3, source_names(context))
 
 
 def planned_rights(context: Context, principals: Mapping[str, str], generation: int = 1) -> list[Grant]:
-    """What `grant_rights` grants; asks nobody. principals: by service, where they are not `User:NAMESPACE-SERVICE`."""
+    """Return the ACLs that `grant_rights` creates. This contacts no server.
+
+    `principals` overrides the default principal `User:NAMESPACE-SERVICE` for some services.
+    """
     return grants_of(Names.of(context.namespace, generation), principals)
 
 
 def grant_rights(context: Context, principals: Mapping[str, str]) -> dict[str, list[Grant]]:
-    """Give every service its rights at every site; what was missing, by site."""
-    planned_rights(context, principals)  # refuses wrong names before anybody is asked
+    """Create every service's ACLs at every site, and return those that were missing, by site."""
+    planned_rights(context, principals)  # This rejects invalid names before any server is contacted.
     return {
         name: add_missing(site.settings, grants_of(site.names, principals)) for name, site in sites_of(context).items()
     }
 
 
 def lacking_rights(context: Context, principals: Mapping[str, str]) -> dict[str, list[Grant]]:
-    """Rights of services that the clusters' rules do not hold, by site."""
+    """Return the services' ACLs that each site's cluster is missing."""
     planned_rights(context, principals)
     return {
         name: missing_grants(site.settings, grants_of(site.names, principals))

@@ -1,7 +1,7 @@
-"""How one site stands: asked of its Kafka and its Redis, each for what it knows, while either may be away.
+"""Builds the status of one site from its Kafka and its Redis, either of which may be unreachable.
 
-Nothing here is proof. Marks of the log are told from its end, those of the replicas from their votes. What could not be
-asked is named, and what follows from it is null.
+The result is not a proof. The log's progress comes from its last records, and the replicas' progress from their votes.
+An unreachable server is listed, and the values that depend on it are null.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ from finality.site.open_site import OpenSite, open_site, vote_store_of
 
 __all__ = ["known_fold", "rows_of", "status_of", "tails_of", "tips_of"]
 
-_MOVES_S = 5.0  # voters write their clocks every second, on a busy machine a little later
+_MOVES_S = 5.0  # Voters write their clocks every second, or a little later on a busy machine.
 Views = dict[int, PartitionView]
 
 
 def known_fold(boot: str) -> int:
-    """The greatest fold version that a process knows, by the end of its boot id."""
+    """Return the newest fold version that a process supports, from the suffix of its boot ID."""
     version = boot.rpartition(".f")[2]
     return int(version) if version.isdigit() else 0
 
@@ -36,8 +36,10 @@ def known_fold(boot: str) -> int:
 def rows_of(
     site: OpenSite, voters: tuple[str, ...], troubles: list[str], partitions: Iterable[int] = ()
 ) -> tuple[Views, set[str]]:
-    """What Redis holds of every partition, and whose clock moves. troubles: takes a line for each server that fails.
-    partitions: only these are asked."""
+    """Return each partition's votes from Redis, and the voters that are alive, judged by their advancing clocks.
+
+    A line is added to `troubles` for each server that fails. `partitions` limits the read, and defaults to all.
+    """
     ledger = vote_store_of(site, "status", "status", timeout_s=5.0)
     reads = dict.fromkeys(partitions or range(site.genesis.partitions), voters)
     try:
@@ -64,7 +66,7 @@ def _clock(row: VoterState | None) -> int:
 
 
 def status_of(context: Context, name: str) -> dict[str, Any]:
-    """The document of one site, see `schemas/cli/site-status.json`."""
+    """Return the status document of one site; see `schemas/cli/site-status.json`."""
     document: dict[str, Any] = {
         "site": name,
         "active": None,
@@ -99,7 +101,7 @@ def status_of(context: Context, name: str) -> dict[str, Any]:
 
 
 def _partition(partition: int, tip: LogTip, end: int, view: PartitionView | None, site: str) -> dict[str, Any]:
-    """Marks of one partition: entries that the foremost replica folded, that a quorum attests, that are published."""
+    """Return a partition's progress: the last index that any replica computed, a quorum voted for, and the log has."""
     rule = tip.voters_of(site)
     rows = view.rows if view is not None else {}
     folded = attested = None
@@ -120,7 +122,7 @@ def _partition(partition: int, tip: LogTip, end: int, view: PartitionView | None
 
 
 def _voter(voter: str, views: Views, lives: set[str], partitions: list[dict[str, Any]]) -> dict[str, Any]:
-    """One voter: which partitions it leads, and by how many entries it is behind the foremost one."""
+    """Return a voter's status: the partitions that it leads, and its lag in entries behind the furthest voter."""
     behind = None
     if voter in lives:
         heads = {

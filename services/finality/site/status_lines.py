@@ -1,4 +1,4 @@
-"""Puts findings in a site's status into words. It needs only the document, so a command with a URL can use it."""
+"""Formats advice from a site's status. It needs only the document, so a command that uses the API can call it."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ def idle_line(document: dict[str, Any]) -> str:
     partitions = document["partitions"]
     if not document["active"] or document.get("role") == "archive" or any(row["lives"] is not False for row in voters):
         return ""
-    if any(row["leader"] is not None for row in partitions):  # it stopped a moment ago, or is only slow
+    if any(row["leader"] is not None for row in partitions):  # It stopped a moment ago, or is only slow.
         return ""
     names = [row["voter"] for row in voters]
     return (

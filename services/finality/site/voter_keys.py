@@ -1,4 +1,4 @@
-"""Keys of voters: made here, kept in a file of the voter's machine, never anywhere else."""
+"""Creates and loads the voters' signing keys. A private key is stored only in a file on its voter's machine."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ __all__ = ["make_key", "public_key", "require_library", "signer_of"]
 
 
 def require_library() -> tuple[Any, Any]:
-    """What is needed to read signed votes. Raises `UsageError` where it is not installed."""
+    """Import the modules that signed votes need. Raises `UsageError` if they are not installed."""
     try:
         from cryptography.hazmat.primitives import serialization
         from cryptography.hazmat.primitives.asymmetric import ed25519
@@ -23,7 +23,7 @@ def require_library() -> tuple[Any, Any]:
 
 
 def make_key(path: Path) -> None:
-    """A new Ed25519 key as PEM, readable for its owner only. Raises `UsageError` when the file cannot be made."""
+    """Write a new Ed25519 key as a PEM file that only its owner can read. Raises `UsageError` if that fails."""
     serialization, ed25519 = require_library()
     text = ed25519.Ed25519PrivateKey.generate().private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
@@ -36,12 +36,12 @@ def make_key(path: Path) -> None:
 
 
 def public_key(path: Path) -> str:
-    """The public key that belongs to a private one, 64 hex digits."""
+    """Return the public key of a private key file, as 64 hex digits."""
     return str(_load(path).public_key().public_bytes_raw().hex())
 
 
 def signer_of(path: Path) -> Callable[[bytes], bytes]:
-    """Signs with the key in a file: 64 bytes for a message."""
+    """Return a function that signs a message with the key in a file. A signature has 64 bytes."""
     sign: Callable[[bytes], bytes] = _load(path).sign
     return sign
 

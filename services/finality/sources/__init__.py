@@ -1,4 +1,4 @@
-"""Records of other systems to events: one file for a small format, one folder for a large one.
+"""Converts the records of other systems into canonical events. A small format has a file, and a large one a folder.
 
-`registry.py` lists them, `reading/` is what they share.
+`registry.py` lists the sources, and `reading/` has their shared helpers.
 """

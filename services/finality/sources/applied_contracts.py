@@ -14,9 +14,9 @@ __all__ = ["AppliedContracts"]
 
 
 class AppliedContracts:
-    """Call it for the current `Dependants`. log: returns the control topic as far as it has been read.
+    """Returns the current `Dependants` when it is called. `log` returns the control topic as far as it has been read.
 
-    Each command is parsed once, and only when a source asks.
+    Each command is parsed once, and only when a source needs it.
     """
 
     def __init__(self, log: Callable[[], ControlLog]) -> None:

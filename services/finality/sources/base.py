@@ -1,13 +1,14 @@
-"""What a source is: one foreign format, and how its records become canonical events.
+"""Defines the `Source` protocol: one external format, and how its records become canonical events.
 
-A source is a pure translator. It takes identity from the payload only (never from a Kafka key), states what the record
-states and invents nothing: a missing time stays "", an unknown word stays in `word` under phase UNKNOWN. Order,
-attempts, conflicts and finality are the fold's business, not a source's.
+A source is a pure translator. It takes a job's identity only from the payload, never from a Kafka key, and it invents
+nothing: a missing time stays "", and an unknown status is kept in `word` with the phase UNKNOWN. The state machine, not
+the source, decides ordering, attempts, conflicts and finality.
 
-A record gives events, or nothing (it is sound and says nothing of a job), or `Rejected` (it becomes a dead letter with
-its bytes). `unknown` names what the source met and could not interpret, for counting; it never holds a whole payload.
+A record yields events, or nothing if it is valid but describes no job, or it raises `Rejected` and becomes a dead
+letter with its bytes. `unknown` lists the values that the source could not interpret, so that they can be counted. It
+never holds a whole payload.
 
-Left out: Kafka, files' discovery, settings files. `registry.py` lists the sources.
+Sources do not access Kafka, discover files or read settings files. `registry.py` lists them.
 """
 
 from __future__ import annotations
@@ -25,17 +26,17 @@ from finality.core.job_key import MAX_KEY_BYTES, job_key
 
 __all__ = ["NOTHING", "Headers", "Keys", "Mapped", "Reading", "Source", "SourceSettings"]
 
-# Ids of which percent-encoding changes these two only: / and #.
+# In IDs that match this, percent-encoding changes only / and #.
 _PLAIN = re.compile(r"[A-Za-z0-9._~:@!$'()*+,;=/#-]+", re.ASCII)
 
 Headers = Sequence[tuple[str, bytes | None]]
 
 
 class SourceSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Settings of one source instance.
+    """The settings of one source instance.
 
-    tenant, instance: parts of every job key the source makes (an instance is one cluster, one server, one account).
-    zone: IANA name of the zone for times that carry none; "" = such times are unknown.
+    `tenant` and `instance` become parts of every job key. An instance is one cluster, server or account. `zone` is the
+    IANA time zone for timestamps that have none. If it is "", such timestamps are treated as unknown.
     """
 
     tenant: str = "default"
@@ -44,8 +45,11 @@ class SourceSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Reading(NamedTuple):
-    """One record of a file, as a topic would carry it. where: `file:line` (or `file#place` inside an array). fault: why
-    it can only be refused (TOO_LARGE), with its true size; the value is then cut."""
+    """One record of a file, as a topic would carry it.
+
+    `where` is `file:line`, or `file#place` inside an array. `fault` is set if the record must be rejected as TOO_LARGE.
+    It then gives the true size, and the value is truncated.
+    """
 
     value: bytes
     headers: tuple[tuple[str, bytes | None], ...] = ()
@@ -54,7 +58,7 @@ class Reading(NamedTuple):
 
 
 class Mapped(NamedTuple):
-    """What one record says. unknown: short texts naming words, types or times that nobody knows, for counting."""
+    """The events of one record. `unknown` names the statuses, types or times that could not be interpreted."""
 
     events: tuple[Event, ...]
     unknown: tuple[str, ...] = ()
@@ -64,10 +68,10 @@ NOTHING = Mapped(())
 
 
 class Keys:
-    """The job keys of one source instance: equal to `job_key`, but quick for ids of plain letters and signs."""
+    """Builds the job keys of one source instance. The result equals `job_key`, but is faster for simple IDs."""
 
     def __init__(self, settings: SourceSettings, source: str, kinds: tuple[str, ...]) -> None:
-        """kinds: those that `of` will be asked for most. Raises `UsageError` where no key could ever fit."""
+        """`kinds` are the usual arguments of `of`. Raises `UsageError` if the settings allow no valid key."""
         self._where = (settings.tenant, source, settings.instance)
         try:
             self._begin = {kind: job_key(*self._where, kind, "x")[:-1] for kind in kinds}
@@ -88,38 +92,37 @@ class Keys:
 
 
 class Source(Protocol):
-    """One foreign format. The four texts are shown by `sources list`.
+    """One external format. `sources list` shows its four text attributes.
 
-    What shared readers need to know of a format, a source says in attributes that it may leave out:
-
-    - `pages = ("workflow_runs",)`: lists in an API's answer whose entries are records by themselves;
+    A source can describe its format to the shared readers with these optional attributes:
+    - `pages = ("workflow_runs",)`: the lists in an API response whose entries are separate records;
     - `revised_in = 2`: the fold version since which its events carry revisions, see `unrevised.py`;
     - `map_before_3`: a method like `map`, for sites below fold version 3, see `unrevised.py`;
     - `before_4`: a method that returns the source for sites below fold version 4, see `unrevised.py`;
     - `added_in_3 = ("node",)`: labels and metrics that it leaves out below fold version 3, see `unrevised.py`;
     - `former`: a method that returns the source before a correction of its series, see `former_descriptions.py`;
-    - `other_forms`: forms of its system that it does not read, see `reading/other_forms.py`.
+    - `other_forms`: formats of its system that it does not read, see `reading/other_forms.py`.
 
-    `looks_like` asks for the outermost members (`reading/members.py`), never for text somewhere in the bytes. `read`
-    takes its records from `reading/documents.py`, which opens any file, pipe or packed form.
+    `looks_like` should test the top-level members (`reading/members.py`), and never rely on text anywhere in the bytes.
+    `read` takes its records from `reading/documents.py`, which opens any file, pipe or compressed stream.
     """
 
-    name: str  # stable; second part of the job keys it makes
-    takes: str  # one line: which records
-    order: str  # one line: what puts two records of one job in order
-    identity: str  # one line: kinds, and which fields make the id
+    name: str  # This is stable, because it is the second part of the job keys.
+    takes: str  # One line on the records that it accepts.
+    order: str  # One line on how two records of one job are ordered.
+    identity: str  # One line on its kinds, and the fields that form the ID.
 
     def __init__(self, settings: SourceSettings) -> None:
         """Raises `UsageError` for a zone that does not exist."""
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """True when a record is probably of this source: cheap, from headers or shape; never raises."""
+        """Whether a record is probably of this source, judged cheaply by its headers or shape. This never raises."""
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
-        """The events of one record. Raises `Rejected` with a stable code, and nothing else, whatever the bytes."""
+        """Return the events of one record. For any input, it raises only `Rejected`, with a stable code."""
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """The records of a file, a pipe, or `-` for standard input. A bad record is yielded, not raised.
+        """Yield the records of a file, a pipe, or `-` for standard input. An invalid record is yielded, not raised.
 
-        Raises `DependencyError` when it cannot be opened, `UsageError` for a packed form that is not read.
+        Raises `DependencyError` if it cannot be opened, and `UsageError` for an unsupported compression format.
         """

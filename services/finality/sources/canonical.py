@@ -1,11 +1,11 @@
-"""Our own events: for programs that report to Finality themselves.
+"""The source for Finality's own event format, for programs that report directly.
 
-The record is the JSON of `finality.core.event.Event`. What is written in that form is taken as it stands; what programs
-and people write instead is read by `own_events/`. Then come the checks that the fold makes too, so that a mistake
-becomes a dead letter here, and within the size of an input record.
+A record is the JSON of `finality.core.event.Event`. One in exactly that form is used as it is, and `own_events/` reads
+the more lenient forms. The event then gets the same checks as in the state machine, and must fit into an input record,
+so that a mistake becomes a dead letter here.
 
-Codes: those of `payload`, BAD_FIELD (a field that does not exist, or of a type that it cannot have), BAD_EVENT (a value
-that it may not have). Each says which field, what stood there, and what belongs there.
+The rejection codes are those of `payload`, BAD_FIELD (an unknown field or a wrong type) and BAD_EVENT (an invalid
+value). Each names the field, the value that was found, and what was expected.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _PRECISIONS = frozenset(("", *(word.value for word in Precision)))
 
 
 class Canonical:
-    """Events in our own JSON form."""
+    """Reads events in Finality's own JSON format."""
 
     name = "canonical"
     takes = "Finality's own event JSON (schemas: event), one document a record"
@@ -45,12 +45,12 @@ class Canonical:
     identity = "the field job: tenant/source/instance/kind/id"
 
     def __init__(self, settings: SourceSettings) -> None:
-        """tenant and instance are those of a job that names none. Raises `UsageError` for an unknown zone."""
+        """The settings give the default tenant and instance of a job. Raises `UsageError` for an unknown zone."""
         self._home = (settings.tenant, self.name, settings.instance, "job")
         self._zone = zone_of(settings.zone)
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """A JSON object whose job is a key of five parts, or names them."""
+        """Whether the record is a JSON object whose `job` is a five-part key or an object with the key's parts."""
         if b'"job"' not in value:
             return False
         top = members(value)
@@ -60,11 +60,11 @@ class Canonical:
         return "id" in job and job.among(PARTS)
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
-        """The event itself. Raises `Rejected`."""
+        """Return the record's event. Raises `Rejected`."""
         return self.of(json_object(value), plain_size(value))
 
     def of(self, document: dict[str, Any], size: int = _ANY_SIZE) -> Mapped:
-        """The event in a parsed document. size: what `plain_size` says of its record. Raises `Rejected`."""
+        """Return the event in a parsed document. `size` is the `plain_size` of its record. Raises `Rejected`."""
         event = _as_it_stands(document, size)
         if event is not None:
             return Mapped((event,))
@@ -83,17 +83,17 @@ class Canonical:
         return Mapped((event,), tuple(times.unknown))
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """JSON lines or an array."""
+        """Read JSON lines or a JSON array."""
         return read_json(path)
 
 
 def plain_size(value: bytes) -> int:
-    """The size of a record in which all texts are ASCII; any other must be encoded to see whether it fits."""
+    """Return the size of an ASCII-only record, or else a size that forces the event to be encoded and measured."""
     return len(value) if value.isascii() and b"\\u" not in value else _ANY_SIZE
 
 
 def _as_it_stands(document: dict[str, Any], size: int) -> Event | None:
-    """The event of a document in the very form that the fold reads, which most are; None for any other."""
+    """The fast path: return the event if the document is already in canonical form, and otherwise None."""
     try:
         event = msgspec.convert(document, Event)
         if not _is_plain(event):
@@ -101,12 +101,12 @@ def _as_it_stands(document: dict[str, Any], size: int) -> Event | None:
         check_event(event, key_is_known=True)
         _check_sizes(event, size)
     except (msgspec.ValidationError, Rejected, UnicodeEncodeError):
-        return None  # whoever reads it field by field says what is wrong
+        return None  # The slow path reads it field by field, and reports the error.
     return event
 
 
 def _is_plain(event: Event) -> bool:
-    """True where each key has its one spelling, and each time can only be nanoseconds."""
+    """Whether every key is in canonical form, and every time is unambiguously in nanoseconds."""
     precision = event.precision
     if precision != "ns":
         for time in (event.at, event.start, event.end, event.created, event.slot):
@@ -122,7 +122,7 @@ def _is_key(key: str) -> bool:
 
 
 def _wrong(code: str, field: str, fields: dict[str, Any], wanted: str) -> Rejected:
-    """A refusal by the rules of the fold. field: its name, with what is inside it behind a dot."""
+    """Build the rejection for a field that breaks the event rules. A nested field is written `outer.inner`."""
     outer, _, inner = field.partition(".")
     found = fields.get(outer)
     found = found.get(inner, found) if type(found) is dict else found
@@ -130,8 +130,10 @@ def _wrong(code: str, field: str, fields: dict[str, Any], wanted: str) -> Reject
 
 
 def _check_sizes(event: Event, size: int = _ANY_SIZE) -> None:
-    """Raise `Rejected` (BAD_EVENT, TOO_LARGE) where an event could not become an input record. size: see `plain_size`;
-    its own JSON is no longer."""
+    """Raise `Rejected` (BAD_EVENT, TOO_LARGE) if an event cannot become an input record.
+
+    `size` comes from `plain_size`, and is an upper bound for the size of the encoded event.
+    """
     if event.precision not in _PRECISIONS:
         raise Rejected(
             "BAD_EVENT", field="precision", found=shown(event.precision), wanted="it is s, ms, us, ns or none"

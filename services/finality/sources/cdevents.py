@@ -1,10 +1,10 @@
-"""CDEvents: pipeline runs, task runs, builds and test runs, as their own JSON or as the data of a CloudEvent.
+"""The source for CDEvents: pipeline runs, task runs, builds and test runs, as JSON or as a CloudEvent's data.
 
-The type is `dev.cdevents.SUBJECT.PREDICATE.VERSION`. queued is PENDING, started is RUNNING, finished ends the subject
-as its outcome says. An event of another subject (artifact, service, incident, …) gives nothing: it is no job. Nor does
-a custom event of a tool's own (`dev.cdeventsx.TOOL-SUBJECT.PREDICATE.VERSION`).
+The type is `dev.cdevents.SUBJECT.PREDICATE.VERSION`. The predicate `finished` ends a job according to its outcome.
+Events of other subjects (artifact, service, incident, …) are not jobs, and are ignored. So are a tool's custom events
+(`dev.cdeventsx.TOOL-SUBJECT.PREDICATE.VERSION`).
 
-| finished, outcome | becomes | | predicate | becomes |
+| outcome of `finished` | becomes | | predicate | becomes |
 | --- | --- | --- | --- | --- |
 | success, pass | SUCCEEDED | | queued | PENDING, created |
 | failure, fail | FAILED | | started | RUNNING, start |
@@ -13,10 +13,11 @@ a custom event of a tool's own (`dev.cdeventsx.TOOL-SUBJECT.PREDICATE.VERSION`).
 | timeout, unstable, skipped | as Jenkins and others mean them | | | |
 | none given, or any other | INCONCLUSIVE | | | |
 
-Older revisions capitalise the subject's name and call the outcome `status`; both are read. A subject's id is unique
-within its source only, so the id of a job is `source#subject id`.
+Older revisions capitalise the subject's name and call the outcome `status`, and both forms are read. A subject's ID is
+unique only within its source, so a job's ID is `source#subject id`.
 
-Codes: those of `payload`, NOT_CDEVENT (no such type), NO_ID (no subject id or no source), KEY_TOO_LONG, KEY_NOT_TEXT.
+The rejection codes are those of `payload`, NOT_CDEVENT (another type), NO_ID (no subject ID or no source), KEY_TOO_LONG
+and KEY_NOT_TEXT.
 
 Source: cdevents/spec 0.3 to 0.5, core.md, continuous-integration.md, testing-events.md.
 """
@@ -42,7 +43,7 @@ CUSTOM = "dev.cdeventsx."
 _SUBJECTS = frozenset(("pipelinerun", "taskrun", "build", "testcaserun", "testsuiterun"))
 _PREDICATES = {"queued": "PENDING", "started": "RUNNING", "skipped": "SKIPPED", "finished": ""}
 _TRIGGERS = {"": "", "schedule": "scheduled", "manual": "manual", "pipeline": "upstream"}
-# By outcome: phase, reason.
+# The phase and reason for each outcome.
 _OUTCOMES = {
     "": ("INCONCLUSIVE", ""),
     **dict.fromkeys(("success", "succeeded", "successful", "pass", "passed"), ("SUCCEEDED", "")),
@@ -56,7 +57,7 @@ _OUTCOMES = {
 
 
 class CDEvents:
-    """CDEvents documents."""
+    """Reads CDEvents documents."""
 
     name = "cdevents"
     takes = "CDEvents JSON: pipelinerun, taskrun, build, testcaserun, testsuiterun"
@@ -69,7 +70,7 @@ class CDEvents:
         self._zone = zone_of(settings.zone)
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """An object with a context and a type of CDEvents."""
+        """Whether the record is an object whose `context.type` is a CDEvents type."""
         if b'"context"' not in value:
             return False
         return members(value).inner("context").text("type").lower().startswith((PREFIX, CUSTOM))
@@ -79,7 +80,7 @@ class CDEvents:
         return self.of(json_object(value))
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """JSON lines, an array, or one document."""
+        """Read JSON lines, an array, or one document."""
         return read_json(path)
 
     def of(self, document: dict[str, Any]) -> Mapped:
@@ -144,7 +145,7 @@ class CDEvents:
 
 
 def _name(content: dict[str, Any]) -> str:
-    """The name of what runs, under whichever field the subject has it."""
+    """Return the name of the pipeline, task, test case or test suite."""
     return (
         text_at(content, "pipelineName")
         or text_at(content, "taskName")

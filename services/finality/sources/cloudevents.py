@@ -1,18 +1,18 @@
-"""CloudEvents 1.0 on Kafka, both modes, around events that another source here understands.
+"""The source for CloudEvents 1.0 on Kafka, in both modes, whose data another source here can read.
 
-The mode is decided by the `content-type` header alone: a value that begins with `application/cloudevents` is structured
-(the value is the envelope), anything else is binary (attributes are `ce_` headers, the value is the data). A structured
-message may mirror its attributes in `ce_` headers; they are ignored. A record with no header of either kind, as in a
-file, is read as structured.
+Only the `content-type` header decides the mode. A value that starts with `application/cloudevents` means structured
+mode, where the record's value is the envelope and any `ce_` headers are ignored. Anything else means binary mode, where
+the attributes are `ce_` headers and the value is the data. A record with neither kind of header, as in a file, is read
+as structured.
 
-Strict, because a lenient reader loses events: an id is never invented, attribute names are lower-case letters and
-digits, no header or member comes twice. The envelope gives no identity and no order (`time` is not one): both come from
-the data. Data is understood by `type`: `dev.finality.event.v1` our own event, `dev.cdevents.…` a CDEvent,
-and `dev.tekton.event.…` a Tekton run, which is read as the Kubernetes object that it is.
+Parsing is strict, because a lenient reader loses events: an ID is never invented, attribute names are lower-case
+letters and digits, and no header or member may occur twice. A job's identity and order come from the data, never from
+the envelope or its `time`. The `type` selects the reader: `dev.finality.event.v1` is a canonical event,
+`dev.cdevents.…` a CDEvent, and `dev.tekton.event.…` a Tekton run, which is read as a Kubernetes object.
 
-Codes: those of `payload`, MISSING_ATTRIBUTE (id, source, specversion or type), BAD_ATTRIBUTE (name, type, or an empty
-value), DUPLICATE_ATTRIBUTE, BAD_VERSION, UNSUPPORTED_FORMAT (Avro, protobuf, batches), NO_DATA, NOT_JSON (data of
-another content type), UNKNOWN_TYPE (no source for it), and those of the source that reads the data.
+The rejection codes are those of `payload` and of the data's source, MISSING_ATTRIBUTE (id, source, specversion or
+type), BAD_ATTRIBUTE (name, type, or an empty value), DUPLICATE_ATTRIBUTE, BAD_VERSION, UNSUPPORTED_FORMAT (Avro,
+protobuf, batches), NO_DATA, NOT_JSON (data of another content type) and UNKNOWN_TYPE (no source reads it).
 
 Source: cloudevents/spec 1.0.2: spec.md, json-format.md, kafka-protocol-binding.md section 3.
 """
@@ -49,7 +49,7 @@ _JSON = re.compile(r"(?:application|text)/(?:[^;\s]+\+)?json\s*(?:;.*)?", re.ASC
 
 
 class Envelope(NamedTuple):
-    """attributes: name to text, bool or integer. data: parsed JSON object."""
+    """A parsed CloudEvent. An attribute's value is a string, a boolean or an integer, and `data` is a JSON object."""
 
     attributes: dict[str, Any]
     data: dict[str, Any]
@@ -70,7 +70,7 @@ class CloudEvents:
         self._kubernetes = Kubernetes(settings)
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """By headers where there are any, else an object with the members that every CloudEvent has."""
+        """Recognise a CloudEvent by its headers if it has any, and otherwise by its required members."""
         for name, content in headers:
             if name == "ce_specversion":
                 return True

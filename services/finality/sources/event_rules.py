@@ -1,4 +1,4 @@
-"""What happens to every event after its source has mapped it: redaction, the URL template, and size limits.
+"""Applies redaction, the URL template and the size limits to every event after its source has mapped it.
 
 Ingest, `finality sources check` and dry runs all map records through `with_rules`, so they see the same events.
 """
@@ -99,7 +99,7 @@ class EventRules:
         return compiled_pattern("|".join([f"(?i:{HINTS})", r"\\", *known]) if self._scrub.common_forms else r"\A\z")
 
     def _is_clean(self, event: Event) -> bool:
-        """Labels and statuses recur, so the answers for them are cached."""
+        """Whether an event has no secret. Labels and statuses recur, so the results for them are cached."""
         if (message := event.message) and not self._is_harmless(message) and self.scrub_message(message) != message:
             return False
         texts = "\n".join((event.url, event.word, *event.labels.values()))
@@ -108,7 +108,7 @@ class EventRules:
         return self._is_harmless(texts) or self._scrub(texts) == texts
 
     def _is_harmless(self, text: str) -> bool:
-        """A test that is quicker than the scrubber for long texts. False says nothing."""
+        """Whether a long text certainly has no secret. This is faster than the scrubber, and False is inconclusive."""
         is_worthwhile = len(text) > _CACHED and self.keeps_messages and text.isascii()
         return is_worthwhile and not self.may_have_secrets(text.encode())
 

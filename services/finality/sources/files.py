@@ -1,7 +1,7 @@
-"""Files of job events as their sources read them, without any broker: what every record says, and what was refused.
+"""Reads files of job events through their sources, without a broker, and counts the rejected records.
 
-Each file is opened once, whatever it is (see `reading/input_file.py`), also where its source has to be found first. The
-source of a file is the one that knows most of its first records; a record of another one is still read as its own.
+Each file is opened only once, even a pipe whose source has to be detected first (see `reading/input_file.py`). A file's
+source is the one that recognises most of its first records. A record of another source is still read by that source.
 """
 
 from __future__ import annotations
@@ -31,26 +31,29 @@ from finality.sources.suggesting.matching_preset import preset_advice
 
 __all__ = ["FileRecords"]
 
-_PROBE = 200  # readings that detection looks at
-_PROBE_BYTES = 16 << 20  # of them together
-_PATH_PROBE = 100_000  # records in which a mapping's paths are looked for
+_PROBE = 200  # The number of records that detection examines.
+_PROBE_BYTES = 16 << 20  # Their maximum total size.
+_PATH_PROBE = 100_000  # The number of records in which a mapping's paths are searched for.
 _SUGGEST = "; or run 'finality sources suggest'"
 _STATUS = re.compile(r"(?:status|state|task state|word|outcome|conclusion|result|eventType|record type)\b")
-_HEAD = 65_536  # bytes by which a form that nobody reads is named
+_HEAD = 65_536  # The number of bytes that are used to identify an unsupported format.
 
 
 class FileRecords:
-    """The records of some files, mapped as they are iterated.
+    """Iterates over the records of some files, and maps each one.
 
-    source: "" = found by each record's shape. zone: of times that carry none. total: records read so far. refused: by
-    code, how many; first: where the first one of a code lies, and what is wrong with it. shows: whoever iterates shows
-    what was refused before `check_read`; else that is asked at the end. rules: the settings for redaction and URLs.
-    mapping: a declared source that reads every record. skipped: records for which it gave nothing. unknown: what it
-    could not interpret, and how often. unknown_statuses, partly_read: the records, of any source, that had an unknown
-    status or an item that was rejected.
+    An empty `source` is detected from each record's shape. `zone` applies to timestamps without a time zone. `rules`
+    has the settings for redaction and URLs, and `mapping` is a declared source that reads every record. With `shows`,
+    the caller displays the rejections and then calls `check_read`. Otherwise, the iteration calls it at its end.
 
-    Raises `UsageError` for a source or zone that does not exist, or, when iterated, a file whose shape no source knows
-    or of which no record could be read.
+    The results are:
+    - `total`: the number of records read so far.
+    - `refused`, `first`: by rejection code, the count, and the location and reason of the first record.
+    - `skipped`, `unknown`: the records for which the mapping gave no event, and the values that it could not interpret.
+    - `unknown_statuses`, `partly_read`: the records, of any source, with an unknown status or a rejected item.
+
+    Raises `UsageError` for an unknown source or zone. Iteration raises it for a file that no source recognises, or in
+    which no record could be read.
     """
 
     def __init__(
@@ -87,7 +90,7 @@ class FileRecords:
         self.unknown: Counter[str] = Counter()
         self.refused: Counter[str] = Counter()
         self.first: dict[str, str] = {}
-        self._unread: list[str] = []  # what to say of each file in which no record could be read
+        self._unread: list[str] = []  # One error message for each file in which no record could be read.
 
     def map_for(self, contracts: Iterable[Contract]) -> None:
         """Map the records as ingest does at a site with these contracts."""
@@ -98,7 +101,7 @@ class FileRecords:
             file = InputFile(path)
             reader = self._pinned or self._reader_of(file)
             if self._mapping is None or self._mapping.document.spec.builtin:
-                file.settle()  # A mapping first looks whether the file is JSON or CSV.
+                file.settle()  # A mapping first checks whether the file is JSON or CSV.
             before, read, first = self.total, 0, ""
             for reading in reader.read(file):
                 self.total += 1
@@ -128,12 +131,14 @@ class FileRecords:
         self.partly_read += any(word.startswith("item:") for word in mapped.unknown)
 
     def refuse(self, refusal: Rejected, reading: Reading) -> None:
-        """Count a record that was refused, here or by the fold."""
+        """Count a record that the source or the state machine has rejected."""
         self.refused[refusal.code] += 1
         self.first.setdefault(refusal.code, _told(refusal, reading))
 
     def check_read(self) -> None:
-        """Raise `UsageError` where no record of a file could be read, for the answer says nothing of it."""
+        """Raise `UsageError` if no record of some file could be read, because the result would silently omit
+        that file.
+        """
         if self._unread:
             raise UsageError(self._unread[0])
 
@@ -159,7 +164,7 @@ class FileRecords:
         return self._ruled[chosen.name].map(reading.value, reading.headers)
 
     def _reader_of(self, file: InputFile) -> Source:
-        """The source that knows most of a file's first records: as they stand there, else as each source reads them."""
+        """Return the source that recognises most of a file's first records, read as JSON or else by each source."""
         looked, known = self._known(read_json(file))
         if looked and sum(known.values()) * 2 < looked:
             for name, source in self._sources.items():
@@ -175,11 +180,11 @@ class FileRecords:
         hint = remedy(head, forms) or _fault(head) or preset_advice(read_json(file))
         hint = hint or "specify one with --source (see 'finality sources list')"
         said, path = f": no source recognises these records; {hint}{_SUGGEST}", shown_path(file)
-        room = max(300 - len(said), 20)  # The path gives way, so that the advice stays whole.
+        room = max(300 - len(said), 20)  # The path is shortened, so that the advice stays complete.
         raise UsageError((path if len(path) <= room else f"…{path[1 - room :]}") + said)
 
     def _known(self, readings: Iterable[Reading]) -> tuple[int, Counter[str]]:
-        """How many of the first readings were looked at, and how many of them each source knows."""
+        """Return how many of the first records were examined, and how many of them each source recognises."""
         known: Counter[str] = Counter()
         looked = size = 0
         for reading in readings:
@@ -194,13 +199,13 @@ class FileRecords:
 
 
 def _told(refusal: Rejected, reading: Reading) -> str:
-    """Where a record lies, and what is wrong with it."""
+    """Return the location of a rejected record and the reason."""
     where = reading.where if len(reading.where) <= 80 else f"…{reading.where[-79:]}"
     return ": ".join(filter(None, (where, refusal.detail)))
 
 
 def _fault(head: bytes) -> str:
-    """What is wrong with a text that was meant as JSON; "" where it is sound, or something else."""
+    """Return the syntax error in a text that looks like JSON, or "" if it is valid or is not JSON."""
     text = text_of(head)
     if len(head) == _HEAD or text.lstrip()[:1] not in ("{", "["):
         return ""

@@ -30,7 +30,7 @@ class TenantSources:
         self.get = lru_cache(1_024)(self._build)
 
     def named_in(self, headers: Headers) -> Source | None:
-        """The source that a record's `tenant_header` asks for."""
+        """Return the source that a record's `tenant_header` names, or None."""
         content = next((content for name, content in headers if name == NAMED), None) or b""
         name, _, tenant = content.decode("utf-8", "replace").partition("/")
         return self.get(name, tenant) if tenant and len(content) <= 1_024 else None

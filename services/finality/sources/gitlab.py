@@ -1,17 +1,18 @@
-"""GitLab pipelines and jobs: webhooks, and what the API lists.
+"""The source for GitLab pipelines and jobs, from webhooks and from the API's lists.
 
-Ids are those of the whole GitLab server, so they are the identity. A retried job is a new job with an id of its own;
-its pipeline goes on under the old one and may end again. From fold version 3 on, that is its second attempt,
-and it ran for the duration that GitLab states, which leaves out the idle time before the retry.
-A child pipeline names the pipeline that started it.
+IDs are unique across a GitLab server, so they are the identity. A retried job is a new job with its own ID, while its
+pipeline continues under the old ID and may end again. From fold version 3 on, that is the pipeline's second attempt,
+and its run time is GitLab's duration, which excludes the idle time before the retry. A child pipeline names the
+pipeline that started it.
 
-A pipeline's webhook carries its jobs; each of them is mapped, so that one kind of webhook is enough. It does not say
-when the pipeline last changed: the latest time of its jobs does. `manual` waits for a person and may do so for ever.
+A pipeline's webhook includes its jobs. Each of them is mapped, so that one kind of webhook is enough. The webhook has
+no update time for the pipeline, so the latest time of its jobs is used. The status `manual` waits for a person,
+possibly forever.
 
-Taken: `object_kind` pipeline and build, alone or in GitLab's list of webhooks that it sent; an entry or a page of
-`/pipelines`, `/pipelines/ID/jobs`, `/jobs`, `/bridges`. Left out: all other webhooks (no events).
+This reads webhooks with the `object_kind` pipeline or build, alone or in GitLab's list of sent webhooks, and an entry
+or a page of `/pipelines`, `/pipelines/ID/jobs`, `/jobs` or `/bridges`. Other webhooks give no events.
 
-Codes: those of `payload` and of job keys; NO_ID, NO_STATE.
+The rejection codes are those of `payload` and of job keys, NO_ID and NO_STATE.
 
 Source: GitLab `lib/gitlab/data_builder/{pipeline,build}.rb`, `app/models/concerns/ci/has_status.rb`,
 `app/models/concerns/enums/ci/commit_status.rb`; Pipelines API and Jobs API.
@@ -48,7 +49,7 @@ _STATUS = {
     "waiting_for_callback": ("PENDING", ""),
     "preparing": ("PENDING", ""),
     "pending": ("PENDING", ""),
-    "scheduled": ("PENDING", ""),  # for a time that its definition names
+    "scheduled": ("PENDING", ""),  # It is delayed until a time in its definition.
     "manual": ("PAUSED", ""),
     "running": ("RUNNING", ""),
     "canceling": ("CANCELLING", ""),
@@ -66,10 +67,10 @@ _REASONS = {
     "server_timeout_canceling": "TIMEOUT",
     "stuck_or_timeout_failure": "TIMEOUT",
 }
-_OTHER_HOOKS = frozenset(  # they say nothing of a run
+_OTHER_HOOKS = frozenset(  # These webhooks describe no run.
     ("push", "tag_push", "issue", "work_item", "note", "merge_request", "wiki_page", "deployment", "release", "emoji")
 ) | {"feature_flag", "access_token", "member", "project", "subgroup", "milestone", "vulnerability"}
-_JOB = ("pipeline", "stage", "status")  # members of an entry of the API that tell what it is
+_JOB = ("pipeline", "stage", "status")  # These members identify an API entry as a job.
 _PIPELINES = (("id", "ref", "sha", "status", "web_url"), ("id", "ref", "sha", "status", "project_id"))
 _API = "glab api projects/ID/pipelines"
 _HEADER = "x-gitlab-event"
@@ -87,7 +88,7 @@ _CREATION = 30 * 10**9  # GitLab creates the jobs of a new pipeline within this 
 
 
 class GitLab:
-    """Pipelines and jobs of gitlab.com or a server of one's own."""
+    """Reads the pipelines and jobs of gitlab.com or of a self-managed server."""
 
     name = "gitlab"
     takes = "GitLab webhooks of pipelines and jobs (object_kind pipeline, build); pipelines and jobs that the API lists"
@@ -105,7 +106,7 @@ class GitLab:
         self._before_3._is_version_3 = False
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """The X-Gitlab-Event header, an object_kind, or a pipeline or job as the API writes it."""
+        """Recognise the X-Gitlab-Event header, an `object_kind`, or a pipeline or job from the API."""
         if any(name.lower() == _HEADER for name, _ in headers):
             return True
         first = first_members(value)
@@ -136,7 +137,7 @@ class GitLab:
         return former
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """JSON lines, an array, or one document."""
+        """Read JSON lines, an array, or one document."""
         return read_json(path)
 
     def _entry(self, record: Box) -> Mapped:
@@ -149,12 +150,12 @@ class GitLab:
             return self._job(_unprefixed(record), record)
         if kind:
             return NOTHING if kind in _OTHER_HOOKS else Mapped((), (f"object_kind:{clip(kind, 64)}",))
-        if "event_name" in record:  # of members, groups and projects
+        if "event_name" in record:  # These are events of members, groups and projects.
             return NOTHING
         return self._job(record, {}) if all(name in record for name in _JOB) else self._pipeline(record, {}, [])
 
     def _hook(self, record: Box) -> Mapped:
-        """A pipeline's webhook: the pipeline, and its jobs."""
+        """Map a pipeline's webhook to the events of the pipeline and of its jobs."""
         pipeline = object_at(record, "object_attributes")
         jobs = rows_of(record, "builds")
         whole = self._pipeline(pipeline, record, jobs)
@@ -196,21 +197,21 @@ class GitLab:
 
 
 def _state(box: Box, event: Event, more: list[str]) -> Mapped:
-    """An event with the state of a pipeline or job. more: further times that belong to it."""
+    """Add the state of a pipeline or job to an event. `more` has further timestamps that belong to it."""
     word = text_at(box, "status").lower()
     if not word:
         raise Rejected("NO_STATE", "the pipeline or job has no status")
     created, start, end = (_time(text_at(box, name))[0] for name in _TIMES)
     waited = count_of(box.get("queued_duration"))
     if created and not start and waited >= 0:
-        start = str(int(created) + waited * 10**9)  # a pipeline's webhook says it so
+        start = str(int(created) + waited * 10**9)  # A pipeline's webhook gives only the queue time.
     known = _STATUS.get(word)
     phase, reason = known or ("INCONCLUSIVE" if end else "UNKNOWN", "")
     if phase == "FAILED":
         said = text_at(box, "failure_reason")
         reason = _REASONS.get(said) or re.sub(r"[^A-Z0-9]+", "_", said.upper())[:64] or reason
     begun_at = max(created, start, key=lambda time: int(time or 0))
-    if phase not in ENDED or int(end or 0) < int(begun_at or 0):  # an end before the beginning is none
+    if phase not in ENDED or int(end or 0) < int(begun_at or 0):  # An end before the start is ignored.
         end = ""
     times = [end] if end else [_time(text_at(box, "updated_at"))[0], created, start, *(_time(text)[0] for text in more)]
     at = max(times, key=lambda time: int(time or 0))
@@ -219,7 +220,7 @@ def _state(box: Box, event: Event, more: list[str]) -> Mapped:
         (
             replace(
                 event,
-                attempt=1,  # one of its own for each id, so that polls and webhooks stand in one order
+                attempt=1,  # Each ID has one attempt, so that polled records and webhooks share one order.
                 at=at,
                 precision="ms" if at and int(at) % 10**9 else "s" if at else "none",
                 created=created,
@@ -236,10 +237,10 @@ def _state(box: Box, event: Event, more: list[str]) -> Mapped:
 
 
 def _timed(event: Event, box: Box, jobs: list[Box]) -> Event:
-    """A pipeline's event with its attempt and start.
+    """Add the attempt and the start to a pipeline's event.
 
-    A job that was created after the pipeline began is a retry. A webhook lists only the latest try of each job, so it
-    cannot tell how many retries there were. A record without jobs shows no retry at all, so its duration always counts.
+    A job that was created after the pipeline started is a retry. A webhook lists only the latest try of each job, so
+    the number of retries is unknown. A record without jobs shows no retry at all, so its duration is always used.
     """
     began = max(int(event.start or 0), int(event.created or 0) + _CREATION)
     created = (int(_time(text_at(job, "created_at"))[0] or 0) for job in jobs if event.created)
@@ -256,7 +257,7 @@ def _timed(event: Event, box: Box, jobs: list[Box]) -> Event:
 
 
 def _described(event: Event, pages: str, box: Box, hook: Box) -> Event:
-    """The event with series, message, URL and trigger. pages: `pipelines` or `jobs`, as in GitLab's addresses."""
+    """Add the series, message, URL and trigger to an event. `pages` is `pipelines` or `jobs`, as in GitLab's URLs."""
     pipeline = box if pages == "pipelines" else object_at(box, "pipeline")
     home = text_at(hook, "project", "web_url") or text_at(hook, "repository", "homepage")
     built = f"{home}/-/{pages}/{number_text(box.get('id'))}"
@@ -281,13 +282,13 @@ def _described(event: Event, pages: str, box: Box, hook: Box) -> Event:
 
 
 def _time(text: str) -> tuple[str, str]:
-    """A time as the API writes it, or as webhooks do."""
+    """Parse a timestamp in the format of the API or of webhooks."""
     match = _RAILS.fullmatch(text)
     return iso(text if match is None else match[1] + ("Z" if match[2] else f"{match[3]}:{match[4]}"))
 
 
 def _unprefixed(hook: Box) -> Box:
-    """A job's webhook with the names that the API gives to its fields."""
+    """Rename the fields of a job's webhook to the names that the API uses."""
     job = {name.removeprefix("build_"): item for name, item in hook.items() if name.startswith("build_")}
     more = {"ref": hook.get("ref"), "retries_count": hook.get("retries_count")}
     return job | more | {"pipeline": {"id": hook.get("pipeline_id")}}

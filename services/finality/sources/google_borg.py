@@ -1,12 +1,12 @@
-"""Google Borg cluster traces of 2011 (clusterdata-2011-2): job events and task events, one CSV row a record.
+"""The source for Google's 2011 Borg cluster traces (clusterdata-2011-2), with one CSV row in each record.
 
-Told apart by the number of columns: 8 = job event, 5 = job event reduced to time, missing-info, job id, code, class;
-13 = task event. A job or task leaves the running state by codes 2 to 6 and comes back only by a later SUBMIT; so an
-ending is never final by its word. The trace's own order is the revision: its time, then the step of life.
+The number of columns gives the row's type: 8 for a job event, 13 for a task event, and 5 for a job event reduced to
+time, missing-info, job ID, code and class. Codes 2 to 6 end a job or task, but a later SUBMIT can restart it, so no
+code is final by itself. The revision is the trace's own order: its time, then the phase's rank in the life cycle.
 
-Trace time is microseconds since 600 s before the trace begins; the calendar date was never published. Times here are
-trace times as if that moment were 1970: right to compare and to subtract, no dates. Zero (before the trace) and 2^63-1
-(after it) are unknown times; in the order they stand first and last.
+Trace time is in microseconds since 600 s before the trace starts, and the calendar date was never published. Times are
+stored as if that moment were 1970, so they can be compared and subtracted, but are not real dates. Zero (before the
+trace) and 2^63-1 (after it) are unknown times, which sort first and last.
 
 | code | becomes | | code | becomes |
 | --- | --- | --- | --- | --- |
@@ -16,14 +16,14 @@ trace times as if that moment were 1970: right to compare and to subtract, no da
 | 3 FAIL | FAILED, reason ERROR | | 8 UPDATE_RUNNING | no phase |
 | 4 FINISH | SUCCEEDED | | other | UNKNOWN |
 
-The missing-info flag goes into the word, and into the reason where the code gives none: 0 INFERRED (from a snapshot),
-1 DISAPPEARED (neither record nor snapshot), 2 UNSEEN (its creation was not seen).
+The missing-info flag is added to `word`, and becomes the reason if the code gives none: 0 INFERRED (from a snapshot), 1
+DISAPPEARED (neither record nor snapshot), 2 UNSEEN (its creation was not seen).
 
-Rows that were saved again are read as they were meant: whole numbers as `1.0` (pandas writes a column with empty cells
-so), `NaN`, `NA` and `NULL` for empty cells, quotes, semicolons or tabs, a number before each row, a line of titles.
-A number that lost digits (`5.42E+09`) names no job.
+Rows that another program has saved again are normalised: integers written as `1.0` (as pandas does in a column with
+empty cells), `NaN`, `NA` and `NULL` for empty cells, quotes, semicolons or tabs, row numbers, and a header line. A job
+ID that has lost digits (`5.42E+09`) is rejected.
 
-Codes: BAD_ROW (columns, digits).
+The rejection code is BAD_ROW, for wrong columns or digits.
 
 Source: google/cluster-data, ClusterData2011_2.md; pandas, `DataFrame.to_csv`; R, `write.csv`.
 """
@@ -45,7 +45,7 @@ from finality.sources.reading.payload import clip
 
 __all__ = ["GoogleBorg"]
 
-# By code: word, phase, reason, step of life.
+# The source status, phase, reason and life-cycle rank of each code.
 _CODES = {
     code: (word, phase, reason, phase_rank(phase) if phase else -1)
     for code, word, phase, reason in (
@@ -63,17 +63,18 @@ _CODES = {
 _MISSING = {b"0": "INFERRED", b"1": "DISAPPEARED", b"2": "UNSEEN"}
 _ROW = re.compile(rb"[0-9]{1,19},[0-9]?,[0-9]{1,20},(?:[0-9]{1,2},[^,]*(?:(?:,[^,]*){3})?|[0-9]+(?:,[^,]*){9})")
 _ZERO = b"0"[0]
-_UNKNOWN = (0, MAX_TIME)  # microseconds that mean before and after the trace
+_UNKNOWN = (0, MAX_TIME)  # These times mean before and after the trace.
 _SAVED = re.compile(rb"([0-9]+)\.0*")
 _EMPTY = frozenset((b"nan", b"na", b"n/a", b"null", b"none", b"\\n"))
-_COUNTING = frozenset(b",".join(b"%d" % n for n in range(columns)) for columns in (5, 8, 13))  # titles of pandas
-_AFTER = 2**58  # microseconds, beyond any of the trace
+# The default column titles of pandas.
+_COUNTING = frozenset(b",".join(b"%d" % n for n in range(columns)) for columns in (5, 8, 13))
+_AFTER = 2**58  # In microseconds, later than any time in the trace.
 _LATEST = MAX_TIME // 1000  # microseconds
 _LONGEST = 4096  # bytes of a row
 
 
 class GoogleBorg:
-    """Job and task events of the 2011 traces."""
+    """Reads the job and task events of the 2011 traces."""
 
     name = "google-borg"
     revised_in = 2
@@ -83,7 +84,10 @@ class GoogleBorg:
     identity = "job: job id; task: job id-task index"
 
     def __init__(self, settings: SourceSettings) -> None:
-        """Raises `UsageError` where no key would fit. Digits need no encoding: a key is a fixed beginning and an id."""
+        """Precompute the key prefixes, because numeric IDs need no encoding.
+
+        Raises `UsageError` if no key would fit.
+        """
         keys = Keys(settings, self.name, ("job", "task"))
         self._job = keys.of("job", "0")[:-1]
         self._task = keys.of("task", "0")[:-1]
@@ -94,14 +98,14 @@ class GoogleBorg:
             )
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """Three whole numbers, a code or index, and as many columns as one of the tables has."""
+        """Recognise a row that starts with the expected integers and has the column count of one of the tables."""
         if len(value) > _LONGEST or value[:1] in (b"{", b"["):
             return False
         value = value.rstrip(b"\r\n")
         return _ROW.fullmatch(value) is not None or _ROW.fullmatch(b",".join(_as_meant(value))) is not None
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
-        """One event. Raises `Rejected` (BAD_ROW)."""
+        """Return the row's event. Raises `Rejected` (BAD_ROW)."""
         if len(value) > _LONGEST:
             raise Rejected("BAD_ROW", f"{len(value)} bytes, at most {_LONGEST}")
         value = value.rstrip(b"\r\n")
@@ -116,7 +120,7 @@ class GoogleBorg:
             return self._event(row)
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """The rows of a file, plain or packed."""
+        """Read the rows of a plain or compressed file."""
         return read_lines(path)
 
     def _event(self, row: list[bytes]) -> Mapped:
@@ -173,7 +177,7 @@ class GoogleBorg:
 
 
 def _as_meant(value: bytes) -> list[bytes]:
-    """The cells of a row that a program saved again, written as the trace has them; none for a line of titles."""
+    """Normalise the cells of a row that another program has saved again. A header line gives no cells."""
     separator = next((one for one in (b";", b"\t") if one in value), b",")
     row = []
     for cell in value.split(separator):
@@ -181,8 +185,8 @@ def _as_meant(value: bytes) -> list[bytes]:
         saved = _SAVED.fullmatch(plain)
         row.append(saved[1] if saved else b"" if plain.lower() in _EMPTY else plain)
     if len(row) in (6, 9, 14):
-        del row[0]  # the number of the row
-    is_named = b"job" in value.lower() or b"V2" in row  # as people name them, and as R does
+        del row[0]  # This is the row number.
+    is_named = b"job" in value.lower() or b"V2" in row  # Column titles by a user, or by R.
     if b",".join(row) in _COUNTING or (is_named and not any(cell.isdigit() for cell in row)):
         return []
     return row

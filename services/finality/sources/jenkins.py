@@ -1,16 +1,18 @@
-"""Jenkins builds: what the Notification plugin sends, and what the API lists.
+"""The source for Jenkins builds, from the Notification plugin and from the API's lists.
 
-A build has no id of its own: the path of its job and its number are the identity, as they stand in every address
-(`job/etl/job/nightly/12/` is `etl/nightly/12`). `result` may be set while a build still runs (it can only get worse);
-`building`, or the phase of a notification, says whether it is over.
+A build has no ID of its own. Its identity is its job's path and its number, as in its URL (`job/etl/job/nightly/12/` is
+`etl/nightly/12`). `result` may be set while a build is still running, and can only get worse. `building`, or a
+notification's phase, shows whether the build has finished.
 
-UNSTABLE is no success: the build came to its end, and tests or a threshold failed. It becomes FAILED, reason UNSTABLE.
-ABORTED may be a person or a timeout, which Jenkins does not tell apart: CANCELLED, reason ABORTED.
+UNSTABLE means that the build finished but tests or a threshold failed. It becomes FAILED with the reason UNSTABLE.
+ABORTED can be caused by a person or a timeout, which Jenkins does not distinguish. It becomes CANCELLED with the reason
+ABORTED.
 
-Taken: `{"name": …, "build": {"phase": …}}`; a build of `api/json`; a job or folder with builds in it, at any depth, as
-a `tree` asks for them; runs of the Pipeline Stage View (`wfapi`). Left out: colours of jobs, which name no build.
+This reads notifications (`{"name": …, "build": {"phase": …}}`), a build from `api/json`, a job or folder with builds at
+any depth as a `tree` query returns them, and runs of the Pipeline Stage View (`wfapi`). The colours of jobs are
+ignored, because they name no build.
 
-Codes: those of `payload` and of job keys; NO_ID; NO_STATE (a list that names builds and no results).
+The rejection codes are those of `payload` and of job keys, NO_ID, and NO_STATE (a list of builds without results).
 
 Source: notification-plugin `Phase`, `JobListener`, `BuildState`, `Format`; Jenkins `hudson.model.Result`; Remote access
 API.
@@ -66,13 +68,13 @@ _SHORT_FRACTION = re.compile(r"(.*:\d\d)\.(\d{1,3})([^\d].*)", re.ASCII)
 _TREE = "jobs[fullName,builds[number,url,result,building,timestamp,duration]]"
 _HINT = f"ask for them: api/json?tree={_TREE}"
 _CLASSES = ("hudson.", "jenkins.", "org.jenkinsci.", "com.cloudbees.", "org.jenkins")
-_LONGEST = 10**12  # milliseconds of a build
-_DEEPEST = 16  # folders in folders
+_LONGEST = 10**12  # The longest duration of a build, in ms.
+_DEEPEST = 16  # The deepest nesting of folders.
 _OWN_RESULTS = ("", "SUCCESS", "UNSTABLE", "FAILURE", "NOT_BUILT", "ABORTED")
 
 
 class Jenkins:
-    """Builds of one Jenkins."""
+    """Reads the builds of one Jenkins server."""
 
     name = "jenkins"
     added_in_3 = ("node", "commit", "user")
@@ -92,7 +94,7 @@ class Jenkins:
         self._before_3._is_version_3 = False
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """A notification, or a class name of Jenkins, or a build's or job's own fields."""
+        """Recognise a notification, a Jenkins class name, or the fields of a build or job."""
         first = first_members(value)
         if first.text("_class").startswith(_CLASSES):
             return True
@@ -118,7 +120,7 @@ class Jenkins:
         return self._before_3.map(value, headers)
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """Any JSON. A folder is given job by job, a job build by build."""
+        """Read any JSON. A folder is split into its jobs, and a job into its builds."""
         return read_json(path, lists=("jobs", *_BUILDS))
 
     def _any(self, box: Box) -> Mapped:
@@ -134,7 +136,7 @@ class Jenkins:
         return map_items(builds, lambda build: self._build(build, build["path"]))
 
     def _notified(self, box: Box) -> Mapped:
-        """An event of the Notification plugin."""
+        """Map an event of the Notification plugin."""
         build = object_at(box, "build")
         phase = text_at(build, "phase")
         at = _timestamp(build.get("timestamp"))
@@ -161,7 +163,7 @@ class Jenkins:
         return _mapped(event, state, at, start, end)
 
     def _build(self, box: Box, path: str) -> Mapped:
-        """A build as the API gives it. path: of its job, where that is known."""
+        """Map a build from the API. `path` is that of its job, if it is known."""
         key = self._key(box, path)
         start = _timestamp(box.get("timestamp"))
         result, building = text_at(box, "result"), box.get("building", box.get("inProgress"))
@@ -176,7 +178,7 @@ class Jenkins:
         return _mapped(event, _ending(result), end or start, start, end)
 
     def _staged(self, box: Box) -> Mapped:
-        """A run of the Pipeline Stage View."""
+        """Map a run of the Pipeline Stage View."""
         href = text_at(box, "_links", "self", "href").partition("/wfapi")[0]
         event = Event(job=self._key({"number": box.get("id"), "url": href}, ""), snapshot=True)
         word = text_at(box, "status")
@@ -188,7 +190,7 @@ class Jenkins:
         return _mapped(event, _ending(word), end or start, start, end)
 
     def _key(self, build: Box, path: str) -> str:
-        """The key of a build: by its own address, else by its job and number."""
+        """Return a build's key, from its own URL or else from its job's path and its number."""
         own = _path(text_at(build, "full_url") or text_at(build, "url"))
         number = number_text(build.get("number"))
         if not own and not (path and number):
@@ -203,7 +205,7 @@ def _mapped(event: Event, state: tuple[str, str, str], at: str, start: str, end:
     job, _, number = path.rpartition("/")
     done = replace(
         event,
-        attempt=1,  # a build is never run again: notifications and polls stand in one order
+        attempt=1,  # A build is never run again, so notifications and polled records share one order.
         at=at,
         precision="ms" if at else "none",
         start=start,
@@ -237,12 +239,12 @@ def _placement(build: Box) -> dict[str, str]:
 
 
 def _ending(result: str) -> tuple[str, str, str]:
-    """Phase, reason and word of a build that is over."""
+    """Return the phase, reason and source status of a finished build."""
     return *_RESULTS.get(result.upper(), ("INCONCLUSIVE", "")), clip(result, 64)
 
 
 def _names_builds(job: Box, depth: int = 0) -> bool:
-    """True where builds were asked for: a job may have none yet."""
+    """Whether the response includes a list of builds. That list may be empty for a new job."""
     return any(type(job.get(name)) is list for name in _BUILDS) or (
         depth < _DEEPEST and any(_names_builds(inner, depth + 1) for inner in rows_of(job, "jobs"))
     )
@@ -260,13 +262,13 @@ def _builds_in(job: Box, above: str, depth: int = 0) -> Iterator[Box]:
 
 
 def _path_of(job: Box, above: str) -> str:
-    """The full name of a job: as it says, by its address, or below the folder it was found in."""
+    """Return a job's full name, from `fullName`, from its URL, or from its name below the folder `above`."""
     name = text_at(job, "name")
     return text_at(job, "fullName") or _path(text_at(job, "url")) or (f"{above}/{name}" if above and name else name)
 
 
 def _path(address: str) -> str:
-    """`etl/nightly/12` of `https://ci.example.org/job/etl/job/nightly/12/`; "" for any other address."""
+    """Return `etl/nightly/12` for `https://ci.example.org/job/etl/job/nightly/12/`, and "" for any other URL."""
     found = _ADDRESS.search(address)
     parts = found[1].strip("/").split("/") if found else []
     names = []
@@ -277,7 +279,7 @@ def _path(address: str) -> str:
 
 
 def _timestamp(value: Any) -> str:
-    """Milliseconds since 1970; older versions of the plugin write text, whose milliseconds lack their zeros."""
+    """Parse ms since 1970, or the text of older plugin versions, whose milliseconds have no leading zeros."""
     if type(value) is str and not value.isdigit():
         match = _SHORT_FRACTION.fullmatch(value)
         return iso(value if match is None else f"{match[1]}.{match[2]:0>3}{match[3]}")[0]

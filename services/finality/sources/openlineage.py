@@ -1,43 +1,43 @@
-"""OpenLineage run events, with what Airflow and dbt put into their facets.
+"""The source for OpenLineage run events, including the facets of Airflow, Spark, Dagster and dbt.
 
-A run is one attempt by OpenLineage's own rules: a retry has a new run id. So the kind is `run`, the id is `run.runId`,
-and the attempt is 1. Some truths are in no run event, and the facets of Airflow and dbt tell them:
+In OpenLineage, a run is one attempt, and a retry has a new run ID. The kind is therefore `run`, the ID is `run.runId`,
+and the attempt is 1. Some integrations need special handling:
 
-- *Airflow's tries.* A task is one job of kind `task` with numbered attempts, id `DAG run id/task id` (`[map index]`
-  behind it for mapped tasks), instead of one run for each try. A FAIL with tries left is RETRYING: Airflow sends the
-  same FAIL whether it will try again or not.
-- *Airflow's last words.* The event that ends a DAG run says how each task ended in Airflow's own words. skipped and
-  upstream_failed appear nowhere else (a task that skips itself sends COMPLETE; one that never starts sends nothing), so
-  each task whose word is not success has an event with that word. It carries a revision (the event's time), so that it
-  wins over the task's own events, whatever its worker's clock said. A word that is no ending is left to the task's own
-  events; so is success, which Airflow says of a mapped task when its last instance succeeded.
-- *Airflow's mapped tasks.* The end of a DAG run has one state for each task id and none for its mapped instances.
-  A last event (`ends_children`) therefore ends every task of that DAG run that is still open.
-- *Airflow's interfered tasks.* Where a person sets the state of a task, Airflow's API server sends an event without the
-  `airflow` facet: the task is known by its name, `DAG.task`, and the try by nothing. Its COMPLETE carries a revision
-  too, for success is no last word; its FAIL counts when the DAG run ends, since the task may be cleared before.
-- *Dagster's assets.* All assets of a run send that run's ID. Each is a job with the id `run id/job name`, and the run
-  is its parent. A materialization counts before a failure that the integration only presumes.
+- *Airflow's tries.* A task is one job of kind `task` with numbered attempts, instead of one run for each try. Its ID is
+  `DAG run id/task id`, followed by `[map index]` for a mapped task. A FAIL with tries left becomes RETRYING, because
+  Airflow sends the same FAIL whether or not it will retry.
+- *Airflow's final task states.* The event that ends a DAG run lists the state of each task. skipped and upstream_failed
+  appear nowhere else: a task that skips itself sends COMPLETE, and one that never starts sends nothing. Each task that
+  did not succeed therefore gets an event with that state. Its revision is the event's time, so that it wins over the
+  task's own events regardless of the worker's clock. Non-terminal states are ignored. So is success, which Airflow
+  reports for a mapped task when its last instance succeeded.
+- *Airflow's mapped tasks.* The end of a DAG run has one state for each task ID and none for its mapped instances. A
+  last event (`ends_children`) therefore ends every task of that DAG run that is still open.
+- *Airflow's manually changed tasks.* If a user sets a task's state, Airflow's API server sends an event without the
+  `airflow` facet. The task is then identified by its name, `DAG.task`, and the try is unknown. Its COMPLETE gets a
+  revision too, because success is ignored at the end of the DAG run. Its FAIL takes effect when the DAG run ends,
+  because the task may be cleared before that.
+- *Dagster's assets.* All assets of a run send that run's ID. Each is a job with the ID `run id/job name`, and the run
+  is its parent. A materialization wins over a failure that the integration only presumes.
 - *Spark's applications.* Spark sends COMPLETE for an application however it ended. Under `finality exec`, the
   application and its queries are children of that run, and the API adds the application's FAIL. Otherwise a query's
   FAIL also makes its application INCONCLUSIVE, because no later event proves that the application survived.
-- *dbt's nodes.* dbt-ol sends ABORT for a node that dbt skipped, and OTHER for one that ended in a way that it does not
-  know: INCONCLUSIVE. Only the command has the type JOB; tests of units, functions and more have none. An ABORT of the
-  command is one. dbt-ol gives it a time without a zone, when the command was killed.
+- *dbt's nodes.* dbt-ol sends ABORT for a node that dbt skipped, and OTHER for an unknown ending, which becomes
+  INCONCLUSIVE. Only the command has the type JOB, while unit tests, functions and other nodes have none. An ABORT of
+  the command is a real cancellation. If the command was killed, dbt-ol gives it a time without a zone.
 
-*An ending is the last word on a run*, for another try has another id. So it has a revision, and wins over whatever says
-that the run goes on. Spark sends two of them where a query fails: FAIL, and COMPLETE at the same time or later, since
-the end of a query does not say how it went. FAIL counts before ABORT, and that before COMPLETE. DAG runs of Airflow are
-left out of this: one that is cleared and runs again keeps its first id (see `cleared_dag_runs`).
+*An ending is final*, because another try has another ID. It therefore gets a revision, and wins over any event that
+shows the run as open. For a failed query, Spark sends both FAIL and, at the same time or later, a COMPLETE that only
+marks the query's end. FAIL wins over ABORT, and ABORT over COMPLETE. Airflow's DAG runs are exempt, because one that is
+cleared and runs again keeps its first ID (see `cleared_dag_runs`).
 
-Other OTHER and events without a type change no phase. Datasets give row counts as metrics, summed over one event:
-rows_in, rows_out, bytes_out. The name is `namespace.job`, labels come from jobType, dbt and tags facets.
-A facet of another shape than its schema is ignored: it must not cost the ending that the event reports.
+Other OTHER events, and events without a type, change no phase. The datasets of one event give the summed metrics
+rows_in, rows_out and bytes_out. The name is `namespace.job`, and the labels come from the jobType, dbt and tags facets.
+A facet that does not match its schema is ignored, so that the event's ending is not lost. Clients up to 0.13 call the
+parent facet `parentRun`. A page of Marquez' API (`events`) is read event by event.
 
-Codes: those of `payload`, NO_RUN (dataset and job events, or a run without an id: they end nothing), KEY_TOO_LONG,
-KEY_NOT_TEXT, TOO_MANY_TASKS (over 4,096 tasks in one event).
-
-Clients up to 0.13 name the parent's facet `parentRun`. A page of Marquez' API (`events`) is read event by event.
+The rejection codes are those of `payload`, NO_RUN (a dataset or job event, or a run without an ID), KEY_TOO_LONG,
+KEY_NOT_TEXT and TOO_MANY_TASKS (over 4,096 tasks in one event).
 
 Source: OpenLineage spec 2-0-2; apache-airflow-providers-openlineage facets; OpenLineage 1.51 `provider/dbt`,
 `SparkSQLExecutionContext.java`, CHANGELOG (0.14: `parentRun`).
@@ -76,7 +76,7 @@ from finality.sources.reading.times import iso, zone_of
 
 __all__ = ["OpenLineage"]
 
-# By event type: phase, reason.
+# The phase and reason for each event type.
 _TYPES = {
     "START": ("RUNNING", ""),
     "RUNNING": ("RUNNING", ""),
@@ -86,7 +86,7 @@ _TYPES = {
     "OTHER": ("", ""),
     "": ("", ""),
 }
-# Airflow's words for a task at the end of its DAG run: phase, reason; "" = no event.
+# The phase and reason for each task state at the end of an Airflow DAG run. An empty phase gives no event.
 _TASK_WORDS = {
     "success": ("", ""),
     "skipped": ("SKIPPED", ""),
@@ -109,7 +109,7 @@ _TASK_WORDS = {
         ("", ""),
     ),
 }
-# Which of several endings of one run counts: the greatest, then the latest.
+# The precedence of several endings of one run. The highest rank wins, and then the latest.
 _LAST_WORDS = {"SUCCEEDED": 1, "INCONCLUSIVE": 1, "SKIPPED": 2, "CANCELLED": 2, "FAILED": 3}
 _AIRFLOW = "its OpenLineage events (package apache-airflow-providers-openlineage)"
 _SPARK = "its OpenLineage events (spark.extraListeners=io.openlineage.spark.agent.OpenLineageSparkListener)"
@@ -136,7 +136,7 @@ class _Seen(Struct, gc=False):
 
 
 class OpenLineage:
-    """Run events of any OpenLineage producer."""
+    """Reads the run events of any OpenLineage producer."""
 
     name = "openlineage"
     takes = "OpenLineage RunEvent JSON, as the Kafka transport sends it (Airflow, Spark, dbt, Flink, clients)"
@@ -166,7 +166,7 @@ class OpenLineage:
         self._zone = zone_of(settings.zone)
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """An object with an eventTime, and a run, job or dataset as OpenLineage identifies them."""
+        """Recognise an object with an `eventTime`, and an OpenLineage run, job or dataset."""
         found = members(value)
         return "eventTime" in found and (
             found.has("producer", "schemaURL")
@@ -249,7 +249,7 @@ class OpenLineage:
         return marked(Mapped(tuple(events), tuple(unknown)), airflow_mark(facets) if is_version_3 else "")
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """JSON lines, an array, one event, or a page of Marquez' API."""
+        """Read JSON lines, an array, one event, or a page of Marquez' API."""
         return read_json(path, self.pages)
 
     def _key(self, kind: str, ident: str) -> str:
@@ -317,9 +317,9 @@ class OpenLineage:
         return replace(event, attempt=0 if start else 1, start=start, revision=str(max(revision, 1)))
 
     def _as_cleared_task(self, event: Event, dag_run: dict[str, Any]) -> Event:
-        """A cleared task's ending wins over the previous end of its DAG run, but not over the next one.
+        """Give a cleared task's ending a revision that wins over the previous end of its DAG run, but not the next.
 
-        The DAG run's new start lies between the two, and the scheduler's clock gives all three times.
+        The DAG run's new start is between the two, and all three times come from the scheduler's clock.
         """
         start = iso(text_at(dag_run, "start_date"), self._zone)[0] or event.at
         return (
@@ -327,7 +327,7 @@ class OpenLineage:
         )
 
     def _last_words(self, seen: _Seen, words: dict[str, Any], unknown: list[str]) -> Iterator[Event]:
-        """One event for each task of a DAG run that Airflow says did not simply succeed."""
+        """Yield an event for each task that, according to the end of its DAG run, ended without success."""
         if len(words) > _MOST_TASKS:
             raise Rejected("TOO_MANY_TASKS", f"{len(words)} tasks, at most {_MOST_TASKS}")
         dag_run = self._key("run", seen.run_id)
@@ -377,7 +377,7 @@ def _doubt_about_application(query: Event) -> Event:
 
 
 def _task_by_name(event: dict[str, Any], seen: _Seen) -> str:
-    """The id of an Airflow task whose event does not say it; "" for any other run."""
+    """Derive an Airflow task's ID from its name if its event has no `airflow` facet. Returns "" for any other run."""
     kind = object_at(event, "job", "facets", "jobType")
     dag, name = text_at(seen.facets, "parent", "job", "name"), text_at(event, "job", "name")
     is_task = (text_at(kind, "integration"), text_at(kind, "jobType")) == ("AIRFLOW", "TASK")
@@ -396,7 +396,7 @@ def _name(event: dict[str, Any]) -> str:
 
 
 def _labels(job_facets: dict[str, Any], run_facets: dict[str, Any]) -> dict[str, str]:
-    """Labels from the tags facets, then what names the producing integration (which wins)."""
+    """Return the labels from the tags facets, overridden by those that identify the producing integration."""
     labels: dict[str, str] = {}
     for facets in (job_facets, run_facets):
         if "tags" not in facets:
@@ -404,7 +404,7 @@ def _labels(job_facets: dict[str, Any], run_facets: dict[str, Any]) -> dict[str,
         tags = object_at(facets, "tags").get("tags")
         for tag in tags[:_MOST_LABELS] if type(tags) is list else ():
             key = text_at(tag, "key") if type(tag) is dict else ""
-            if key and key.isascii():  # label names are hashed, and sort alike everywhere only in ASCII
+            if key and key.isascii():  # Label names are hashed, and only ASCII sorts the same everywhere.
                 labels[key[:128]] = clip(text_at(tag, "value"), 128)
     if kind := object_at(job_facets, "jobType"):
         if text := text_at(kind, "integration"):

@@ -1,7 +1,8 @@
-"""The list of sources, and which one a record is of.
+"""Lists the built-in sources, and selects the source of a record.
 
-Detection asks each source in the order of this list, the most telling shape first, and takes the first that knows the
-record. It reads shapes, not meaning: pinning a topic or file to a source, or naming it in a header, is the surer way.
+Detection tries the sources in the order of this list, the most distinctive format first, and takes the first that
+recognises the record. It checks only the record's shape, so pinning a topic or file to a source, or naming the source
+in a header, is more reliable.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from finality.sources.temporal import Temporal
 
 __all__ = ["NAMED", "SOURCES", "build", "detect", "pick", "pin", "source_by_name", "use_plugins"]
 
-NAMED = "fn-source"  # header by which a producer names the source of its record
+NAMED = "fn-source"  # The header with which a producer names the source of its record.
 
 # A new source is one line here. Order matters for `detect`.
 SOURCES: tuple[type[Source], ...] = (
@@ -53,7 +54,7 @@ def use_plugins(sources: Mapping[str, Callable[[SourceSettings], Source]]) -> No
 
 
 def build(settings: Mapping[str, SourceSettings] | None = None) -> dict[str, Source]:
-    """All sources by name, each with its settings, or the defaults. Raises `UsageError` for a setting of no source."""
+    """Build all sources by name, with their settings or the defaults. Raises `UsageError` for an unknown name."""
     chosen = dict(settings or {})
     made = {kind.name: kind(chosen.pop(kind.name, SourceSettings())) for kind in SOURCES}
     made |= {name: make(chosen.pop(name, SourceSettings())) for name, make in _plugins.items()}
@@ -63,7 +64,7 @@ def build(settings: Mapping[str, SourceSettings] | None = None) -> dict[str, Sou
 
 
 def source_by_name(name: str, settings: SourceSettings | None = None, with_plugins: bool = True) -> Source:
-    """One source. Raises `UsageError` for a name that does not exist, or a bad setting."""
+    """Build one source. Raises `UsageError` for an unknown name or an invalid setting."""
     for kind in SOURCES:
         if kind.name == name:
             return kind(settings or SourceSettings())
@@ -73,9 +74,9 @@ def source_by_name(name: str, settings: SourceSettings | None = None, with_plugi
 
 
 def pin(sources: Mapping[str, Source], topics: Mapping[str, Iterable[str]]) -> dict[str, Source]:
-    """Sources by the raw topics that are theirs: the one of their own name, and those that settings list by source.
+    """Map each source topic to its source. A source has the topic of its own name, and those listed in `topics`.
 
-    Raises `UsageError` for a topic that would be of two sources.
+    Raises `UsageError` if a topic would belong to two sources.
     """
     pinned = dict(sources)
     for name, more in topics.items():
@@ -87,7 +88,7 @@ def pin(sources: Mapping[str, Source], topics: Mapping[str, Iterable[str]]) -> d
 
 
 def detect(value: bytes, headers: Headers, sources: Iterable[Source]) -> Source | None:
-    """The first of `sources` (in the order of `build`) that knows the record's shape; None if none does."""
+    """Return the first of `sources`, in the order of `build`, that recognises the record, or None."""
     for source in sources:
         if source.looks_like(value, headers):
             return source
@@ -95,8 +96,10 @@ def detect(value: bytes, headers: Headers, sources: Iterable[Source]) -> Source 
 
 
 def pick(sources: Mapping[str, Source], pinned: str, value: bytes, headers: Headers) -> Source | None:
-    """The source of a record: the one that its header `fn-source` names, else the one that its topic is pinned to (by
-    name, "" or another word: none), else what its shape says. None: nobody knows it, or the header names no source."""
+    """Return the source of a record: the one in its header `fn-source`, else the `pinned` one, else the detected one.
+
+    `pinned` is ignored if it names no source. Returns None if the header names no source, or if detection fails.
+    """
     for name, content in headers:
         if name == NAMED:
             return sources.get((content or b"").decode("utf-8", "replace"))

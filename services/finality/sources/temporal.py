@@ -1,25 +1,26 @@
-"""Temporal workflow histories, as the CLI, the web page and the SDKs write them.
+"""The source for Temporal workflow histories, as the CLI, the web UI and the SDKs export them.
 
-A history is a list of numbered events of one run. The number (`eventId`) is the only order: clocks of different servers
-write the times, and they go back. So the number becomes the revision, and a history gives few events: that the run
-started (1), each step that changes the run's state, and, where it is still open, its state as of the last number.
-A longer copy of the same history therefore supersedes a shorter one, in any order of arrival.
+A history is a list of one run's numbered events. The number (`eventId`) is the only reliable order, because different
+servers write the times, which can go backwards. The number therefore becomes the revision. A history gives few events:
+the start (event 1), each change of the run's state, and, for an open run, its state at the last number. A longer copy
+of a history therefore supersedes a shorter one, in any order of arrival.
 
-Only an event of the *execution* ends a run. A failed or timed-out workflow task, activity, timer or child is an
-episode: it is counted in the metrics and the run goes on. A cancel request is CANCELLING, and a run may complete all
-the same. ContinuedAsNew, and a failure that the server retries in a new run, are CONTINUED. Before server 1.13 a run of
-a cron schedule ended in ContinuedAsNew too, whatever came of it: its initiator and its failure tell.
+Only an event of the *execution* ends a run. A failed or timed-out workflow task, activity, timer or child is at most
+counted in the metrics, and the run continues. A cancel request is CANCELLING, and the run may still complete.
+ContinuedAsNew, and a failure that the server retries in a new run, are CONTINUED. Before server 1.13, every run of a
+cron schedule ended in ContinuedAsNew, so its result is derived from its initiator and its failure.
 
-A reset makes a history that begins as a copy of the old one and keeps its run id. Both are one job; the time of the
-reset is the revision's epoch.
+A reset creates a history that starts as a copy of the old one and keeps its run ID. Both are one job, and the time of
+the reset is the revision's epoch.
 
-Spellings that count alike: `WorkflowExecutionStarted`, `EVENT_TYPE_WORKFLOW_EXECUTION_STARTED`, the same without its
-prefix, and the number of the type; fields as `eventId` or `event_id`; attributes under the name of their type or as
-`attributes`. The events may stand in a bare list, the newest first, or in a file one behind the other.
-Left out: activities and children as jobs of their own (a child run has its own history), inputs and results.
+These spellings are equivalent: `WorkflowExecutionStarted`, `EVENT_TYPE_WORKFLOW_EXECUTION_STARTED`, the same without
+its prefix, and the type's number; `eventId` and `event_id`; attributes under their type's name or under `attributes`.
+The events may also be a bare list, be ordered newest first, or follow each other in a file.
 
-Codes: those of `payload` and of job keys; NO_EVENTS (no list of events, or an empty one); NO_ID (the first event names
-no run); NO_START (the events do not begin with event 1: a page in the middle of a history says no run id); BAD_FIELD.
+Activities and children do not become jobs (a child run has its own history), and inputs and results are ignored.
+
+The rejection codes are those of `payload` and of job keys, BAD_FIELD, NO_EVENTS (a missing or empty list of events),
+NO_ID (the first event has no run ID) and NO_START (event 1 is missing, as in a later page, so the run ID is unknown).
 
 Source: Temporal API of July 2026, `temporal/api/history/v1/message.proto`, `enums/v1/event_type.proto` and
 `enums/v1/workflow.proto`, as JSON.
@@ -90,7 +91,7 @@ _BY_NUMBER = """
     WorkflowExecutionOptionsUpdated NexusOperationCancelRequestCompleted NexusOperationCancelRequestFailed
     WorkflowExecutionPaused WorkflowExecutionUnpaused WorkflowExecutionTimeSkippingTransitioned
 """
-_TYPES = tuple(_BY_NUMBER.split())  # from 1
+_TYPES = tuple(_BY_NUMBER.split())  # The types are numbered from 1.
 _KNOWN = frozenset(_TYPES) | {"ActivityTask" + step for step in ("Paused", "Unpaused", "Reset", "OptionsUpdated")}
 _PREFIX = "EVENT_TYPE_"
 _SHAPE = re.compile(
@@ -99,7 +100,7 @@ _SHAPE = re.compile(
 
 
 class _Step(NamedTuple):
-    """An event. about: its attributes, their names written as `taskQueue`."""
+    """One history event. `about` returns its attributes with camelCase names."""
 
     number: int
     type: str
@@ -119,7 +120,7 @@ class _Step(NamedTuple):
 
 
 class _Single(msgspec.Struct):
-    """An event that stands alone in a file."""
+    """The number of a history event that is a record of its own in a file."""
 
     number: int | str = msgspec.field(name="eventId", default=0)
     old_number: int | str = msgspec.field(name="event_id", default=0)
@@ -129,7 +130,7 @@ _single = msgspec.json.Decoder(_Single)
 
 
 class Temporal:
-    """Histories of workflow runs."""
+    """Reads the histories of workflow runs."""
 
     name = "temporal"
     takes = "Temporal workflow histories as JSON (`temporal workflow show --output json`), whole or from event 1 on"
@@ -147,13 +148,13 @@ class Temporal:
         self._keys = Keys(settings, self.name, ("workflow",))
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """A document with history events of a workflow execution."""
+        """Recognise a document with the history events of a workflow execution."""
         found = members(value)
         is_history = found.is_list("events") or "history" in found or value.lstrip()[:1] == b"["
         return is_history and _SHAPE.search(value) is not None
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
-        """The states of one run. Raises `Rejected`."""
+        """Return the state changes of one run. Raises `Rejected`."""
         document = json_value(value)
         steps = _steps(document)
         first = steps[0]
@@ -171,11 +172,11 @@ class Temporal:
         return Mapped(tuple(events), tuple(f"event:{clip(word, 64)}" for word in unknown[:16]))
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """One history a line, an array of histories, one history over many lines, or the bare events of some."""
+        """Read one history per line, an array of histories, one multi-line history, or a sequence of bare events."""
         return _histories(read_json(path))
 
     def _about(self, first: _Step) -> dict[str, Any]:
-        """What event 1 says of the run: fields of every event of it."""
+        """Return the fields from history event 1 that all of the run's events share."""
         started = first.about
         run = text_at(started, "originalExecutionRunId")
         if not run:
@@ -207,9 +208,9 @@ class Temporal:
 
 
 def _histories(readings: Iterator[Reading]) -> Iterator[Reading]:
-    """Histories as they are, and events that stand alone joined to those that they are part of.
+    """Yield whole histories unchanged, and join consecutive bare events into histories.
 
-    Such events go up or down by their numbers; where the direction turns, another history begins.
+    The numbers of bare events either ascend or descend. A change of direction starts another history.
     """
     group: list[Reading] = []
     latest = direction = size = 0
@@ -231,7 +232,7 @@ def _histories(readings: Iterator[Reading]) -> Iterator[Reading]:
 
 
 def _number_alone(value: bytes) -> int:
-    """The number of an event; 0 for a whole history and anything else."""
+    """Return the number of a bare event, or 0 for a whole history or any other record."""
     try:
         single = _single.decode(value)
     except (msgspec.DecodeError, RecursionError, UnicodeDecodeError):
@@ -265,7 +266,7 @@ def _steps(document: Any) -> list[_Step]:
 
 
 def _type_of(item: dict[str, Any]) -> str:
-    """The type of an event as `WorkflowExecutionStarted`, whatever its spelling; "" where it has none."""
+    """Return an event's type in the form `WorkflowExecutionStarted`, or "" if it has none."""
     word = item.get("eventType", item.get("event_type"))
     if type(word) is int:
         return _TYPES[word - 1] if 0 < word <= len(_TYPES) else f"type {word}"
@@ -277,7 +278,7 @@ def _type_of(item: dict[str, Any]) -> str:
 
 
 def _camel(box: dict[str, Any]) -> dict[str, Any]:
-    """An object with its members, and those of the objects in it, written as `taskQueue` and not as `task_queue`."""
+    """Convert the keys of an object and of its nested objects from snake_case to camelCase."""
     return {
         re.sub(r"_([a-z])", lambda letter: letter[1].upper(), name): _camel(inner) if type(inner) is dict else inner
         for name, inner in box.items()
@@ -303,11 +304,11 @@ def _trigger(started: dict[str, Any]) -> str:
 
 
 def _reset(steps: list[_Step]) -> dict[str, str]:
-    """The epoch of a history that a reset made; nothing for any other.
+    """Return the revision epoch of a history that was created by a reset, and nothing for any other.
 
-    Its first events are those of the old run, event 1 with the old run's id included; then comes a failed workflow task
-    that names the new run, and the numbers go on from there. The time of the last reset, in milliseconds, lets the
-    newer history supersede an older one whatever their numbers.
+    Such a history starts with the old run's events, including event 1 with the old run ID. A failed workflow task then
+    names the new run, and the numbering continues from there. The time of the last reset, in milliseconds, lets the
+    newer history supersede an older one regardless of their numbers.
     """
     resets = [step for step in steps if step.type == "WorkflowTaskFailed" and text_at(step.about, "newRunId")]
     if not resets:
@@ -321,7 +322,7 @@ def _state_event(base: dict[str, Any], step: _Step) -> Event:
     at, precision = step.time
     start = base["start"]
     if phase in ENDED and at and start and int(start) > int(at):
-        start = ""  # clocks disagreed; no duration is negative
+        start = ""  # The clocks disagreed, and a duration must not be negative.
     fields = base | {"start": start, "end": at if phase in ENDED else ""}
     texts = (text_at(step.about, "failure", "message"), text_at(step.about, "reason"))
     fields["message"] = message_of("RETRYING" if reason == "RETRY" else phase, *texts)
@@ -331,14 +332,15 @@ def _state_event(base: dict[str, Any], step: _Step) -> Event:
 
 
 def _ending(step: _Step) -> tuple[str, str]:
-    """Phase and reason of an event, where its attributes tell more than its type."""
+    """Return an event's phase and reason, refined by its attributes."""
     phase, reason = _STATES[step.type]
     if (
         phase == "FAILED"
         and text_at(step.about, "newExecutionRunId")
         and _is(step.about.get("retryState"), "InProgress", 1)
     ):
-        return "CONTINUED", "RETRY"  # a cron schedule also names a new run, after a plain failure
+        # A cron schedule also names a new run after a plain failure, so the retry state decides.
+        return "CONTINUED", "RETRY"
     if phase != "CONTINUED":
         return phase, reason
     initiator, failure = step.about.get("initiator"), object_at(step.about, "failure")
@@ -354,7 +356,7 @@ def _ending(step: _Step) -> tuple[str, str]:
 
 
 def _is(value: Any, word: str, number: int) -> bool:
-    """True for a word of an enumeration in any of its spellings, or its number."""
+    """Whether a value is an enumeration member, in any of its spellings or as its number."""
     return value == number if type(value) is int else str(value).replace("_", "").upper().endswith(word.upper())
 
 

@@ -32,7 +32,7 @@ class UnorderedEndings:
         self._found: list[str] = []
 
     def take(self, event: Event) -> None:
-        """Note an ending."""
+        """Record an event if it is an ending."""
         if event.phase not in ENDED or event.revision or event.ends_children:
             return
         time = event.at or event.end

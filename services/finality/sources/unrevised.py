@@ -1,4 +1,4 @@
-"""Sources as they were before a fold version changed their events.
+"""Maps records as the sources did before a fold version changed their events.
 
 While a site uses an earlier fold version, its voters and other ingest processes may run an older release, or be rolled
 back to one. Ingest therefore writes what that release writes:
@@ -63,7 +63,7 @@ def before_version_3(found: Mapped) -> Mapped:
 
 
 def as_folded(source: Source | None, fold: int) -> Source | None:
-    """The source as a site with this fold version has it. Its `revised_in` says since which one it gives revisions."""
+    """Adapt a source to a site's fold version. The source's `revised_in` is the first version with its revisions."""
     if fold < 4 and (before_4 := getattr(source, "before_4", None)) is not None:
         source = before_4()
     if source is None or fold >= 3:

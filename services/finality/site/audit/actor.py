@@ -1,4 +1,4 @@
-"""On whose behalf the current thread makes changes."""
+"""Tracks the actor on whose behalf the current thread makes changes."""
 
 from __future__ import annotations
 

@@ -64,7 +64,7 @@ class Change(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def change_of(before: Any, after: Any, **fields: Any) -> Change:
-    """The change from one document to another. None stands for a document that does not exist."""
+    """Return the change from one document to another. None means that a document does not exist."""
     rows = tree_differences(before, after)
     action: Any = "removed" if after is None else "created" if before is None else "changed"
     shown = tuple(Difference(*map(_short, map(scrub, row))) for row in rows[:MAX_FIELDS])

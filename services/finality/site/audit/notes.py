@@ -46,7 +46,7 @@ def record_change(
     comment: str = "",
     via: Write | None = None,
 ) -> None:
-    """Record a change to something that is not a note. None stands for a document that does not exist."""
+    """Record a change to something that is not a note. None means that a document does not exist."""
     now = time.time_ns()
     change = _change(before, after, now, by, kind=kind, tenant=tenant, name=name, comment=scrub(comment)[:300])
     AUDIT.put(notes, change.id, change, now, via=via)

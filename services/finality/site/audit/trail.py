@@ -13,7 +13,7 @@ __all__ = ["Trail"]
 
 
 class Trail:
-    """The audit trail of a site. It reads each command once, however often it is asked."""
+    """The audit trail of a site. It reads each command only once, however often it is queried."""
 
     def __init__(self, site: OpenSite) -> None:
         self._site = site

@@ -1,4 +1,4 @@
-"""Finds what retention deleted while a site's services were away, and lets the site continue without it."""
+"""Finds what retention deleted while a site's services were down, and lets the site continue without it."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ class Losses(NamedTuple):
 
 
 def losses_of(site: OpenSite) -> Losses:
-    """The losses that nobody has accepted yet. Raises `UsageError` for a standby that has lost input."""
+    """Return the losses that have not been accepted yet. Raises `UsageError` for a standby that has lost input."""
     partitions = range(site.genesis.partitions)
     control = read_control(site.kafka, site.names)
     stranded = stranded_partitions(site.kafka, site.names, site.genesis_value, site.home, partitions)
@@ -79,7 +79,8 @@ def accept(site: OpenSite, losses: Losses) -> None:
     """Record the losses, so that the services start. Raises `Failed` if a voter still has the complete state."""
     if losses.inputs:
         _require_no_voter(site, {row.partition for row in losses.inputs})
-        # Ingest starts new sessions once it sees the first command. Whatever it committed before lies below these ends.
+        # Ingest starts new sessions once it sees the first command. All that it committed before is below these end
+        # offsets.
         give_command(site, losses.inputs[0].command)
         ends = end_offsets(site.kafka, site.names.topic("input"))
         for row in losses.inputs:

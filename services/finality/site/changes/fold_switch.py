@@ -1,4 +1,4 @@
-"""Tells writers when they may use what a fold version adds."""
+"""Detects when a site has switched to a fold version, so that writers may use that version's new fields."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _ASK_NS = 2_000_000_000
 
 
 class FoldSwitch:
-    """Asks the site at most once in `pause_ns`, and no more once it has switched, because it cannot switch back."""
+    """Polls the site at most once in `pause_ns`, and stops once it has switched, because it cannot switch back."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""What a takeover left behind: where the histories of two sites part, and everything that only the old one holds."""
+"""The fork report: where two sites' histories diverge after a takeover, and what only the old site has."""
 
 from finality.site.fork.ask import fork_of
 from finality.site.fork.orphans import Orphan

@@ -1,4 +1,4 @@
-"""Asks both sites of a takeover for its fork report. The old one may be away: then only the new one speaks."""
+"""Queries both sites of a takeover for its fork report. If the old site is unreachable, only the new one is used."""
 
 from __future__ import annotations
 
@@ -32,11 +32,10 @@ def fork_of(
     progress: Progress = lambda done, total: None,
     sites: KnownSites | None = None,
 ) -> tuple[dict[str, Any], str]:
-    """The report of an epoch's takeover, 0 = the last one, and why the old site was not asked, "" where it was.
+    """Return the fork report of an epoch (0 for the latest), and why the old site was unreachable, or "".
 
-    Partitions are compared concurrently, unless `keep` must see their records in order.
-
-    Raises as `report_of` and `takeover_of` do; `DependencyError` when the new site does not answer.
+    Partitions are compared concurrently, unless `keep` must see their records in order. Raises as `report_of` and
+    `takeover_of` do, and `DependencyError` if the new site is unreachable.
     """
     sites = sites or KnownSites(context)
     site, control = newest_control(context, sites)
@@ -87,9 +86,12 @@ def _partition_of(site: OpenSite, kind: str, number: int) -> KafkaPartition:
 
 
 def was_planned(context: Context, takeover: Takeover, sites: KnownSites | None = None) -> bool:
-    """Whether the old site had passed its log on: then both have one history. The log tells it for a year and more, the
-    input only for days. After that, or if the new site was removed or replaced, the control topic says how the takeover
-    was ordered. Raises `Failed` while the new site does not lead everywhere."""
+    """Whether the old site handed its log over, in which case both sites share one history.
+
+    This is read from the certified log, which is retained for a year or more, whereas the input lasts only days. After
+    that, or if the new site was removed or replaced, the control topic shows how the takeover was requested. Raises
+    `Failed` while the new site is not active in every partition.
+    """
     sites = sites or KnownSites(context)
     if takeover.sides.new.site in context.sites:
         try:
@@ -101,7 +103,7 @@ def was_planned(context: Context, takeover: Takeover, sites: KnownSites | None =
 
 
 class _Forced(Exception):
-    """One partition that was not passed on decides the question, whatever the later ones say."""
+    """Ends the check early, because one partition that was not handed over makes the takeover a failover."""
 
 
 def _is_planned_everywhere(new: OpenSite, takeover: Takeover) -> bool:
@@ -118,9 +120,9 @@ def _is_planned_everywhere(new: OpenSite, takeover: Takeover) -> bool:
 
 
 def newest_control(context: Context, sites: KnownSites | None = None) -> tuple[OpenSite, ControlLog]:
-    """The site whose control topic knows the latest epoch, of those that answer, and its commands.
+    """Return the reachable site whose control topic has the latest epoch, and its commands.
 
-    Raises `DependencyError` when none does, `UsageError` where there is one site only.
+    Raises `DependencyError` if no site is reachable, and `UsageError` if only one is configured.
     """
     if len(context.sites) < 2:
         raise UsageError(f"{context.path} defines only one site; add the other one, such as a table [sites.dr]")

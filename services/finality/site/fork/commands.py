@@ -1,8 +1,8 @@
-"""What became of commands that only the old site had taken: given again, or overruled. Pure.
+"""Determines whether the commands that only the old site received were repeated or superseded. It does no I/O.
 
-After a forced takeover the new site is given everything again that held for it. So a command there on the same matter
-may be older than what the old site took last; it overrules only if it says something that never held there, or if it
-is not the first one.
+After a failover, all commands that were in effect are applied again at the new site. A command there on the same
+subject may therefore be older than the old site's last one. It supersedes that one only if its content was never in
+effect at the old site, or if it is not the new site's first command on that subject.
 """
 
 from __future__ import annotations
@@ -18,8 +18,11 @@ __all__ = ["find_commands"]
 
 
 def find_commands(orphans: Iterable[Orphan], before: Sequence[Numbered], given: Sequence[Numbered]) -> None:
-    """Set the fate of commands. before: those of the old site's control topic. given: those of the new site's since its
-    epoch began."""
+    """Set the fate of the orphaned commands.
+
+    `before` has the commands of the old site's control topic, and `given` those of the new site since its epoch
+    started.
+    """
     for orphan in orphans:
         command, placed = bare(orphan.value), decode_command(orphan.value)
         if command is None or placed is None:

@@ -1,8 +1,8 @@
-"""Finds the entry of an epoch command in a certified log, without reading the log.
+"""Finds the entry of an epoch command in a certified log by binary search.
 
-Records of a log name their epoch, which never falls in what counts. So the place is found by halving; what does not
-count lies near it, since a writer that was passed over ends soon. The entries around it are read, and what is found is
-the chain's: whoever goes on from it computes the chain values again. Pure.
+Each log record has its epoch, which never decreases among accepted records. Records that were not accepted are close to
+the boundary, because a fenced writer soon stops, so the entries around it are read too. A caller that continues from
+the result recomputes the chain values. All I/O goes through the `Partition` that is passed in.
 """
 
 from __future__ import annotations
@@ -20,23 +20,27 @@ from finality.site.fork.partition import Partition
 
 __all__ = ["Certified", "Opening", "find_opening"]
 
-_REACHES = (64, 4_096)  # records on both sides of the place
+_REACHES = (64, 4_096)  # How many records are read on each side of the boundary.
 _OPERATIONS = (b'"op":"epoch"', b'"op":"sources"')
 
 
 class Certified(NamedTuple):
-    """A position of the input log with the chain value that voters attested there."""
+    """A position in the input log, with the chain value that the voters certified there."""
 
     position: int
     chain: bytes
 
 
 class Opening(NamedTuple):
-    """The entry that makes a site active. number, previous, chain: its index, the chain values before and after it.
+    """The entry that makes a site active.
 
-    command: the record that it tells of. since: the last place before that which the old site certified, None where
-    there is none and the log begins here. marks: source marks at the command. offset: of the entry's block. builds: of
-    the last leader before and the first one after, "" where they are not near. is_planned: the old site certified it.
+    - `number`, `previous`, `chain`: its index, and the chain values before and after it.
+    - `command`: the input position of the epoch command.
+    - `since`: the last earlier position that the old site certified, or None if the log starts here.
+    - `marks`: the source offsets at the command.
+    - `offset`: that of the entry's block.
+    - `builds`: the builds of the last leader before and the first one after, or "" if their records are not nearby.
+    - `is_planned`: whether the old site certified the entry.
     """
 
     number: int
@@ -51,7 +55,7 @@ class Opening(NamedTuple):
 
 
 class _Link(NamedTuple):
-    """What is kept of a block."""
+    """The fields of a block that are needed to follow the hash chain backwards."""
 
     epoch: int
     first: int
@@ -61,9 +65,9 @@ class _Link(NamedTuple):
 
 
 def find_opening(log: Partition, stream: bytes, epoch: int) -> Opening | None:
-    """The entry that begins an epoch; None while it is not certified in this log.
+    """Return the entry that starts an epoch, or None if this log has not certified it yet.
 
-    Raises `IntegrityFault` (RETENTION_OVERTOOK) if the log has lost it.
+    Raises `IntegrityFault` (RETENTION_OVERTOOK) if retention has deleted it.
     """
     middle = _first_of(log, epoch)
     found = None
@@ -87,7 +91,7 @@ def _has_passed(log: Partition, first: int, epoch: int) -> bool:
 
 
 def _first_of(log: Partition, epoch: int) -> int:
-    """The first offset where the epoch is reached, as far as can be told from single records."""
+    """Return the first offset that reaches the epoch, as far as single records show it."""
     low, high = log.start, log.end
     while low < high:
         middle = place = (low + high) // 2
@@ -141,11 +145,11 @@ def _entries(block: Block, stream: bytes, offset: int) -> list[CertifiedEntry]:
     try:
         return entries_of(block, stream, offset)
     except (ValueError, struct.error):
-        return []  # made up by somebody
+        return []  # The block is malformed or forged.
 
 
 def _before(links: dict[int, _Link], block: Block, epoch: int) -> Certified | None:
-    """The last place that was certified before an epoch began, by the hash chain of the blocks."""
+    """Return the last position that was certified before an epoch, by following the blocks' hash chain backwards."""
     first, previous = block.first, block.previous
     while (link := links.get(first - 1)) is not None and link.chain == previous:
         if link.epoch < epoch:

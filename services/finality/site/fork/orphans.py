@@ -1,19 +1,21 @@
-"""What only the old site's input holds behind the place where two histories part, and what became of each record.
+"""Lists the input records that only the old site has after the histories diverge, and whether each was recovered.
 
-A record is known by where its writer read it: topic, partition, offset, and which of the events that this record gave.
-The new site's ingest reads the old site's sources from there on and so gives the same record again. Whether that one
-counted is decided as its fold does it: each source partition has a mark, and only what follows on it is new.
+A record is identified by its source position: topic, partition, offset, and its ordinal among that source record's
+events. The new site's ingest reads the old site's source topics from there on, and so produces the same record again.
+Whether it was accepted is decided as in the state machine: each source partition has a mark, and only what follows that
+mark is new.
 
-| fate | the new site |
+| fate | at the new site |
 | --- | --- |
-| OFFERED | has it, at `position` |
-| REPEAT | had it before, at `position`, 0 where that is long ago: the old site had it twice |
-| OPEN | does not have it yet |
-| TICK | needs no clock record of another site |
-| COMMAND | has a command that says the same, or a later one on the same matter: (epoch, number) |
+| OFFERED | The record was recovered, at `position`. |
+| REPEAT | It is a duplicate of the record at `position`, which is 0 if that was long ago. |
+| OPEN | It has not been recovered yet. |
+| TICK | It is a clock tick, which another site does not need. |
+| COMMAND | An equal or later command on the same subject exists, at (epoch, number). |
 
-Pure. It holds one record of either site at a time, and of the orphans a list without their bytes, up to a length: a
-site that was cut off may have gone on for hours. Those behind are counted, by the marks that the new site came to.
+A site that was cut off may have run on for hours, so memory is bounded. This holds one record of each site at a time,
+and a limited list of orphans without their bytes. Further orphans are only counted, using the marks that the new site
+has reached. All I/O goes through the `Partition` objects that are passed in.
 """
 
 from __future__ import annotations
@@ -49,16 +51,17 @@ __all__ = ["FATES", "Beyond", "Orphan", "find_earlier", "orphans_of"]
 FATES = ("OFFERED", "REPEAT", "OPEN", "TICK", "COMMAND")
 
 _NOWHERE = Coordinate(-1, -1)
-_CHUNK, _CHUNKS = 10_000, 10  # how far back an earlier copy is looked for
+_CHUNK, _CHUNKS = 10_000, 10  # These limit how far back an earlier copy is searched for.
 
 Source = tuple[tuple[str, int], Coordinate]
 
 
 class Orphan(msgspec.Struct, gc=False):
-    """One record. counted: the old site had accepted it; else it lay behind that site's end. at: ms.
+    """A record that only the old site has.
 
-    source: where it was read, None for what no source gave. position: at the new site, 0 = none or not known. command:
-    see the table. value: of a command only.
+    `counted` is true if the old site accepted it. `at` is its timestamp in ms. `source` is its source position, or None
+    if it did not come from a source. `position` is its position at the new site, or 0 if it has none or that is
+    unknown. `command` belongs to the fate COMMAND, and `value` is kept only for commands.
     """
 
     partition: int
@@ -86,9 +89,10 @@ _job_decoder = msgspec.json.Decoder(_Job)
 def orphans_of(
     inputs: Partition, tail: InputTail, start: int, keep: Callable[[Orphan, Record], None]
 ) -> Iterator[Orphan]:
-    """The records of the old site from an offset on. tail: acceptance there. keep: sees each with its bytes.
+    """Yield the old site's records from an offset on.
 
-    Copies are left out: they come from the new site. So are records without a kind, which no service writes.
+    `tail` is the acceptance state at that offset, and `keep` receives each orphan with its record. Copies are skipped,
+    because they come from the new site. So are records without a kind, which no service writes.
     """
     for whole in inputs.read(start, inputs.end):
         counted = not tail.take(whole)
@@ -137,9 +141,12 @@ def _source_of(headers: Headers) -> Source | None:
 
 
 class Beyond:
-    """All orphans of a partition. listed: the first `most`, and every command. counted: how many the old site had
-    accepted, last_at: when the last of these came, ms. sourced: how many a source gave. fates: how many of each, once
-    `settle` was called."""
+    """Collects the orphans of one partition.
+
+    `listed` has the first `most` orphans, and every command. `counted` is the number that the old site accepted, and
+    `last_at` the time of the last of those in ms. `sourced` is the number that came from a source. `fates` has the
+    totals once `settle` has been called.
+    """
 
     def __init__(self, inputs: Partition, most: int) -> None:
         self.listed: list[Orphan] = []
@@ -148,19 +155,19 @@ class Beyond:
         self.fates: Counter[str] = Counter()
         self._inputs = inputs
         self._most = most
-        self._reach: Marks = {}  # how far each source partition goes
-        self._rest = inputs.end  # offset of the first one that is not listed
-        self._listed = -1  # offset of the last one that is
+        self._reach: Marks = {}  # The last position of each source partition.
+        self._rest = inputs.end  # The offset of the first orphan that is not listed.
+        self._listed = -1  # The offset of the last orphan that is listed.
 
     def add(self, orphan: Orphan) -> None:
-        """Take the next one."""
+        """Add the next orphan."""
         self.counted += orphan.counted
         self.last_at = max(self.last_at, orphan.at if orphan.counted else -1)
         if orphan.source is not None:
             self.sourced += 1
             place, at = orphan.source
             self._reach[place] = max(at, self._reach.get(place, at))
-        if orphan.value or orphan.offset == self._listed:  # a pack is listed as a whole
+        if orphan.value or orphan.offset == self._listed:  # A pack is listed as a whole.
             self.listed.append(orphan)
         elif self._rest == self._inputs.end and len(self.listed) < self._most:
             self.listed.append(orphan)
@@ -169,9 +176,10 @@ class Beyond:
             self._rest = min(self._rest, orphan.offset)
 
     def find_fates(self, marks: Marks, inputs: Partition, tail: InputTail, start: int) -> None:
-        """What became of those that a source gave. marks: of the new site's fold where the histories part.
+        """Set the fates of the orphans that came from a source.
 
-        inputs, tail, start: of the new site, behind its epoch command. It is read no further than it takes.
+        `marks` has the new site's source marks at the point of divergence. `inputs`, `tail` and `start` locate the new
+        site's input after its epoch command, which is read only as far as needed.
         """
         wanted: dict[Source, list[Orphan]] = {}
         for orphan in self.listed:
@@ -199,7 +207,7 @@ class Beyond:
         self._count_rest(marks, now)
 
     def _count_rest(self, before: Marks, now: Marks) -> None:
-        """Fates of those that are not listed. before, now: marks of the new site."""
+        """Count the fates of the unlisted orphans. `before` and `now` are the new site's marks at the fork and now."""
         for record in single_records(self._inputs.read(self._rest, self._inputs.end)):
             headers = dict(record.headers)
             kind = headers.get(KIND)
@@ -214,14 +222,14 @@ class Beyond:
             self.fates["REPEAT" if had else "OFFERED" if has else "OPEN"] += 1
 
     def settle(self) -> None:
-        """Count the listed ones, too."""
+        """Add the listed orphans to the totals in `fates`."""
         self.fates.update([orphan.fate for orphan in self.listed])
 
 
 def find_earlier(orphans: Iterable[Orphan], inputs: Partition, before: int) -> None:
-    """Look for what the new site had before: where a repeat was first, and commands that lay twice.
+    """Search the new site's earlier input for the originals of duplicate events and commands.
 
-    inputs: of the new site. before: offset of its epoch command.
+    `inputs` is the new site's input, and `before` is the offset of its epoch command.
     """
     wanted: dict[Source | bytes, list[Orphan]] = {}
     for orphan in orphans:

@@ -1,13 +1,12 @@
-"""Finds where the histories of two sites part in one partition of the input log.
+"""Finds where the histories of two sites diverge in one partition of the input log.
 
-The new site's log says where the epoch command lies, and which chain value the input has there; both are certified.
-The input is read from a certified place just before it, through acceptance, until it comes to that very value: so
-nobody has to believe an offset or a copy header, and a history of millions costs a few reads. The last copied record
-names its offset at the old site. There the same stretch must give the same value; what lies behind it only the old site
-has.
+The new site's log certifies the position of the epoch command and the input's chain value there. The input is replayed
+through acceptance, from a certified position shortly before, until it reaches that value. No offset or copy header has
+to be trusted, and a history of millions of records costs a few reads. The last copied record gives its offset at the
+old site. The same range there must produce the same chain value, and only the old site has the records after it.
 
-An offset for a position is not written anywhere. It is found by copy headers: from one record to the next both numbers
-grow alike, save for records that do not count. Pure.
+The offset of a position is not stored anywhere. It is found through copy headers, because both numbers grow together
+except at records that were not accepted. All I/O goes through the `Partition` objects that are passed in.
 """
 
 from __future__ import annotations
@@ -25,13 +24,13 @@ from finality.site.fork.partition import Partition
 __all__ = ["NewSide", "Sides", "follow_new", "follow_old"]
 
 _STEPS = 40
-_LOOK = 200  # records, for one that was copied
-_MARGINS = (0, 1_000, 100_000)  # copies that lie there twice may stand behind later ones
-_PATIENCE = 10_000  # records without one that counts, before a start is given up
+_LOOK = 200  # How many records are searched for a copied one.
+_MARGINS = (0, 1_000, 100_000)  # Duplicate copies may be stored after later records.
+_PATIENCE = 10_000  # A start is abandoned after this many records without an accepted one.
 
 
 class Sides(NamedTuple):
-    """Who led before the epoch, in which one, and who leads in it."""
+    """The sites of a takeover: `old` was active in the epoch `before`, and `new` is active in the new epoch."""
 
     old: Home
     before: int
@@ -39,12 +38,14 @@ class Sides(NamedTuple):
 
 
 class NewSide(NamedTuple):
-    """What the new site's input says of the place.
+    """The point of divergence, as found in the new site's input.
 
-    shared: the last position that both sites have. copied: its offset at the old site, -1 where nothing was copied
-    since `since`, which is acceptance at a place before, with its offset at the old site or -1. at: when it was
-    written, ms. behind: offset behind the epoch command here. tip: acceptance there. is_planned: the old site holds the
-    command, too.
+    - `shared`: the last position that both sites have.
+    - `copied`: its offset at the old site, or -1 if nothing was copied after `since`.
+    - `at`: when it was written, in ms.
+    - `since`, `since_offset`: the acceptance state at an earlier position, and its offset at the old site or -1.
+    - `behind`, `tip`: the offset after the epoch command at the new site, and the acceptance state there.
+    - `is_planned`: whether the old site has the command too.
     """
 
     shared: Certified
@@ -60,8 +61,8 @@ class NewSide(NamedTuple):
 def follow_new(inputs: Partition, opening: Opening, sides: Sides) -> NewSide:
     """Read the new site's input up to the epoch command.
 
-    Raises `IntegrityFault`: CHAIN_DIFFERS where the input does not come to what was certified of it,
-    RETENTION_OVERTOOK where it does not reach back so far.
+    Raises `IntegrityFault`: CHAIN_DIFFERS if the input does not produce the certified chain value, and
+    RETENTION_OVERTOOK if it does not reach back far enough.
     """
     tip = _tip_of(opening.since, sides)
     near = _near(inputs, tip.position) if tip.position else inputs.start
@@ -95,8 +96,10 @@ def _tip_of(since: Certified | None, sides: Sides) -> InputTip:
 def _until_command(
     inputs: Partition, stretch: tuple[int, int], opening: Opening, sides: Sides, since: InputTip
 ) -> NewSide | None:
-    """None when acceptance does not reach the command with the certified chain value. stretch: where to begin, and how
-    many records may come that do not count."""
+    """Replay the input up to the command, or return None if that does not reach the certified chain value.
+
+    `stretch` has the start offset, and the number of unaccepted records to tolerate.
+    """
     tail = InputTail(sides.new, since)
     last: CopyMark | None = None
     at, since_offset = -1, -1
@@ -108,7 +111,7 @@ def _until_command(
         if mark is not None and mark.position == since.position:
             last, at, since_offset, has_since = mark, record.timestamp, mark.offset, True
         elif mark is None and not has_since:
-            has_since = _begins(record, sides.before)  # the old site began to lead here, and has the copy
+            has_since = _begins(record, sides.before)  # The old site became active here, and has the copy.
         if tail.take(record):
             if record.offset - start > patience:
                 return None
@@ -134,14 +137,15 @@ def _begins(record: Record, epoch: int) -> bool:
 
 
 def follow_old(inputs: Partition, found: NewSide, sides: Sides) -> tuple[InputTail, int]:
-    """Read the old site's input up to the last position that both have; acceptance there, and the offset behind it.
+    """Read the old site's input up to the last shared position. Return the acceptance state and the next offset.
 
-    Raises `IntegrityFault`: COPY_DIFFERS where the old site has something else, LOG_SHRUNK where it ends before,
-    RETENTION_OVERTOOK as `follow_new` does.
+    Raises `IntegrityFault`: COPY_DIFFERS if the old site has different records, LOG_SHRUNK if its input ends earlier,
+    and RETENTION_OVERTOOK as `follow_new` does.
     """
     tail = InputTail(sides.old, found.since)
     start = inputs.start if not found.since.position else found.since_offset + 1
-    if found.since.position and found.since_offset < 0:  # the new site led up to there, and the old one has the copy
+    # The new site was active up to there, and the old one has the copy.
+    if found.since.position and found.since_offset < 0:
         start = _behind_copy(inputs, found.since.position)
     if start < inputs.start:
         raise _overtaken(sides.old)
@@ -169,7 +173,7 @@ def _behind_copy(inputs: Partition, position: int) -> int:
 
 
 def _near(inputs: Partition, position: int) -> int:
-    """An offset near the record of a position, as the copied records around say."""
+    """Estimate the offset of a position from the copy headers of nearby records."""
     low, high = inputs.start, inputs.end - 1
     if low > high:
         return low
@@ -189,7 +193,7 @@ def _near(inputs: Partition, position: int) -> int:
 
 
 def _copies(inputs: Partition, start: int) -> Iterator[tuple[int, int]]:
-    """(offset, position) of the copied records next to an offset, forwards and then backwards."""
+    """Yield the (offset, position) of the copied records near an offset, first forwards and then backwards."""
     for offset in (
         *range(start, min(start + _LOOK, inputs.end)),
         *range(start - 1, max(start - _LOOK, inputs.start) - 1, -1),

@@ -1,4 +1,4 @@
-"""One partition of `input` or `log`, as far as it reached when it was first looked at."""
+"""Random access to one partition of `input` or `log`, up to its end offset at the time of opening."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from finality.kafka.client.read_to_end import end_offsets, read_to_end, start_of
 
 __all__ = ["KafkaPartition", "Partition"]
 
-_WINDOW_BYTES = 500_000  # Kafka sends about twice as much in one fetch, whatever was asked for.
+_WINDOW_BYTES = 500_000  # Kafka sends about twice as much in one fetch, whatever was requested.
 _FIRST_WINDOW = 16  # records
 _MAX_WINDOW = 1_024
 _WINDOWS = 3
 
 
 class Partition(Protocol):
-    """Offsets start <= x < end are there."""
+    """A partition that holds the offsets from `start` up to, but excluding, `end`."""
 
     start: int
     end: int
@@ -29,16 +29,19 @@ class Partition(Protocol):
         """The record at an offset."""
 
     def read(self, first: int, upto: int) -> Iterator[Record]:
-        """The records first <= x < upto, in order; fewer where the partition is shorter."""
+        """Yield the records from `first` up to, but excluding, `upto`, or up to the partition's end if that
+        is earlier.
+        """
 
 
 class KafkaPartition:
-    """A `Partition` on a cluster.
+    """A `Partition` in a Kafka cluster.
 
-    A search looks at records that lie close together, and a round trip costs more than a few hundred records. Each
-    read therefore fetches a window of records, and the last window is kept.
+    A search reads records that are close together, and a round trip costs more than a few hundred records. Each read
+    therefore fetches a window of records, and the last window is cached.
 
-    Raises `IntegrityFault` (RETENTION_OVERTOOK) for a topic that is gone: people delete what a fork left.
+    Raises `IntegrityFault` (RETENTION_OVERTOOK) for a deleted topic, because operators delete the topics that a fork
+    leaves behind.
     """
 
     def __init__(self, settings: KafkaSettings, topic: str, partition: int) -> None:

@@ -1,7 +1,7 @@
-"""The fork report: one document for a takeover, made of nothing but the logs of both sites. Pure.
+"""Builds the fork report of a takeover from the logs of both sites alone. All I/O goes through `Histories`.
 
-For a planned takeover it proves that nothing parted: both sites have the same input up to the epoch command, by its
-chain value, and the same log up to that command's entry.
+For a switchover, it proves that nothing diverged: both sites have the same input up to the epoch command, as its chain
+value shows, and the same log up to that command's entry.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ Progress = Callable[[int, int], None]  # It receives the number of compared part
 
 
 class Takeover(NamedTuple):
-    """An epoch that began with another site. given: commands since then, its own first."""
+    """An epoch in which another site became active. `given` has the commands since then, starting with its own."""
 
     epoch: int
     sides: Sides
@@ -43,11 +43,14 @@ class Takeover(NamedTuple):
 
 
 class Histories(NamedTuple):
-    """Where the report is read from. old, new: a partition of `input` or `log`; old is None while that site is away.
+    """The data from which a fork report is built.
 
-    now_of: what the new site says of a job, "" while it is open. unread: of the old site's sources. order: the control
-    topic's record of the takeover. before: commands of the old site's control topic. most: records, and outcomes, that
-    are listed one by one; the others are counted.
+    - `old`, `new`: open a partition of `input` or `log`. `old` is None while that site is unreachable.
+    - `now_of`: returns a job's outcome at the new site, or "" while it is open.
+    - `unread`: returns the unread ranges of the old site's source topics.
+    - `order`: the takeover's record in the control topic.
+    - `before`: the commands of the old site's control topic.
+    - `most`: how many records and outcomes are listed. The others are only counted.
     """
 
     genesis: bytes
@@ -69,7 +72,7 @@ class _Part(NamedTuple):
 
 
 def takeover_of(genesis: bytes, commands: Sequence[Numbered], epoch: int = 0) -> Takeover:
-    """The takeover of an epoch, 0 = the last one. commands: of a control topic. Raises `UsageError` for none."""
+    """Find the takeover of an epoch (0 for the latest) in a control topic's commands. Raises `UsageError` for none."""
     first = decode_genesis(genesis)
     before, led = Home(first.site, first.generation), 1
     found: Takeover | None = None
@@ -94,10 +97,10 @@ def report_of(
     progress: Progress = lambda done, total: None,
     each: Callable[[Callable[[int], _Part], Iterable[int]], Iterable[_Part]] = map,
 ) -> dict[str, Any]:
-    """The document, see `schemas/cli/site-fork.json`. keep: sees each record that only the old site holds. each:
-    runs the comparison of every partition, like `map`.
+    """Build the fork report; see `schemas/cli/site-fork.json`.
 
-    Raises `Failed` while a partition is not led in that epoch yet, `IntegrityFault` where sites or logs disagree.
+    `keep` receives each record that only the old site has. `each` runs the comparison of every partition, like `map`.
+    Raises `Failed` while a partition has no leader in that epoch, and `IntegrityFault` if sites or logs disagree.
     """
     total = decode_genesis(histories.genesis).partitions
     done = count(1)

@@ -1,4 +1,4 @@
-"""The last takeovers in a line each: what each left behind at the site that led before."""
+"""Summarises the latest takeovers, each with what it left unreplicated at the previously active site."""
 
 from __future__ import annotations
 
@@ -13,8 +13,10 @@ __all__ = ["takeovers_of"]
 
 
 def takeovers_of(context: Context, most: int) -> list[dict[str, Any]]:
-    """The newest first. trouble: why the rest is not known, "" where it is; then `not_copied`, `owed`, `changed` and
-    perhaps `planned` are None. Raises `DependencyError` when no site answers."""
+    """Return the latest takeovers, newest first. Raises `DependencyError` if no site is reachable.
+
+    If `trouble` is not empty, it explains why `not_copied`, `owed`, `changed` and perhaps `planned` are None.
+    """
     if len(context.sites) < 2:
         return []
     _, control = newest_control(context)

@@ -1,6 +1,7 @@
-"""Outcomes that only the old site told, each with what the new site says of this job now.
+"""Lists the outcomes that only the old site published, each with the job's current outcome at the new site.
 
-Both logs say the same up to an index; consumers that read on at the old site saw another history from there on. Pure.
+Both logs are equal up to some index. Consumers that read further at the old site saw a different history. All I/O goes
+through the `Partition` objects that are passed in.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ _SAYS = (b'"kind":"outcome"', b'"kind":"amendment"')
 
 
 class SharedLog(NamedTuple):
-    """The last index that both logs have with the same chain value; the last index of each."""
+    """The last index and chain value that both logs share, and the last index of the `old` and the `new` log."""
 
     number: int
     chain: bytes
@@ -31,7 +32,7 @@ class SharedLog(NamedTuple):
 
 
 class Told(NamedTuple):
-    """One outcome of the old site, by its index. now: what the new site says of the job, "" while it is open."""
+    """An outcome that only the old site published. `now` is the outcome at the new site, or "" if the job is open."""
 
     number: int
     job: str
@@ -40,12 +41,12 @@ class Told(NamedTuple):
 
     @property
     def verdict(self) -> str:
-        """same, other or open."""
+        """How the new site's outcome compares: "same", "other" or "open"."""
         return "open" if not self.now else "same" if self.now == self.outcome else "other"
 
 
 def shared_log(old: Partition, new: Partition, stream: bytes, opening: Opening, is_planned: bool) -> SharedLog:
-    """Up to where both logs are one. Raises `IntegrityFault` (COPY_DIFFERS) where they part before the epoch."""
+    """Find the last entry that both logs share. Raises `IntegrityFault` (COPY_DIFFERS) if they diverge too early."""
     far, near = (FarLog(stream, part.start, part.end, part.at) for part in (old, new))
     last = far.last()
     index = min(last, opening.number if is_planned else opening.number - 1)
@@ -72,10 +73,10 @@ def outcomes_behind(
     now_of: Callable[[str], str],
     most: int,
 ) -> tuple[list[Told], int]:
-    """The old site's first `most` outcomes behind the shared index, and how many there are.
+    """Return the old site's first `most` outcomes after the shared index, and their total number.
 
-    logs: of the old site and the new one. since: offset at the new site where it goes on alone. now_of: what it says of
-    a job of which it has said nothing since then.
+    `logs` has the old and the new site's log. `since` is the offset from which the new site's log continues alone.
+    `now_of` returns the new site's outcome for a job that has no entry after that.
     """
     old, new = logs
     told: list[tuple[int, str, str, int]] = []
@@ -100,7 +101,7 @@ def outcomes_behind(
 
 
 def _entries_behind(old: Partition, stream: bytes, shared: SharedLog) -> Iterator[CertifiedEntry]:
-    """Outcomes of the blocks that follow on the shared index, each once."""
+    """Yield each outcome entry after the shared index once."""
     if shared.old <= shared.number:
         return
     index, first = shared.number, _offset_of(old, stream, shared.number + 1)

@@ -16,5 +16,5 @@ def current_state(site: OpenSite, partition: int) -> State:
     replica = loaded.replica
     for record in read_to_end(site.kafka, site.names.topic("input"), partition, loaded.input):
         replica.feed(record)
-        replica.window.clear()  # nothing is certified here, so the entries would only pile up
+        replica.window.clear()  # Nothing is certified here, so the entries would only accumulate.
     return replica.fold.state

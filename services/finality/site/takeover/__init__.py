@@ -1,5 +1,8 @@
-"""A site takes over: `judge.py` says whether it may, `order.py` gives the one command that does it, `follow.py` tells
-from the logs how far it has come, `run.py` does all of it, from wherever an earlier run was stopped."""
+"""Switchover, failover and failback: the ways to make another site active.
+
+`judge.py` checks the preconditions, `order.py` writes the epoch command, and `follow.py` reads the progress from the
+logs. `run.py` combines these steps, and resumes wherever an earlier attempt stopped.
+"""
 
 from finality.site.takeover.judge import Wanted
 from finality.site.takeover.run import take_over

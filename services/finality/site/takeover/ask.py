@@ -1,4 +1,4 @@
-"""What the sites say before a takeover, each for itself; one that does not answer is no error here."""
+"""Queries the state of each site before a takeover. An unreachable site is reported, and is not an error."""
 
 from __future__ import annotations
 
@@ -20,8 +20,11 @@ __all__ = ["Sites", "ask"]
 
 
 class Sites:
-    """The sites that could be opened, by name. patience_s: how long each may take to answer. Where one is lost, people
-    wait for as long, and nobody leads meanwhile."""
+    """Opens all configured sites, and keeps the errors of the unreachable ones in `troubles`.
+
+    `patience_s` is the timeout for each site. If a site is lost, a failover is delayed by that long, with no active
+    site.
+    """
 
     def __init__(self, context: Context, patience_s: float = 8.0) -> None:
         self._patience_s = patience_s
@@ -31,7 +34,7 @@ class Sites:
             self.open(context, name)
 
     def open(self, context: Context, name: str) -> OpenSite | None:
-        """Try again, where it failed."""
+        """Return a site, and try to open it again if that failed before. Returns None while it is unreachable."""
         if name not in self.opened:
             try:
                 self.opened[name] = open_site(context, name, patience_s=self._patience_s)
@@ -42,7 +45,7 @@ class Sites:
 
 
 def ask(context: Context, sites: Sites) -> dict[str, Seen]:
-    """Everything that `judge` wants to know."""
+    """Return the state of each site, as `judge` needs it."""
     found = {name: Seen(trouble=text) for name, text in sites.troubles.items()}
     found |= zip(sites.opened, map_concurrently(_seen_or_trouble, sites.opened.values()), strict=True)
     leads = max((row.leads for row in found.values() if row.leads is not None), default=None)
@@ -101,7 +104,7 @@ def _seen(site: OpenSite) -> Seen:
 
 
 def _lag(first: OpenSite, site: OpenSite) -> tuple[int, float] | None:
-    """Records and seconds that the slowest partition lacks."""
+    """Return the largest replication lag of any partition, in records and seconds, or None if it is unknown."""
     try:
         rows = lag_of(first, site)
     except FinalityError:

@@ -1,4 +1,4 @@
-"""What a site does for its own control topic, so that it depends on no command: replicate it, and finish a takeover."""
+"""Lets a site replicate its own control topic and finish its own takeover, without depending on a command."""
 
 from __future__ import annotations
 

@@ -1,19 +1,19 @@
-"""The way back to a site that another one took over from: what has to be done next, and who does it.
+"""Plans and runs a failback, which makes a formerly active site active again.
 
-Nothing is stored about it. Each time both sites are asked, and the next step follows from what they say; so a return
-that was stopped anywhere goes on when it is started again, and whoever started it does not matter.
+A failback stores no state. Each step follows from the current state of both sites, so an interrupted failback resumes
+when anyone starts it again.
 
-| the site that is to lead again | next |
+| state of the target site | next step |
 | --- | --- |
-| leads | nothing |
-| is to lead, and a takeover was stopped half way | that takeover |
-| has a fork behind it, and voters run on its old topics | they must be stopped: a person does |
-| has a fork behind it, and no newer topics | topics of the next generation are made |
-| lacks its copy, or voters that check it | copier and standbys: a person starts them |
-| took records that nobody offered again | an ingest reads them: a person starts it |
-| follows | a planned takeover |
+| It is active. | None. |
+| A takeover to it was interrupted. | That takeover is finished. |
+| Its history forked, and voters run on its old topics. | An operator stops them. |
+| Its history forked, and it has no newer topics. | The topics of the next generation are created. |
+| Its replica is missing or behind, or it has no quorum. | An operator starts the copier and the standbys. |
+| It ingested records that were not recovered. | An operator starts an ingest that reads them. |
+| It is a current standby. | A switchover. |
 
-After a planned takeover it has no fork behind it: then it follows in its old topics. Pure but for what is handed in.
+After a switchover there is no fork, so the site replicates into its old topics. All I/O goes through `Return`.
 """
 
 from __future__ import annotations
@@ -30,12 +30,12 @@ from finality.site.fork.report import Takeover, takeover_of
 
 __all__ = ["MOST_AGE_MS", "MOST_BEHIND", "Return", "Step", "View", "fail_back", "left_by", "missing", "step_of", "told"]
 
-MOST_BEHIND = 10_000  # records that a copy may lack when a planned takeover begins
+MOST_BEHIND = 10_000  # The largest replication lag, in records, at which a switchover starts.
 MOST_AGE_MS = 30_000
 
 
 class Step(StrEnum):
-    """What comes next."""
+    """The next step of a failback."""
 
     DONE = "done"
     STOP = "stop"
@@ -46,12 +46,15 @@ class Step(StrEnum):
 
 
 class View(NamedTuple):
-    """What both sites say now.
+    """The current state of both sites.
 
-    leads: who leads. target: who is to lead, with the generation of topics that it needs for that; has: the one that it
-    has. running: voters that run on its old topics, where newer ones are needed. behind, age_ms: what the copy lacks,
-    None where there is none. silent: those of its `voters` that do not run; quorum: how many it takes. owed: records
-    that nobody offered again, None where the old topics no longer tell. is_led: a takeover that named `leads` is over.
+    - `leads`: the active site.
+    - `target`: the site to make active, with the topic generation that it needs. `has` is its current generation.
+    - `running`: the voters that still run on its old topics, if it needs newer ones.
+    - `behind`, `age_ms`: its replication lag. `behind` is None if nothing has been replicated.
+    - `voters`, `silent`, `quorum`: its voters, those of them that are not running, and the number that it needs.
+    - `owed`: the number of unrecovered records, or None if retention has deleted them from the old topics.
+    - `is_led`: whether the takeover that made `leads` active is complete.
     """
 
     leads: Home
@@ -68,33 +71,33 @@ class View(NamedTuple):
 
     @property
     def copy_is_near(self) -> bool:
-        """A planned takeover would not wait long for the rest."""
+        """Whether the replication lag is small enough for a switchover."""
         return self.behind is not None and self.behind <= MOST_BEHIND and self.age_ms <= MOST_AGE_MS
 
     @property
     def has_quorum(self) -> bool:
-        """Enough voters of the target run."""
+        """Whether enough of the target's voters are running."""
         return len(self.voters) - len(self.silent) >= self.quorum
 
 
 class Return(Protocol):
-    """What a return asks and does."""
+    """The queries and actions that a failback needs."""
 
     def look(self) -> View:
-        """Ask both sites."""
+        """Query the state of both sites."""
 
     def create(self, target: Home) -> list[str]:
-        """Make the topics of a generation; the names of those that were missing."""
+        """Create the topics of a generation, and return the names of those that were missing."""
 
     def take_over(self, target: Home) -> None:
-        """Let the target lead, planned. Returns when it does."""
+        """Switch over to the target, and return when it is active."""
 
     def wait(self) -> bool:
-        """Let a moment pass; False when there is no more time."""
+        """Pause briefly, and return False once the timeout has passed."""
 
 
 def left_by(genesis: bytes, commands: list[Numbered], site: str) -> Takeover:
-    """The last takeover from a site. Raises `UsageError` where there was none."""
+    """Return the latest takeover in which a site stopped being active. Raises `UsageError` if there was none."""
     epoch = 0
     while True:
         found = takeover_of(genesis, commands, epoch)
@@ -106,7 +109,7 @@ def left_by(genesis: bytes, commands: list[Numbered], site: str) -> Takeover:
 
 
 def step_of(view: View) -> Step:
-    """The next step, see the table."""
+    """Return the next step, following the table in the module's docstring."""
     if view.leads.site == view.target.site:
         return Step.DONE if view.is_led else Step.MOVE
     if view.has < view.target.generation:
@@ -117,7 +120,10 @@ def step_of(view: View) -> Step:
 
 
 def missing(view: View) -> list[str]:
-    """Commands for a person to start what is missing. Standbys come after the copy: it may begin with a saved state."""
+    """Return the commands that start the missing services.
+
+    The standbys come after the copier, because the copy may start with a saved state.
+    """
     old, new = view.leads.site, view.target.site
     step = step_of(view)
     found = []
@@ -131,7 +137,7 @@ def missing(view: View) -> list[str]:
 
 
 def told(view: View) -> str:
-    """The next step for people, in one line."""
+    """Describe the next step in one line."""
     old, new = view.leads.site, view.target.site
     step = step_of(view)
     if step is Step.STOP:
@@ -160,10 +166,10 @@ def told(view: View) -> str:
 def fail_back(
     way: Return, tell: Callable[[str], None], *, prepare: bool = False, dry_run: bool = False
 ) -> tuple[View, list[str]]:
-    """Take one step after the other until the target leads, or with `prepare` until it could; the last view, and the
-    topics that were made. tell: gets a line for each step, and what to start. dry_run: only look.
+    """Run the steps until the target is active, or with `prepare` until it is ready for a switchover.
 
-    Raises `Failed` for what a person must do first, and when time is over.
+    Returns the last state and the created topics. `tell` receives a line for each step and for each service to start.
+    `dry_run` only reports the next step. Raises `Failed` if an operator must act first, or on a timeout.
     """
     created: list[str] = []
     known: tuple[Step, list[str]] | None = None

@@ -1,11 +1,11 @@
-"""How far a takeover has come, by partition, from the certified logs alone.
+"""Tracks a takeover's progress in each partition, from the certified logs alone.
 
-| phase | in a partition, when |
+| phase | condition in a partition |
 | --- | --- |
-| certified | the old site's log holds the entry of the command (planned only) |
-| copied | the new site's log holds it, too (planned only) |
-| led | a voter of the new site leads there |
-| serving | it has certified something; an idle partition does not before its next entry |
+| certified | The old site's log has the command's entry (switchover only). |
+| copied | The new site's log has it too (switchover only). |
+| led | A voter of the new site is the partition leader. |
+| serving | That leader has certified a block. An idle partition does so only with its next entry. |
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _BATCH = 2_000
 
 
 class Reached:
-    """One partition's log. at: when each mark was written (ms), by `passed`, `led` and `serving`."""
+    """The progress of one partition. `at` maps `passed`, `led` and `serving` to the time of their record, in ms."""
 
     def __init__(self, tip: LogTip, home: Home, target: ActiveSite) -> None:
         self._tip = tip
@@ -34,16 +34,16 @@ class Reached:
         self._target = target
         self.at: dict[str, int] = {}
         if self._is_passed(tip):
-            self.at["passed"] = 0  # before what was looked at
+            self.at["passed"] = 0  # It happened before the records that were read.
 
     def look_back(self, records: Iterable[Record]) -> None:
-        """Records that led to the tip: when the marks among them were written."""
+        """Take the times of the phases from the records that precede the tip."""
         if "passed" in self.at:
             for record in records:
                 self._note(record)
 
     def read(self, record: Record) -> None:
-        """The next record."""
+        """Process the next log record."""
         copied = any(name == COPY for name, _ in record.headers)
         answer = accept_log(record.value, self._tip, self._home, copied)
         if isinstance(answer, str):
@@ -57,7 +57,7 @@ class Reached:
         return tip.epoch >= self._target.epoch
 
     def _note(self, record: Record) -> None:
-        """A record that the new site wrote in the new epoch."""
+        """Record the phases that a record proves, if the new site wrote it in the new epoch."""
         row = decode_log_record(record.value)
         if row is None or row.epoch < self._target.epoch or any(name == COPY for name, _ in record.headers):
             return
@@ -67,7 +67,7 @@ class Reached:
 
 
 class FollowedLog:
-    """All partitions of a site's log, from some records before its end on."""
+    """Follows all partitions of a site's log, starting shortly before its end."""
 
     def __init__(self, site: OpenSite, target: ActiveSite) -> None:
         self.rows: dict[int, Reached] = {}
@@ -79,10 +79,10 @@ class FollowedLog:
         self._reader: RecordReader = site.reader("log", starts)
 
     def step(self, wait_s: float) -> None:
-        """Read on."""
+        """Read new records, waiting at most `wait_s`."""
         for record in self._reader.poll(_BATCH, wait_s):
             self.rows[record.partition].read(record)
 
     def close(self) -> None:
-        """Free the connection."""
+        """Close the connection."""
         self._reader.close()

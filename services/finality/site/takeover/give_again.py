@@ -1,7 +1,7 @@
-"""After a forced takeover: all that holds is given again, to the new site's control topic.
+"""After a failover, appends all commands that are still in effect to the new site's control topic again.
 
-The old control topic may be lost, and some partitions may have folded its last commands where others had not. So what
-holds is read from the new site itself: from its saved state, the end of its copied input, and its control topic.
+The old control topic may be lost, and only some partitions may have processed its last commands. The commands are
+therefore read from the new site itself: from its saved state, the end of its replicated input, and its control topic.
 """
 
 from __future__ import annotations
@@ -33,16 +33,17 @@ from finality.site.open_site import OpenSite
 
 __all__ = ["give_again", "give_again_if_retained", "is_opening_pending"]
 
-_BACK = 20_000  # input records of a partition: more than come between two flushes of the state, mostly
+# How many input records of a partition are searched. Usually fewer arrive between two saves of the state.
+_BACK = 20_000
 
 
 def give_again(site: OpenSite, epoch: int) -> list[str]:
-    """Append what is missing to the site's control topic; the operations of these commands. Safe to repeat."""
+    """Append the missing commands to the site's control topic, and return their operations. This is safe to repeat."""
     control = read_control(site.kafka, site.names)
     takeover = takeover_of(site.genesis_value, control.commands, epoch)
 
     def last_commands(number: int) -> tuple[dict[tuple[int, int], bytes], list[int]] | None:
-        """The commands near the end of a partition's copied input, and when that stretch began."""
+        """Return the commands near the end of a partition's replicated input, and the start time of that range."""
         with (
             closing(KafkaPartition(site.kafka, site.names.topic("log"), number)) as log,
             closing(KafkaPartition(site.kafka, site.names.topic("input"), number)) as inputs,
@@ -59,7 +60,7 @@ def give_again(site: OpenSite, epoch: int) -> list[str]:
     times: list[int] = []
     for found in map_concurrently(last_commands, range(site.genesis.partitions)):
         if found is None:
-            return []  # it has certified nothing yet: the next run does this
+            return []  # A partition has certified nothing yet, so the next call does this.
         folded.append(found[0])
         times += found[1]
     replicated = _replicated(site, takeover.sides.before, min(times, default=2**63))
@@ -132,7 +133,7 @@ class _Sender:
 
 
 def _commands(inputs: KafkaPartition, first: int, upto: int) -> dict[tuple[int, int], bytes]:
-    """Commands of a stretch by (epoch, number)."""
+    """Return the commands in a range of offsets, by (epoch, number)."""
     found: dict[tuple[int, int], bytes] = {}
     for record in inputs.read(first, upto):
         command = decode_command(record.value or b"") if (KIND, COMMAND) in record.headers else None
@@ -142,7 +143,7 @@ def _commands(inputs: KafkaPartition, first: int, upto: int) -> dict[tuple[int, 
 
 
 def _saved(site: OpenSite) -> list[CommandRecord]:
-    """What the saved state of a partition says of contracts, rollouts, voters, limits and fold version, as commands."""
+    """Return the contracts, rollouts, voters, limits and fold version of partition 0's saved state as commands."""
     contents = Contents()
     for record in read_to_end(site.kafka, site.names.topic("state"), 0, isolation="read_committed"):
         if record.key is not None and record.key[:2] in (b"c/", b"l/", b"o/", b"ma"):
@@ -162,6 +163,6 @@ def _saved(site: OpenSite) -> list[CommandRecord]:
         elif key.startswith(b"o/"):
             document = msgspec.Raw(rows[b"c/%b/%b" % (key[2:], row[0].encode())][1].encode())
             found.append(CommandRecord(0, 0, "rollout", document=document, upto=row[1], job=row[2]))
-        elif row[0]:  # the newest version of its contract
+        elif row[0]:  # This is the newest version of its contract.
             found.append(CommandRecord(0, 0, "contract", document=msgspec.Raw(row[1].encode())))
     return found

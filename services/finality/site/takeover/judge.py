@@ -1,4 +1,4 @@
-"""Whether a site may take over, from what both sites say. Pure; each refusal has its exit code and says what to do."""
+"""Checks whether a site may take over. It does no I/O, and each rejection has its exit code and advice."""
 
 from __future__ import annotations
 
@@ -11,13 +11,16 @@ from finality.core.plurals import counted
 
 __all__ = ["RECENT_S", "Move", "Seen", "Wanted", "judge"]
 
-RECENT_S = 3600.0  # for so long the same words go on with a takeover, and never undo it
+RECENT_S = 3600.0  # For this long, repeating a command resumes its takeover and never reverses it.
 _FIRST_FOLD = 2
 
 
 class Wanted(NamedTuple):
-    """What was asked for. to: site, "" = the other one. fenced: how the old site was stopped. behind: records, and
-    behind_s: seconds that the copy may lack."""
+    """The requested switchover (`planned`) or failover (`forced`).
+
+    `to` is the target site, or "" for the other one. `fenced` describes how the old site was stopped. `behind` and
+    `behind_s` are the largest acceptable replication lag, in records and in seconds.
+    """
 
     planned: bool
     forced: bool
@@ -29,13 +32,18 @@ class Wanted(NamedTuple):
 
 
 class Seen(NamedTuple):
-    """What one site says. trouble: why it does not answer, "" where it does.
+    """The observed state of one site.
 
-    leads: by its control topic; age_s: of that order; is_forced: it says that the old site was lost. epoch, fold: of
-    its log, in the partition that is furthest back. generation: of its topics. voters: living ones, with the greatest
-    fold version that each knows. lag: records and seconds that it lacks of who leads, None where that cannot be told.
-    before: the site that was active before `leads`. is_member: the log lists voters for this site.
-    has_missed_takeover: `leads` is taken from the log, because the control topic does not record it.
+    - `trouble`: why it is unreachable, or "".
+    - `leads`: the active site according to its control topic.
+    - `age_s`, `is_forced`: the age of that epoch command, and whether it was a failover.
+    - `epoch`, `fold`: those of its log, in the partition that is furthest behind.
+    - `generation`: that of its topics.
+    - `voters`: its live voters, each with the newest fold version that it supports.
+    - `lag`: its replication lag in records and seconds, or None if that is unknown.
+    - `before`: the site that was active before `leads`.
+    - `is_member`: whether the log lists voters for this site.
+    - `has_missed_takeover`: whether `leads` comes from the log, because the control topic does not record it.
     """
 
     trouble: str = ""
@@ -56,7 +64,7 @@ class Seen(NamedTuple):
 
 
 class Move(NamedTuple):
-    """What is to be done. is_ordered: an earlier run gave the command, this one goes on."""
+    """The takeover to perform. `is_ordered` is true if an earlier attempt wrote the command, which this one resumes."""
 
     old: str
     target: ActiveSite
@@ -65,7 +73,10 @@ class Move(NamedTuple):
 
 
 def judge(wanted: Wanted, seen: Mapping[str, Seen]) -> Move:
-    """The move, or the refusal: `UsageError`, `DependencyError`, `Failed`, `IntegrityFault`."""
+    """Return the takeover to perform.
+
+    Raises `UsageError`, `DependencyError`, `Failed` or `IntegrityFault` to reject it.
+    """
     if wanted.planned == wanted.forced:
         raise UsageError(
             "specify either --planned or --forced, or use 'finality site switchover' or 'finality site failover'"

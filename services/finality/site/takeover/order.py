@@ -1,7 +1,7 @@
-"""The one command of a takeover, in the control topics of both sites.
+"""Writes a takeover's epoch command to the control topics of the sites.
 
-Whoever comes second finds the epoch taken: the same command counts once, another one is refused. So two people at once,
-or one who tries again, give one takeover.
+Each epoch can be claimed only once. A repeat of the same command has no effect, and a different one is rejected.
+Concurrent operators or a retry therefore cause only one takeover.
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ __all__ = ["carry_over", "order", "ordered_at"]
 
 
 class _Taken(Exception):
-    """The control topic knows this epoch already."""
+    """The control topic already has this epoch."""
 
 
 def order(site: OpenSite, target: ActiveSite, forced: str | None = None) -> None:
-    """Write the command into a site's control topic, unless it is there. forced: how the old site was stopped, None for
-    a planned takeover.
+    """Write the epoch command to a site's control topic, unless it is already there.
 
-    Raises `Fenced` where another takeover has come later or first.
+    `forced` describes how the old site was stopped, and is None for a switchover. Raises `Fenced` if another takeover
+    has claimed this epoch or a later one.
     """
 
     def build(epoch: int, number: int) -> CommandRecord:
@@ -49,13 +49,15 @@ def order(site: OpenSite, target: ActiveSite, forced: str | None = None) -> None
 
 
 def carry_over(old: OpenSite, new: OpenSite, upto: ActiveSite) -> None:
-    """Give a site's control topic all commands of another one that it lacks, up to the order itself: after a planned
-    takeover both have the same."""
+    """Copy the missing commands from the old site's control topic to the new one's, up to the epoch command.
+
+    After a switchover, both topics are therefore equal.
+    """
     copy_control(old.kafka, new.kafka, new.names, (upto.epoch, 0))
 
 
 def ordered_at(site: OpenSite, target: ActiveSite) -> int:
-    """When a site's control topic took the command (ms since the epoch), 0 where it has none."""
+    """Return when the epoch command was written to a site's control topic, in ms UTC, or 0 if it is not there."""
     control = ControlLog()
     for record in read_to_end(site.kafka, site.names.control, 0):
         before = control.order

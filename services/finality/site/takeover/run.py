@@ -1,7 +1,6 @@
-"""A takeover from its checks to the first thing that the new site certifies.
+"""Runs a takeover, from its checks to the first block that the new site certifies.
 
-Nothing is remembered between runs: what has been done is in the control topics and logs, so a run that was killed
-anywhere is gone on with by the next one.
+All progress is stored in the control topics and logs, so the next attempt resumes one that was killed at any point.
 """
 
 from __future__ import annotations
@@ -29,13 +28,14 @@ __all__ = ["Tell", "take_over"]
 
 Tell = Callable[[str], None]
 _POLL_S = 0.1
-_PLANNED_S, _FORCED_S = 8.0, 3.0  # a site that leads may take so long to answer
+_PLANNED_S, _FORCED_S = 8.0, 3.0  # The timeouts for a site's response in a switchover and in a failover.
 
 
 def take_over(context: Context, wanted: Wanted, wait_s: float, tell: Tell, *, dry_run: bool = False) -> dict[str, Any]:
-    """Let a site lead; the document, see `schemas/cli/site-takeover.json`. tell: takes a line for each phase.
+    """Make a site active, and return the document of `schemas/cli/site-takeover.json`.
 
-    Raises what `judge` and `order` raise, and `Failed` when time is over before every partition is led.
+    `tell` receives a line for each phase. Raises as `judge` and `order` do, and `Failed` if a partition has no leader
+    after `wait_s`.
     """
     sites = Sites(context, _FORCED_S if wanted.forced else _PLANNED_S)
     seen = ask(context, sites)
@@ -50,7 +50,8 @@ def take_over(context: Context, wanted: Wanted, wait_s: float, tell: Tell, *, dr
         if not move.is_ordered:
             _record_last_epoch(new, max(row.leads for row in seen.values() if row.leads is not None))
         order(new, move.target, wanted.fenced)
-    # No event is ingested from the order of a switchover until this command has seen it arrive, so it reads first.
+    # In a switchover, no event is ingested between the epoch command and the moment at which this code sees it
+    # replicated. The logs are therefore opened first.
     with closing(_Follower(move, new, old if move.planned else None)) as follower:
         if move.planned and old is not None:
             order(old, move.target)
@@ -73,7 +74,7 @@ def _record_last_epoch(new: OpenSite, leads: ActiveSite) -> None:
 
 
 class _Follower:
-    """Reads the logs until the new site leads. logs: of the old site if it is asked, and of the new one."""
+    """Follows the logs until the new site is active. `logs` has the old site's, if it is read, and the new site's."""
 
     def __init__(self, move: Move, new: OpenSite, old: OpenSite | None) -> None:
         self._move = move
@@ -93,7 +94,10 @@ class _Follower:
         return {**certified, "copied": _count(new), **found}
 
     def wait(self, wait_s: float, tell: Tell) -> bool:
-        """Until every partition is led, and a little longer for its first block. False when time is over."""
+        """Wait until every partition has a leader, and in a failover also for its first block.
+
+        Returns False if a partition has no leader at the timeout.
+        """
         deadline = monotonic() + wait_s
         total = self._new.genesis.partitions
         while True:
@@ -106,7 +110,7 @@ class _Follower:
                     tell(f"{phase}: {total} of {counted(total, 'partition')}")
             if not self._is_passed_on and counts["copied"] == total:
                 self._is_passed_on = True
-                if self._old is not None:  # not before: a standby would take it for a forced takeover
+                if self._old is not None:  # Any earlier, a standby would treat the command as a failover.
                     carry_over(self._old, self._new, self._move.target)
                 order(self._new, self._move.target)
             if counts["led"] == total and (counts["serving"] == total or self._move.planned):
@@ -115,7 +119,7 @@ class _Follower:
                 return counts["led"] == total
 
     def close(self) -> None:
-        """Free the connections."""
+        """Close the connections."""
         for log in self.logs:
             log.close()
 
@@ -125,7 +129,10 @@ def _count(rows: Any) -> int:
 
 
 def _settle(context: Context, sites: Sites, move: Move, wanted: Wanted, tell: Tell) -> list[dict[str, Any]]:
-    """What remains when the new site leads: the other control topic, and commands that only some partitions knew."""
+    """Finish the takeover, and return the steps that are still pending.
+
+    This applies the commands again after a failover, and records the epoch in the other sites' control topics.
+    """
     debts = []
     new = sites.opened[move.target.site]
     if not move.planned and (given := give_again_if_retained(new, move.target.epoch)):
@@ -151,7 +158,7 @@ def _settle(context: Context, sites: Sites, move: Move, wanted: Wanted, tell: Te
 def _document(
     move: Move, wanted: Wanted, rows: dict[int, Reached], debts: list[dict[str, Any]], began_ms: int
 ) -> dict[str, Any]:
-    """See `take_over`. Times are those of the records."""
+    """Build the result of `take_over`. Its times come from the log records."""
     phases = []
     for name in ("led", "serving"):
         times = [row.at[name] for row in rows.values() if name in row.at]

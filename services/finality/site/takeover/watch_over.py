@@ -1,14 +1,14 @@
-"""Takes over by itself when the site that leads is gone, where people want that.
+"""Fails over automatically when the active site is down, for `finality site watch`.
 
-| the site that leads | the watcher |
+| state of the active site | action |
 | --- | --- |
-| answers, and voters run there | waits |
-| does not answer, or no voter runs, for less than `after_s` | waits |
-| for longer | asks every witness: programs of the users', which may know more |
-| and all agree | runs the fence, which must make sure that the old site is off |
-| and that succeeded | gives the command of a forced takeover |
+| It responds, and has running voters. | Wait. |
+| It is unreachable or has no voters, for less than `after_s`. | Wait. |
+| That has lasted longer. | Run every witness, which is a user's program that confirms the outage. |
+| All witnesses have confirmed it. | Run the fence, which must make sure that the old site is stopped. |
+| The fence has succeeded. | Start a failover. |
 
-Anything that is not sure counts as a no. Pure but for what is handed in.
+Any uncertain result prevents the failover. `Watcher` does I/O only through the functions that are passed in.
 """
 
 from __future__ import annotations
@@ -26,8 +26,11 @@ _PROGRAM_S = 60.0
 
 
 class Policy(NamedTuple):
-    """after_s: for how long the site must be gone. witnesses, fence: programs with their arguments; without a fence
-    both sites may lead for a while."""
+    """The conditions for an automatic failover.
+
+    `after_s` is how long the active site must be down. `witnesses` and `fence` are programs with their arguments.
+    Without a fence, both sites may be active for a while.
+    """
 
     after_s: float
     witnesses: Sequence[Sequence[str]] = ()
@@ -35,15 +38,18 @@ class Policy(NamedTuple):
 
 
 class Sight(NamedTuple):
-    """Who leads, and what is wrong with it, "" nothing."""
+    """One observation. `leads` is the active site, and `gone` explains why it counts as down, or is ""."""
 
     leads: str
     gone: str
 
 
 class Watcher:
-    """See the module's head. site: where it runs. look: asks the sites. run: a program, "" when it succeeded, else why
-    not. take_over: told how the old site was fenced."""
+    """Applies the table in the module's docstring at the standby `site`.
+
+    `look` queries the sites. `run` runs a program, and returns "" or the reason for its failure. `take_over` starts the
+    failover, and receives a description of how the old site was fenced.
+    """
 
     def __init__(
         self,
@@ -64,8 +70,7 @@ class Watcher:
         self._told = ""
 
     def step(self, now: float) -> bool:
-        """Look once; True when this site leads, and nothing is left to watch. now: seconds, of a clock that never goes
-        back."""
+        """Check the sites once, and return True if this site is active. `now` is monotonic time in seconds."""
         try:
             sight = self._look()
         except FinalityError as error:
@@ -109,7 +114,7 @@ class Watcher:
 
 
 def words_of(line: str) -> list[str]:
-    """A program and its arguments. No shell sees them. Raises `UsageError`."""
+    """Split a command line into a program and its arguments, without a shell. Raises `UsageError`."""
     try:
         words = shlex.split(line)
     except ValueError as error:
@@ -120,7 +125,7 @@ def words_of(line: str) -> list[str]:
 
 
 def run_program(words: Sequence[str]) -> str:
-    """Run it to its end: "" after exit 0, else why that is no yes."""
+    """Run a program, and return "" if it exits with 0, or else the reason for the failure."""
     try:
         done = subprocess.run(words, check=False, stdin=subprocess.DEVNULL, capture_output=True, timeout=_PROGRAM_S)
     except subprocess.TimeoutExpired:

@@ -1,4 +1,4 @@
-"""Asks and does at real sites what a return needs (`failback.py`)."""
+"""Implements the queries and actions of `failback.py` against real sites."""
 
 from __future__ import annotations
 
@@ -27,9 +27,10 @@ _LOOK_S = 1.0
 
 
 class WayBack:
-    """A `Return` to a site, "" = the one that began. wait_s: how long to wait for people and services.
+    """Implements `Return` for the target `site`, which defaults to the originally active one.
 
-    take_over: lets a site lead, planned. creates: whether topics are made here, else somebody else makes them.
+    `wait_s` is how long to wait for operators and services. `take_over` performs the switchover. Without `creates`, an
+    administrator must create the topics.
     """
 
     def __init__(
@@ -53,10 +54,10 @@ class WayBack:
         self._partitions = first.genesis.partitions
         context.site(self._site)
         self._is_planned: bool | None = None
-        self._owed: int | None = -1  # not asked yet
+        self._owed: int | None = -1  # This means that it has not been queried yet.
 
     def look(self) -> View:
-        """See `Return`. Raises `DependencyError` when one of the sites does not answer."""
+        """See `Return`. Raises `DependencyError` if one of the sites is unreachable."""
         known, control = newest_control(self._context, self._sites)
         left = left_by(known.genesis_value, control.commands, self._site)
         leads, old = control.active, left.sides.old
@@ -100,8 +101,11 @@ class WayBack:
         return True
 
     def _ask_fork(self, left: Takeover) -> None:
-        """How the site was left, and what is owed since; asked again while anything is. Retention may have taken what
-        would tell: then whoever waited so long has to know."""
+        """Find out whether the site was left in a switchover, and how many records are unrecovered.
+
+        The count is refreshed until it is zero. It becomes None if retention has deleted the records, which is then
+        reported to the operator.
+        """
         if self._is_planned is None:
             self._is_planned = was_planned(self._context, left, self._sites)
         if self._owed in (0, None):
@@ -116,18 +120,18 @@ class WayBack:
         if trouble:
             raise DependencyError(f"{self._site} cannot become active again yet: {trouble}")
         commands = sum(row["fate"] == "OPEN" and row["kind"] == "command" for row in report["orphans"])
-        self._owed = report["sums"]["fates"]["OPEN"] - commands  # whether those still hold, people decide
+        self._owed = report["sums"]["fates"]["OPEN"] - commands  # Operators decide whether those commands still apply.
 
 
 def _is_led(site: OpenSite, newest: ControlLog) -> bool:
-    """The takeover that named it is over: its own control topic has the order, and its log was passed on everywhere."""
+    """Whether the takeover is complete: the site's control topic has the epoch, and so does every log partition."""
     epoch, _ = newest.last
     own, _ = read_control(site.kafka, site.names).last
     return own == epoch and all((tip.epoch, tip.active) == (epoch, site.home) for tip in tips_of(site).values())
 
 
 def _living(site: OpenSite, rule: Voters) -> tuple[str, ...]:
-    """Voters that run on these very topics."""
+    """Return the voters that are running on this generation of the site's topics."""
     troubles: list[str] = []
     views, lives = rows_of(site, rule.voters, troubles)
     if not views:
@@ -136,7 +140,7 @@ def _living(site: OpenSite, rule: Voters) -> tuple[str, ...]:
 
 
 def _behind(active: OpenSite, target: OpenSite) -> tuple[int | None, int]:
-    """Records and milliseconds that the slowest partition lacks; None where one has no copy."""
+    """Return the largest replication lag, in records and ms. The count is None if a partition has no copy."""
     rows = lag_of(active, target)
     missing = [row["records"] if row["place"] or row["records"] == 0 else None for row in rows]
     age_ms = max((row["age_ms"] for row in rows), default=0)

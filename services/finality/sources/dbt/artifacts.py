@@ -1,9 +1,8 @@
-"""dbt's artifacts `run_results.json` and `sources.json`: how each node of a command ended, without any log.
+"""Parses dbt's artifacts `run_results.json` and `sources.json`, which give the result of each node of a command.
 
-An artifact tells of nodes, and not of the command: a node that failed makes the command fail, but some versions leave
-nodes out, and an interrupted command writes what it has. So a command is FAILED, or nothing is said of it.
-
-The ids are those of the log, so that both tell of the same jobs.
+An artifact describes nodes, and not the command. A failed node fails the command, but some versions omit nodes, and an
+interrupted command writes partial results. The command is therefore reported as FAILED or not at all. The IDs are the
+same as in the log, so that both describe the same jobs.
 
 Source: dbt-core 1.11 `dbt/artifacts/schemas/run` and `freshness`; dbt Fusion 2 `dbt-python/…/schemas/run.py`.
 """
@@ -20,7 +19,7 @@ __all__ = ["Result", "is_artifact", "results_of"]
 
 
 class Result(NamedTuple):
-    """One node of an artifact. started, finished: of its first and last piece of work."""
+    """One node of an artifact. `started` and `finished` span all of its timed steps."""
 
     unique_id: str
     status: str

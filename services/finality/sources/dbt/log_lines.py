@@ -1,15 +1,15 @@
-"""dbt's structured logs (`--log-format json`) and artifacts: commands (invocations) and the nodes that each one runs.
+"""The source for dbt's structured logs (`--log-format json`) and artifacts: commands (invocations) and their nodes.
 
-Most lines say nothing of a state and give no event. A node is the same in every invocation, so a run of it is
-(invocation id, unique id). After a node's end come lines about it with `node_status` "None" and empty times, so the
-last status seen is not the state; and lines follow the end of the command.
+Most lines report no state and give no event. A node has the same unique ID in every invocation, so its run is
+identified by (invocation ID, unique ID). Lines with `node_status` "None" and empty times follow the end of a node, so
+the last status is not its state. Further lines also follow the end of the command.
 
-At level debug `NodeFinished` and `CommandCompleted` end nodes and commands. A log of level info has neither: there the
-result lines end a node, and the summary ends the command. Where a log has all of them they agree, and the later ones
-win; but that a person interrupted the command is said by the summary alone, so it has a revision.
+At level debug, `NodeFinished` and `CommandCompleted` end nodes and commands. A log at level info has neither, so the
+result lines end a node, and the summary ends the command. If a log has all of them, they agree and the later ones win.
+Only the summary reports that a user interrupted the command, so that event has a revision.
 
-`node_started_at` and `node_finished_at` carry no zone; dbt writes them in UTC, as the `ts` of the same line shows.
-So the setting `zone` does not matter here.
+`node_started_at` and `node_finished_at` have no zone, but dbt writes them in UTC, as the `ts` of the same line shows.
+The setting `zone` therefore has no effect here.
 
 | line | becomes |
 | --- | --- |
@@ -18,14 +18,14 @@ So the setting `zone` does not matter here.
 | MainEncounteredError | invocation FAILED |
 | MainKeyboardInterrupt, an interrupted EndOfRunSummary | invocation CANCELLED |
 | NodeStart, NodeCompiling, NodeExecuting, LogStartLine, LogHookStartLine | node RUNNING |
-| NodeFinished, Log…Result, LogHookEndLine, SkippingDetails | node as its status says, see `STATUSES` |
+| NodeFinished, Log…Result, LogHookEndLine, SkippingDetails | node according to its status, see `_STATUSES` |
 | RunResultError | the node's message, and no phase |
-| an end with a status that nobody knows | INCONCLUSIVE |
+| an ending with an unknown status | INCONCLUSIVE |
 
-`run_results.json` and `sources.json` are read too, see `artifacts.py`.
+`run_results.json` and `sources.json` are read too; see `artifacts.py`.
 
-Codes: those of `payload`, NOT_DBT (no `info` with a name), NO_ID (a line about a node or command without its ids),
-KEY_TOO_LONG, KEY_NOT_TEXT.
+The rejection codes are those of `payload`, NOT_DBT (no `info` with a name), NO_ID (a line about a node or command
+without its IDs), KEY_TOO_LONG and KEY_NOT_TEXT.
 
 Source: dbt-core core_types.proto (EventInfo, NodeInfo, RunResultMsg), `dbt/artifacts/schemas/results.py`,
 `dbt/task/run.py`; dbt Fusion 2 `json_compat_layer.rs` and its formatter of statuses.
@@ -62,12 +62,12 @@ _RESULT_LINES = frozenset(
 _COMMAND_LINES = frozenset(
     ("MainReportVersion", "CommandCompleted", "EndOfRunSummary", "MainEncounteredError", "MainKeyboardInterrupt")
 )
-# By result status: phase, reason.
+# The phase and reason for each result status.
 _STATUSES = {
     "success": ("SUCCEEDED", ""),
     "pass": ("SUCCEEDED", ""),
     "warn": ("SUCCEEDED", "WARNING"),
-    "reused": ("SUCCEEDED", "REUSED"),  # Fusion: what it built before is still right
+    "reused": ("SUCCEEDED", "REUSED"),  # dbt Fusion reused an earlier build that is still valid.
     "error": ("FAILED", "ERROR"),
     "runtime error": ("FAILED", "ERROR"),
     "fail": ("FAILED", "TEST_FAILED"),
@@ -82,7 +82,7 @@ _UNKNOWN_ENDING = ("INCONCLUSIVE", "")
 
 
 class Dbt:
-    """JSON log lines and artifacts of dbt."""
+    """Reads dbt's JSON log lines and artifacts."""
 
     name = "dbt"
     revised_in = 2
@@ -101,14 +101,14 @@ class Dbt:
         self._commands = series_of("dbt", "" if settings.instance == "default" else settings.instance)
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """An object with info, an invocation id and a ts; or an artifact."""
+        """Recognise a log line, whose `info` has `invocation_id` and `ts`, or an artifact."""
         found = members(value)
         return found.inner("info").has("invocation_id", "ts") or (
             found.is_list("results") and "dbt_schema_version" in found.inner("metadata")
         )
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
-        """The event of a line that tells of a state, those of an artifact; nothing for others. Raises `Rejected`."""
+        """Return the events of an artifact or of a line that reports a state, and otherwise none. Raises `Rejected`."""
         line = json_object(value)
         found = self._error(line) if text_at(line, "info", "name") == "RunResultError" else self._state(line)
         return marked(found, dbt_mark(line)) if found.events else found
@@ -152,7 +152,7 @@ class Dbt:
         return NOTHING
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """JSON lines, or an artifact, result by result."""
+        """Read JSON lines, or an artifact, which is split into its results."""
         return read_json(path, lists=("results",))
 
     def _invocation(self, name: str, info: dict[str, Any], data: dict[str, Any]) -> Mapped:
@@ -184,7 +184,7 @@ class Dbt:
         invocation, unique_id = text_at(info, "invocation_id"), text_at(node, "unique_id")
         if not invocation or not unique_id:
             if name in _RESULT_LINES or name.startswith("Log"):
-                return NOTHING  # older versions leave the node out there; NodeFinished has it
+                return NOTHING  # Older versions omit the node in these lines, but NodeFinished has it.
             raise Rejected("NO_ID", f"{name} without invocation_id or unique_id")
         at, precision = iso(text_at(info, "ts"), UTC)
         parent = self._keys.of("invocation", invocation)
@@ -200,7 +200,7 @@ class Dbt:
                 unknown = (f"status {word}",)
         start = iso(text_at(node, "node_started_at"), UTC)[0]
         if start and end and int(start) > int(end):
-            start = ""  # a duration is never negative
+            start = ""  # A duration must not be negative.
         labels = {"resource": clip(text_at(node, "resource_type"), 128)}
         event = Event(
             at=at,
@@ -229,7 +229,7 @@ class Dbt:
         return Mapped((event,), unknown)
 
     def _artifact(self, document: dict[str, Any]) -> Mapped:
-        """The nodes of an artifact, and the command where one of them failed."""
+        """Return the events of an artifact's nodes, and one for the command if a node failed."""
         invocation = text_at(document, "metadata", "invocation_id")
         command = self._keys.of("invocation", invocation)
         written, precision = iso(text_at(document, "metadata", "generated_at"), UTC)
@@ -288,7 +288,7 @@ def _meaning_of(status: str) -> tuple[str, str] | None:
 
 
 def _command_end(name: str, data: dict[str, Any]) -> tuple[str, str]:
-    """Phase and word of a line about the whole command."""
+    """Return the phase and source status of a line about the whole command."""
     if name == "MainReportVersion":
         return "RUNNING", name
     if name == "MainEncounteredError":
@@ -305,7 +305,7 @@ def _command_end(name: str, data: dict[str, Any]) -> tuple[str, str]:
 
 
 def _status(name: str, node: dict[str, Any], result: dict[str, Any]) -> str:
-    """How a node ended. The result lines of models hold the database's answer (`CREATE VIEW`) where all went well."""
+    """Return a node's final status. A successful model's result line has the database's response (`CREATE VIEW`)."""
     said, told = text_at(result, "status"), text_at(node, "node_status")
     if name == "NodeFinished":
         return said
@@ -318,6 +318,6 @@ def _status(name: str, node: dict[str, Any], result: dict[str, Any]) -> str:
 
 
 def _metrics(numbers: tuple[tuple[str, Any], ...]) -> dict[str, str]:
-    """Those numbers that are there; dbt writes -1 where it does not know."""
+    """Return the known numbers as metrics. dbt writes -1 for an unknown one."""
     texts = ((name, decimal_text(number)) for name, number in numbers)
     return {name: text for name, text in texts if text and text[0] != "-"}

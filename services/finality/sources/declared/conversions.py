@@ -77,7 +77,7 @@ def text(limit: int) -> Convert:
 
 
 def reason_code(value: Any, unknown: list[str]) -> str:
-    """A code of capitals, digits and underscores."""
+    """Convert a value to a reason code of capital letters, digits and underscores."""
     return _NO_CODE.sub("_", (scalar_text(value) or "")[:1024].upper()).strip("_")[:MAX_REASON]
 
 
@@ -96,7 +96,7 @@ def part_list(value: Any, unknown: list[str]) -> list[str]:
 
 
 def flag(field: str) -> Convert:
-    """True or false."""
+    """Return a converter to true or false."""
 
     def convert(value: Any, unknown: list[str]) -> bool | None:
         found = _FLAGS.get((scalar_text(value) or "").lower())
@@ -135,7 +135,7 @@ def _comma_advice(text: str, decimal: str) -> str:
 
 
 def metric(take: Take, field: str, decimal: str) -> Convert:
-    """Exact decimal text. decimal: the decimal separator of numbers that are written as text."""
+    """Return a converter to exact decimal text. `decimal` is the decimal separator of numbers written as text."""
     is_plain = take.scale is None and take.add is None
 
     def convert(value: Any, unknown: list[str]) -> str | None:
@@ -157,7 +157,7 @@ def metric(take: Take, field: str, decimal: str) -> Convert:
 
 
 def whole(take: Take, field: str, most: int, kind: type, decimal: str) -> Convert:
-    """A whole number from 0 to `most`, as `kind` (int or str)."""
+    """Return a converter to a whole number from 0 to `most`, as `kind` (int or str)."""
     is_plain = take.scale is None and take.add is None
 
     def convert(value: Any, unknown: list[str]) -> Any:

@@ -220,7 +220,9 @@ class EventCompiler:
         return key_of
 
     def _phase(self) -> Callable[[Any, Context, list[str]], dict[str, Any] | None]:
-        """The function that gives the phase and the word, or None for a status that the mapping ignores."""
+        """Return the function that gives the phase and the source status, or None for a status that the mapping
+        ignores.
+        """
         if "phase" not in self._given:
             return lambda item, context, unknown: {}
         place, take = self._given["phase"][0], as_take(self._given["phase"][1])

@@ -96,7 +96,10 @@ class Declared:
         return read_export(path, self._table) if self._builtin is None else self._builtin.read(path)
 
     def items_of(self, reading: Reading) -> list[tuple[Any, Context]]:
-        """What the paths start from in a file's record; nothing for a built-in source. Raises `Rejected`."""
+        """Return the items from which the paths start in a file's record, or none for a built-in source.
+
+        Raises `Rejected`.
+        """
         record = self._parsed(reading.value, reading.headers) if self._mapper else None
         return self._mapper.items_of(record, reading.headers) if self._mapper and record is not None else []
 

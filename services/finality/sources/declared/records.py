@@ -1,4 +1,4 @@
-"""Compiles what a Source document says about whole records: envelopes, lists, filters, types, tombstones."""
+"""Compiles the record-level parts of a Source document: envelopes, lists, filters, types and tombstones."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ class RecordMapper:
         return Mapped(tuple(events), tuple(dict.fromkeys(unknown)))
 
     def items_of(self, record: Any, headers: Headers) -> list[tuple[Any, Context]]:
-        """What the paths of a record start from. Raises `Rejected`."""
+        """Return the items of a record from which the paths start, each with its context. Raises `Rejected`."""
         contexts = [(one, headers, None, -1) for one in self._unwrapped(record, (record, headers, None, -1))]
         return [(item, context) for context in contexts for item in self._items(context[0], context, [])]
 

@@ -80,7 +80,7 @@ class Table:
                 yield Reading(row, ((TITLES_HEADER, titles),), parts[0].where)
 
     def records(self, value: bytes, headers: Headers) -> list[dict[str, str]]:
-        """The rows of a record, by column. An empty header stands for `csv.columns`. Raises `Rejected`."""
+        """Return the rows of a record as dictionaries. An empty header means `csv.columns`. Raises `Rejected`."""
         titles = next((content for name, content in headers if name == TITLES_HEADER), None)
         if titles is None and not self._options.columns:
             titles, _, value = value.partition(b"\n")

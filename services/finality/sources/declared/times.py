@@ -138,7 +138,7 @@ def _hour_in_seconds(hour: str, offset: str) -> int:
 
 
 def _is_valid(written: str) -> bool:
-    """Whether a text is a valid time but for its zone."""
+    """Whether a text would be a valid time if it had a zone."""
     return is_iso(written) and bool(iso(written + "Z")[0])
 
 
@@ -149,7 +149,7 @@ def _uncertain(field: str, text: str, zone: tzinfo | None) -> str:
 
 
 def _count(text: str, unit: str) -> tuple[str, str]:
-    """A count since 1970. One that ends before 1973 was written in a coarser unit, so it is not read."""
+    """Parse a count since 1970. A result before 1973 means that the real unit is coarser, so it is not accepted."""
     match = _COUNT.fullmatch(text)
     if match is None:
         return UNKNOWN_TIME
