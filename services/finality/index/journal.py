@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 from finality.index.database import Database
@@ -11,6 +12,7 @@ from finality.index.tables import place_of
 __all__ = ["Journal"]
 
 _TABLES = ("entries join jobs using (id)", "undone")
+_ENTRY_TABLES = ("entries", "undone")
 
 
 class Journal:
@@ -23,6 +25,19 @@ class Journal:
         """The next entries of a partition."""
         rows = self._select(COLUMNS, "number > ? order by number limit ?", partition, index, limit)
         return read_rows(self._base, sorted(rows, key=lambda row: row[3])[:limit])
+
+    def keys_after(self, partition: int, index: int, limit: int) -> list[tuple[int, str]]:
+        """The numbers and job keys of the entries that `after` returns. This does not decode the entries."""
+        where = "partition = ? and number > ? order by number limit ?"
+        queries = (f"select number, key from {table} join jobs using (id) where {where}" for table in _ENTRY_TABLES)
+        rows = [(number, key) for sql in queries for number, key in self._base.execute(sql, (partition, index, limit))]
+        return sorted(rows)[:limit]
+
+    def entries(self, partition: int, numbers: Sequence[int]) -> list[Row]:
+        """Those of these entries that the index still has, in the order of the log."""
+        where = f"number in ({', '.join('?' * len(numbers))})"
+        rows = self._select(COLUMNS, where, partition, *numbers) if numbers else []
+        return read_rows(self._base, sorted(rows, key=lambda row: row[3]))
 
     def chain(self, partition: int, index: int) -> str:
         """The chain hash of an entry, or "" if the index does not have it."""

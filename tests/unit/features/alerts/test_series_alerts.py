@@ -284,3 +284,25 @@ def test_a_notification_of_an_unproven_run_says_what_to_send(site):
     here.ends("billing", "UNPROVEN", delta={"metrics.rows": "UNKNOWN"}, actual={"metrics.rows": "UNREADABLE"})
     here.case.run(5_000, 1_000)
     assert "the metric rows was not a number; send a finite number" in str(here.case.servers["webhook"].bodies)
+
+
+@pytest.mark.parametrize("count", [1, 12])
+def test_a_tenants_entries_overtake_another_tenants_burst_in_their_own_order(site, tmp_path, monkeypatch, count):
+    here = site()
+    burst = [run_entry(f"run-{at}", -0.1, "VIOLATED", "red", series="report") for at in range(3_000)]
+    others = [run_entry(f"run-{at}", -0.1, "VIOLATED", "blue", series="billing") for at in range(count)]
+    entries = [*burst[:1_500], *others, *burst[1_500:]]
+    index_runs(tmp_path / "index", entries)
+    taken = []
+    monkeypatch.setattr(here._problems, "_take", lambda row, run: taken.append(run.job))
+
+    here._problems.step()
+    assert others[0]["job"] in taken
+    assert here.case.alerting.cursors()[0].index == 1_000, "the cursor passes no entry that is still unread"
+
+    while here._problems.step():
+        pass
+    for own in (burst, others):
+        jobs = [entry["job"] for entry in own]
+        assert [job for job in taken if job.startswith(jobs[0][:4])] == jobs
+    assert here.case.alerting.cursors()[0].index == len(entries)

@@ -77,7 +77,8 @@ def _is_open(alerts: Mapping[str, Standing], miss: Miss) -> bool:
 
 def _related(miss: Miss, misses: MissTable) -> Iterator[Miss]:
     for link in (*miss.links, miss.subject):
-        yield from (one for one in misses.find("link", (miss.tenant, link)) if not link.startswith(absent_link("")))
+        if not link.startswith(absent_link("")):
+            yield from misses.find("link", (miss.tenant, link))
     if miss.cause not in ENDINGS:
         return
     awaited = [miss.series]

@@ -12,6 +12,7 @@ from collections.abc import Collection
 from msgspec.structs import replace
 
 from finality.features.alerts.progress import Mark, position_of
+from finality.features.alerts.rules.look_ahead import LookAhead
 from finality.features.alerts.service import Alerting
 from finality.index.read_index import IndexReader, Row
 from finality.index.tables import changed_ms
@@ -45,20 +46,29 @@ class LogCursor:
         self._marks = dict(self._resumed)
         self._batch = _AT_ONCE
         self._read_at = 0
+        self._ahead = {partition: LookAhead(partition) for partition in range(partitions)}
+        self._batch_ends: dict[int, int] = {}  # the last entry of each partition that was read in log order
         self.retries = {job: partition for partition, mark in self._marks.items() for job in mark.retries}
 
     def read(self) -> list[Row]:
-        """The next entries. Each partition gets its share, so that a storm in one does not delay the others."""
+        """The next entries. Each partition and tenant gets its share, so that a storm does not delay the others."""
         self._read_at = self._alerting.now()
+        limit = max(1, self._batch // max(1, len(self._after)))
+        rows: list[Row] = []
         with self._jobs.journal() as journal:
-            limit = max(1, self._batch // max(1, len(self._after)))
-            return [row for partition, index in self._after.items() for row in journal.after(partition, index, limit)]
+            for partition, index in self._after.items():
+                batch = journal.after(partition, index, limit)
+                self._batch_ends[partition] = batch[-1].number if batch else index
+                rows += batch
+                if len(batch) == limit:
+                    rows += self._ahead[partition].read(journal, index, batch)
+        return rows
 
     def is_new(self, row: Row) -> bool:
         """False for an entry that was certainly processed before."""
         mark = self._resumed[row.partition]
         is_recent = 0 < mark.at <= changed_ms(row.place) + _SKEW_MS
-        is_unread = row.number > self._after[row.partition]
+        is_unread = row.number > self._after[row.partition] and not self._ahead[row.partition].is_processed(row.number)
         return is_unread and (row.number > mark.index or (row.epoch or 0) > mark.epoch or is_recent)
 
     def passed(self, rows: Collection[Row]) -> None:
@@ -66,7 +76,14 @@ class LogCursor:
         if rows:  # Delivery waits while a batch is processed, so the next one should fit into a step's time budget.
             took_ns = max(1, (self._alerting.now() - self._read_at) * 10**6)
             self._batch = max(_AT_LEAST, min(_AT_ONCE, len(rows) * STEP_BUDGET_NS // took_ns))
-        for partition, row in {row.partition: row for row in rows}.items():
+        last_in_order: dict[int, Row] = {}
+        for row in rows:
+            if row.number > self._batch_ends[row.partition]:
+                self._ahead[row.partition].mark_processed(row.number)
+            else:
+                last_in_order[row.partition] = row
+        for partition, row in last_in_order.items():
+            self._ahead[partition].advance(row.number)
             if self.is_new(row):
                 position = position_of(row.epoch or self._marks[partition].epoch, row.number)
                 self._marks[partition] = Mark(position, (row.chain or b"").hex(), changed_ms(row.place))

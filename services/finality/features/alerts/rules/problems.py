@@ -331,7 +331,7 @@ class Problems:
 
     def _profile(self, tenant: str, upstream: Upstream) -> Profile:
         """The profile of an upstream series. If it has no run for the period, its latest run gives its contract."""
-        row = upstream.row or next(iter(self._jobs.page(JobQuery(tenant=tenant, series=upstream.series), 1)[0]), None)
+        row = upstream.row or self._facts.latest(tenant, upstream.series)
         return self._registry.describe(tenant, upstream.series, self._contract(row.run) if row else None, {})[0]
 
     def _lost_slot(self, tenant: str, run: Run, contract: Contract | None) -> str:

@@ -7,6 +7,7 @@ from itertools import takewhile
 from finality.core.event import TRIGGER, UNSCHEDULED
 from finality.features.series.successor import successor_of
 from finality.index.find_runs import RunQuery
+from finality.index.job_query import JobQuery
 from finality.index.members import Activity, is_placeholder_key
 from finality.index.read_index import IndexReader, Row
 from finality.index.runs import LATEST, Run
@@ -43,6 +44,15 @@ class SeriesFacts:
         self._jobs = jobs
         self._answers: dict[RunQuery, list[tuple[Row, Run]]] = {}
         self._successors: dict[tuple[str, str], str] = {}
+        self._latest: dict[tuple[str, str], Row | None] = {}
+
+    def latest(self, tenant: str, series: str) -> Row | None:
+        """The run of a series that has changed last."""
+        key = (tenant, series)
+        if key not in self._latest:
+            rows, _ = self._jobs.page(JobQuery(tenant=tenant, series=series), 1)
+            self._latest[key] = rows[0] if rows else None
+        return self._latest[key]
 
     def has_recovered(self, tenant: str, subject: Run, missed: int) -> bool:
         """Whether a run has succeeded that started after this time, in ms."""
