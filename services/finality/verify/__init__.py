@@ -1,19 +1,20 @@
-"""Checkers: what must hold after any fault, each as a pure function from records to findings.
+"""Checks the invariants that must hold after any fault. Each check is a pure function from records to findings.
 
-| name | a thing that is |
+| finding | an item is |
 | --- | --- |
-| LOST | wanted and not there |
-| TWICE | there more often than wanted |
-| SWAPPED | there in another order |
-| FLIPPED | at its place with other content |
-| TORN | at its place with only the beginning of its content |
-| BEHIND | the end of what is wanted, all of it missing: so far, or for good |
-| FOREIGN | there and not wanted |
+| LOST | expected but missing |
+| TWICE | present more often than expected |
+| SWAPPED | present, but out of order |
+| FLIPPED | at the right position, with different content |
+| TORN | at the right position, but truncated |
+| BEHIND | part of a missing suffix, which may still arrive |
+| FOREIGN | present but not expected |
 
-No findings: all is well. What is wanted never comes from the code that is judged: the certified log is held against
-what the second implementation (`refold/`) makes of the very input log, the input against the source records that were
-sent, outcomes against the truth of the data. Used by `finality verify` and by fault tests alike. Leaves out where
-records come from, and waiting.
+An empty list of findings means success. The expected values never come from the code under test. The certified log is
+compared with the result of an independent implementation (`refold/`) on the same input log, the input with the source
+records that were sent, and outcomes with the known truth of the data.
+
+Both `finality verify` and the fault tests use these checks. Fetching and waiting for records is up to the caller.
 """
 
 from finality.verify.check_copy import CopyReport, check_copy

@@ -1,8 +1,8 @@
-"""A copy of one partition of `input` or `log`, held against its source, record by record.
+"""Compares a replicated `input` or `log` partition with its source, record by record.
 
-What counts at the source must count at the target, in the same order, with the same key, value, headers and timestamp;
-only the copy header is its own. Where a copy ends early, the records that were refused tell why. Records that lie there
-twice do no harm; they are named all the same.
+Every record accepted at the source must be accepted at the target in the same order, with the same key, value, headers
+and timestamp. Only the copy header may differ. If a copy ends early, its unaccepted records explain why. Duplicates are
+harmless, but are reported too.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ __all__ = ["CopyEnd", "CopyReport", "check_copy"]
 
 
 class CopyEnd:
-    """What was refused in a copy, and so why it may end where it does. twice: places that lie there again."""
+    """Tracks a copy's unaccepted records to explain why it ends early. `twice` lists the duplicated positions."""
 
     def __init__(self) -> None:
         self.twice: list[int] = []
@@ -26,7 +26,7 @@ class CopyEnd:
         self._early: set[int] = set()
 
     def refused(self, record: Record, place: int) -> None:
-        """A record did not count; `place`: of the last one that did."""
+        """Record an unaccepted record. `place` is the position of the last accepted one."""
         mark = decode_copy(dict(record.headers).get(COPY))
         if mark is None:
             return
@@ -38,7 +38,9 @@ class CopyEnd:
             self._early.add(mark.position)
 
     def why(self, place: int) -> str:
-        """Why nothing counts behind `place`: FLIPPED, SWAPPED, LOST, or "" when nothing more is there."""
+        """Return why no record after `place` is accepted: FLIPPED, SWAPPED, LOST, or "" if there is no
+        further record.
+        """
         if place + 1 in self._damaged:
             return "FLIPPED"
         if place + 1 in self._early:
@@ -47,8 +49,11 @@ class CopyEnd:
 
 
 class CopyReport(NamedTuple):
-    """findings: what is wrong. twice: accepted places that lie in the target more than once. places: how many records
-    count at source and target."""
+    """The result of checking a copy.
+
+    `twice` lists the accepted positions that occur more than once in the target. `places` has the numbers of accepted
+    records at the source and at the target.
+    """
 
     findings: list[Finding]
     twice: list[int]
@@ -58,11 +63,11 @@ class CopyReport(NamedTuple):
 def check_copy(
     what: str, source: Tail, target: Tail, source_records: Iterable[Record], target_records: Iterable[Record]
 ) -> CopyReport:
-    """Compare a whole partition with its copy. source, target: acceptance at the beginning. what: for messages.
+    """Compare a whole partition with its copy. A copy that only lags gives the finding BEHIND.
 
-    A copy that is merely behind is the finding BEHIND.
+    `source` and `target` are the initial acceptance states, and `what` names the partition in messages.
     """
-    wanted: list[Hashable] = ["nothing"]  # at place 0: places count from 1
+    wanted: list[Hashable] = ["nothing"]  # a placeholder, because positions count from 1
     wanted += [_content(record) for record in source_records if not source.take(record)]
     found: list[Hashable] = wanted[:1]
     end = CopyEnd()

@@ -1,4 +1,4 @@
-"""The input log, held against the source records that were sent."""
+"""Checks the input log against the source records that were sent."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from finality.verify.findings import Finding, compare_sequences
 
 __all__ = ["Landed", "check_sent", "taken"]
 
-# Ingest adds this member to an event. Only `url` and `word` can follow it, which tells it from a label of that name.
+# Ingest adds this member to an event. Only `url` and `word` can follow it, which distinguishes it from a label.
 _ARRIVAL = re.compile(rb',"stored":"[0-9]+"(?=(,"(url|word)":"([^"\\]|\\.)*")*\}\Z)')
 
 
 class Landed(NamedTuple):
-    """An event that the fold takes. source: topic id and partition."""
+    """An event that the fold accepts. `source` is its topic ID and partition."""
 
     source: tuple[str, int]
     at: Coordinate
@@ -28,11 +28,12 @@ class Landed(NamedTuple):
 def check_sent(
     sent: Mapping[tuple[str, int], Sequence[tuple[Coordinate, bytes]]], inputs: Mapping[int, Iterable[Record]]
 ) -> tuple[list[Finding], Counter[str]]:
-    """Each event that was sent is folded exactly once, with its own bytes; and what was dropped on the way.
+    """Check that each sent event is folded exactly once with its own bytes. Return findings and counts of dropped
+    records.
 
-    sent: by (source topic id, partition) the coordinates and events that its records hold. inputs: by input partition.
-    Dropped are repeats (not greater than the last taken coordinate of that source partition in that input partition)
-    and records behind a gap (their predecessor is greater than it).
+    `sent` has the coordinates and events by (source topic ID, partition), and `inputs` has the records by input
+    partition. The fold drops duplicates, whose coordinate is not above the last accepted one of that source in that
+    input partition, and records after a gap, whose predecessor is above it.
     """
     dropped: Counter[str] = Counter()
     found: dict[tuple[str, int], list[Landed]] = {source: [] for source in sent}
@@ -49,7 +50,7 @@ def check_sent(
 
 
 def taken(records: Iterable[Record], dropped: Counter[str]) -> Iterator[Landed]:
-    """The events of an input partition that the fold takes. dropped: counts the others, by reason."""
+    """Yield the events of an input partition that the fold accepts, and count the others by reason in `dropped`."""
     marks: dict[tuple[str, int], Coordinate] = {}
     for record in single_records(records):
         headers = dict(record.headers)

@@ -1,7 +1,7 @@
-"""The certified log of one partition, held against an independent refold of its input.
+"""Checks one partition's certified log against an independent refold of its input.
 
-What counts in the log is compared entry by entry. Where the accepted log ends early, the records that were refused tell
-why: a damaged one in the place of the next block, or blocks that fit nowhere.
+The accepted records are compared entry by entry. If the accepted log ends early, the unaccepted records explain why:
+the next block may be damaged, or later blocks may not connect to the tip.
 """
 
 from __future__ import annotations
@@ -24,8 +24,10 @@ _DAMAGE = ("CHAIN", "POSITION", "ORDER", "CUT", "ENTRY_SIZE", "EMPTY", "CONTROL"
 
 
 class LogReport(NamedTuple):
-    """What one partition's log came to. ignored: log records that do not count, by reason. writers: accepted terms, by
-    the boot that opened them."""
+    """The result of checking one partition's log.
+
+    `ignored` counts unaccepted log records by reason. `writers` counts accepted terms by the boot ID that started them.
+    """
 
     findings: list[Finding]
     attested: list[CertifiedEntry]
@@ -36,7 +38,7 @@ class LogReport(NamedTuple):
 
 
 class _Refused:
-    """Refused records that may be the reason for which nothing follows."""
+    """Tracks unaccepted records that may explain why the accepted log ends."""
 
     def __init__(self) -> None:
         self._damaged: tuple[int, str] | None = None  # offset, finding
@@ -50,7 +52,7 @@ class _Refused:
             self._damaged = (record.offset, "TORN" if reason == "UNREADABLE" and not document else "FLIPPED")
 
     def moved(self, tip: int) -> None:
-        """A block was accepted: what stood in its place, and what it covers, did no harm."""
+        """Forget the damaged and early records that a newly accepted block has made irrelevant."""
         self._damaged = None
         self._ahead = {first: offset for first, offset in self._ahead.items() if first > tip}
 
@@ -69,7 +71,7 @@ class _Refused:
 
 
 def _document_of(value: bytes) -> dict[str, Any]:
-    """The JSON object in a value, {} when it is none, such as one that was cut off."""
+    """Decode a JSON object, or return {} if the value is not one, for example because it is truncated."""
     try:
         document = msgspec.json.decode(value)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
@@ -80,9 +82,9 @@ def _document_of(value: bytes) -> dict[str, Any]:
 def check_log(
     genesis_value: bytes, partition: int, home: Home, input_records: Iterable[Record], log_records: Iterable[Record]
 ) -> LogReport:
-    """Every entry of an independent refold of the input is certified in the log, once, in order, in the same bytes.
+    """Check that the log certifies every entry of an independent refold exactly once, in order and byte for byte.
 
-    The two acceptance functions, the product's and the refold's, must also take the very same log records.
+    The product's and the refold's acceptance functions must also accept exactly the same log records.
     """
     refold = Refold(genesis_value, partition, home.site, home.generation)
     wanted: list[tuple[int, int, int, bytes, str]] = []

@@ -1,4 +1,4 @@
-"""What the certified log says of jobs, held against what they must come to."""
+"""Checks the jobs' outcomes in the certified log against the expected ones."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ _SAYS = ("delta", "outcome", "amendment")
 
 
 def said_of_jobs(entries: Iterable[bytes]) -> dict[str, tuple[str, str]]:
-    """The latest word on every job: (phase, outcome) with amendments, ("", "") for one that is open.
+    """Return each job's latest (phase, outcome), including amendments, or ("", "") if it is open.
 
-    The phase of an open job is no more than what its last delta happened to be about, so it is left out.
+    An open job's phase is omitted, because it only reflects whichever event caused the last delta.
     """
     said: dict[str, tuple[str, str]] = {}
     for entry in entries:
@@ -29,7 +29,7 @@ def said_of_jobs(entries: Iterable[bytes]) -> dict[str, tuple[str, str]]:
 
 
 def check_outcomes(wanted: Mapping[str, tuple[str, str]], found: Mapping[str, tuple[str, str]]) -> list[Finding]:
-    """Every job came to what it must come to."""
+    """Return a finding for each job whose phase and outcome are not the expected ones."""
     findings = []
     for job in sorted(wanted.keys() | found.keys()):
         want, have = wanted.get(job), found.get(job)

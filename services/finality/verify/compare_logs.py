@@ -1,10 +1,11 @@
-"""Whether two sites hold the same certified log, asked of the far one by as few records as possible.
+"""Checks whether two sites have the same certified log, while reading as few remote records as possible.
 
-The near log is read whole, through acceptance. Each block carries the chain value after it, and equal values prove that
-everything before is equal. So one record of the far log is enough when the copy is sound; and when it is not, the first
-difference is found by halving: about log2(n) records for n blocks.
+The local ("near") log is read completely, with the acceptance rules. Each block carries its final chain hash, and equal
+hashes prove that everything before them is equal. One record of the remote ("far") log is therefore enough for a
+correct copy. Otherwise a binary search finds the first difference in about log2(n) reads for n blocks.
 
-A copied record says where it lay at its source. Where nothing says so, the far log is halved by index too.
+A copied record carries its source offset. If that is unavailable, the remote block is also found by binary search on
+its index.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ __all__ = ["FarLog", "compare_logs"]
 
 
 class FarLog:
-    """Blocks of a log that is read record by record. read: the record at an offset. reads: how many were read."""
+    """Random access to the blocks of a remote log. `read` fetches the record at an offset."""
 
     def __init__(self, stream: bytes, start: int, end: int, read: Callable[[int], Record]) -> None:
         self._stream = stream
@@ -60,7 +61,7 @@ class FarLog:
         return 0
 
     def holding(self, index: int, hint: int) -> Block | None:
-        """The block with an index; hint: the offset where it should lie, -1 unknown. None when there is none."""
+        """Return the block that contains an index, or None. `hint` is its expected offset, or -1 if unknown."""
         if self._start <= hint < self._end:
             block = self._at(hint)
             if block is not None and block.first <= index <= block.last:
@@ -90,7 +91,7 @@ class FarLog:
 
 
 class _Near(NamedTuple):
-    """An accepted block of the near log. hint: the offset of its source, -1 unknown."""
+    """An accepted block of the local log. `hint` is its offset at the source, or -1 if unknown."""
 
     last: int
     chain: str
@@ -99,12 +100,16 @@ class _Near(NamedTuple):
 
 
 def compare_logs(near: LogTail, records: Iterable[Record], far: FarLog) -> dict[str, Any]:
-    """The verdict as a document: ok, index (up to which both are equal), compared, missing, behind, reads, difference.
+    """Compare the local log with the remote one. `near` is the acceptance state before the first local record.
 
-    near: acceptance before its first record. compared: how many of its entries are proven equal. missing, behind:
-    entries that only the far log has, before and after those of the near one. difference: None, or index and class:
-    LOG (both have it and say different things), SHRUNK (only the near log has it), or why the near one ends early:
-    FLIPPED, LOST, SWAPPED.
+    The result has these fields:
+
+    - `ok`, and `index`, up to which both logs are equal.
+    - `compared`: the number of local entries that are proven equal.
+    - `missing` and `behind`: the entries that only the remote log has, before and after the local ones.
+    - `reads`: the number of remote records read.
+    - `difference`: None, or an index and a class. LOG means that the entries differ, and SHRUNK that only the local log
+      has the entry. FLIPPED, LOST and SWAPPED explain why the local log ends early.
     """
     blocks: list[_Near] = []
     end = CopyEnd()
@@ -142,7 +147,7 @@ def _is_same(far: FarLog, block: _Near) -> bool:
 
 
 def _first_different(far: FarLog, blocks: list[_Near]) -> int:
-    """Place of the first block whose chain value the far log has otherwise; the last one is known to differ."""
+    """Return the list index of the first block whose remote chain hash differs. The last block is known to differ."""
     low, high = 0, len(blocks) - 1
     while low < high:
         middle = (low + high) // 2
@@ -154,7 +159,7 @@ def _first_different(far: FarLog, blocks: list[_Near]) -> int:
 
 
 def _difference(far: FarLog, near: _Near, equal: int, there: int) -> dict[str, Any]:
-    """The first entry of a block that the far log has otherwise, or not at all."""
+    """Find the first entry of a block that is different or missing in the remote log."""
     block = decode_log_record(near.record.value)
     assert isinstance(block, Block)
     for index, row in enumerate(block.entries, start=block.first):

@@ -1,4 +1,4 @@
-"""A finding, and the comparison of two sequences that all other checks come down to."""
+"""Defines findings, and the sequence comparison on which the other checks are built."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _SHOWN = 5  # findings of one kind that are listed
 
 
 class Finding(NamedTuple):
-    """One thing that is wrong. place: what it is about, for people."""
+    """One problem that a check found. `place` is a readable description of its location."""
 
     name: str
     place: str
@@ -20,7 +20,7 @@ class Finding(NamedTuple):
 
 
 def compare_sequences(wanted: Sequence[Hashable], found: Sequence[Hashable], what: str) -> list[Finding]:
-    """How `found` differs from `wanted`, whose items are distinct and must come once each, in order."""
+    """Return how `found` differs from `wanted`, whose items are distinct and must each occur once, in order."""
     if list(wanted) == list(found):
         return []
     if len(found) < len(wanted) and list(wanted[: len(found)]) == list(found):
@@ -44,7 +44,7 @@ def compare_sequences(wanted: Sequence[Hashable], found: Sequence[Hashable], wha
 def _take_torn(
     lost: Counter[Hashable], more: Counter[Hashable], places: dict[Hashable, int], what: str
 ) -> list[Finding]:
-    """Items of which only the beginning is there; they are taken out of both counts."""
+    """Return findings for truncated items, and remove those items from both counters."""
     findings = []
     for there in list(more):
         whole = next((item for item in lost if _is_beginning(there, item)), None)
@@ -55,7 +55,7 @@ def _take_torn(
 
 
 def _is_beginning(part: Hashable, whole: Hashable) -> bool:
-    """part is less than whole, and its beginning: bytes, or rows that differ in such bytes only."""
+    """Whether `part` is a proper prefix of `whole`. Tuples qualify if they differ only in such byte strings."""
     if isinstance(part, bytes) and isinstance(whole, bytes):
         return len(part) < len(whole) and whole.startswith(part)
     if isinstance(part, tuple) and isinstance(whole, tuple) and len(part) == len(whole):

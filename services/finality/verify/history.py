@@ -59,7 +59,7 @@ def verify_history(genesis: bytes, partition: int, home: Home, stored: Stored) -
 
 
 class _Recomputation:
-    """The second implementation at work on one run of the input."""
+    """Runs the independent fold implementation over one contiguous range of the input."""
 
     def __init__(self, refold: Refold, run: Run, offset: int) -> None:
         self.refold = refold
@@ -109,7 +109,7 @@ class _Verification:
         return self._document()
 
     def _read_snapshots(self) -> dict[tuple[int, int], tuple[Snapshot, Run]]:
-        """Note what each snapshot claims. Returns the oldest one for each pair of a log run and an input run."""
+        """Register each snapshot for checking. Returns the oldest one for each pair of a log run and an input run."""
         starts: dict[tuple[int, int], tuple[Snapshot, Run]] = {}
         for snapshot in self._stored.snapshots:
             if not self._claims.add(snapshot) or isinstance(snapshot, Unreadable):

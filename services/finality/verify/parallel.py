@@ -1,7 +1,7 @@
 """Checks partitions on all usable cores.
 
 The calling thread checks one partition after another. If that takes longer than starting a process would, worker
-processes join in. They are only a help: the caller checks whatever a worker did not finish, for whatever reason.
+processes join in. They are optional: the caller checks any partition that a worker did not finish, for whatever reason.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ __all__ = ["check_all"]
 
 Verdict = dict[str, Any]
 Check = Callable[[int], Verdict]
-_RARELY = 500_000  # new objects between two searches for cycles
+_RARELY = 500_000  # allocations between two runs of the cycle collector
 _ALONE_S = 1.0  # about as long as a worker needs to start
 
 
@@ -45,14 +45,14 @@ def check_all(
 
 
 class _Checks:
-    """Partitions are known by their place in the list. The condition guards all fields."""
+    """Schedules the checks. A `place` is a partition's index in the list. The condition guards all fields."""
 
     def __init__(self, check: Check, partitions: Sequence[int], progress: Callable[[int], None]) -> None:
         self._check, self._partitions, self._progress = check, partitions, progress
         self._changed = Condition()
         self._waiting = list(range(len(partitions)))  # a heap
         self._results: dict[int, Verdict | FinalityError] = {}
-        self._needed = len(partitions)  # The places behind an error are not needed.
+        self._needed = len(partitions)  # Results after the first error are not needed.
         self._processes: list[BaseProcess] = []
 
     def run(self, workers: int, alone_s: float) -> list[Verdict]:
@@ -80,7 +80,10 @@ class _Checks:
         return bool(self._waiting) and self._waiting[0] < self._needed
 
     def _take(self, waits: bool) -> int | None:
-        """The next place to check. With `waits`, None means that all needed results are there."""
+        """Return the list index of the next partition to check.
+
+        With `waits`, None means that all needed results exist.
+        """
         with self._changed:
             if waits:
                 self._changed.wait_for(lambda: self._has_work() or self._results.keys() >= {*range(self._needed)})
@@ -127,7 +130,7 @@ class _Checks:
 
 
 def _result_of(check: Check, partition: int) -> Verdict | FinalityError:
-    """A partition's state is garbage only at the end, so Python looks for cycles then, and rarely before."""
+    """Check one partition. Cycle collection is deferred to the end, because its state becomes garbage only then."""
     thresholds = gc.get_threshold()
     gc.set_threshold(_RARELY, *thresholds[1:])
     try:

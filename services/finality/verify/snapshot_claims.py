@@ -28,10 +28,10 @@ class _Claim(NamedTuple):
 
 
 class Claims:
-    """What the snapshots of one partition say about its log.
+    """Checks one partition's snapshots against its log.
 
-    faults: the differences found. certified: how many snapshots matched the log. voter_sets: the voters that the oldest
-    snapshot names. last_index: the greatest index that any snapshot names.
+    `faults` lists the differences, and `certified` counts the snapshots that matched. `voter_sets` has the voters of
+    the oldest snapshot, and `last_index` is the highest index of any snapshot.
     """
 
     def __init__(self, stream: bytes) -> None:

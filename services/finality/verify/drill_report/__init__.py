@@ -1,7 +1,8 @@
-"""The report of a failover drill, checked by whoever has its folder and the public key.
+"""Verifies a failover drill's report, given only its folder and the signer's public key.
 
-Every figure is computed again from the raw records, by code that shares nothing with what wrote the report: the
-standard library, the refold, and the border to signatures. Leaves out `report.html`, and what a scenario wanted.
+Every measurement is recomputed from the raw records. The code shares nothing with the report's writer except the
+standard library, the refold and the signature wrapper. It does not check `report.html`, or whether the goals are the
+scenario's.
 """
 
 from finality.verify.drill_report.check import check_report

@@ -1,4 +1,7 @@
-"""Chain values of a log by place: each covers all before it, so two logs are compared by halving."""
+"""Stores a log's chain hashes by position.
+
+Each covers all earlier ones, so two logs can be compared by binary search.
+"""
 
 from __future__ import annotations
 
@@ -8,24 +11,24 @@ _HASH = 32  # bytes
 
 
 class Chain:
-    """first: the place where the records begin, with the value that is known there. last: the place of the last one."""
+    """The chain hashes from position `first`, whose hash is given, to position `last`."""
 
     def __init__(self, first: int, value: bytes) -> None:
         self.first = self.last = first
         self._values = bytearray(value)
 
     def add(self, value: bytes) -> None:
-        """The next value."""
+        """Append the next hash."""
         self._values += value
         self.last += 1
 
     def at(self, place: int) -> bytes:
-        """The value there, b"" where it is not known."""
+        """Return the hash at a position, or b"" if it is not known."""
         begin = (place - self.first) * _HASH
         return bytes(self._values[begin : begin + _HASH]) if begin >= 0 else b""
 
     def shared(self, other: Chain) -> int:
-        """The last place at which both have the same value; the one before both where there is none."""
+        """Return the last position at which both chains agree, or else the position before their overlap."""
         high = min(self.last, other.last)
         low = min(max(self.first, other.first) - 1, high)
         while low < high:

@@ -1,4 +1,4 @@
-"""The verdict on a report: its signature, its files, its figures."""
+"""Checks a drill report's signature, its files and its measurements."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from finality.verify.drill_report.journal import Journal
 __all__ = ["check_report"]
 
 _TAG = b"finality/drill/1"
-_SHOWN = 100  # differences
-_STATED = {"format", "id", "scenario", "version", "key", "ground", "files"}  # what no raw record tells
+_SHOWN = 100  # the most differences that are listed
+_STATED = {"format", "id", "scenario", "version", "key", "ground", "files"}  # not derivable from raw records
 _COMPUTED = {
     *(
         "began",
@@ -39,10 +39,10 @@ _COMPUTED = {
 
 
 def check_report(folder: Path, key: str) -> dict[str, Any]:
-    """The document, see `schemas/cli/drills-verify.json`. key: the public one, 64 hex digits.
+    """Check a report against a public key (64 hex digits), and return the result (`schemas/cli/drills-verify.json`).
 
-    Figures are only computed again while all raw files are those that the report lists. Raises `UsageError` when there
-    is no report, `Failed` when its raw records are missing or cannot be read.
+    Measurements are recomputed only if the raw files are exactly those that the report lists. Raises `UsageError` if
+    there is no report, and `Failed` if its raw records are missing or unreadable.
     """
     if not is_key(key):
         raise UsageError("the public key must be 64 lower-case hex digits; get it from the report's signer")
@@ -112,15 +112,17 @@ def _check_signature(place: Folder, packed: bytes, report: dict[str, Any], key: 
 
 
 def _ground(place: Folder, said: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
-    """What the report and its journal say of the same: whether the real namespace was drilled, and since where records
-    are kept."""
+    """Return the report's and the journal's values of `real` (the real namespace was drilled) and `since`.
+
+    `since` gives the positions at which the stored records start.
+    """
     journal = Journal(place)
     found = {"real": journal.real, "since": journal.positions or None}
     return {name: said.get(name) for name in found}, found
 
 
 def _check_files(place: Folder, said: Mapping[str, str]) -> Iterator[dict[str, Any]]:
-    """Each file that is not what was signed."""
+    """Yield a difference for each file that does not match its signed hash."""
     for name in sorted(said.keys() | place.files | place.odd):
         found = place.sha256(name) if name in place.files else "not a regular file" if name in place.odd else None
         if found is None or said.get(name) != found:
@@ -128,7 +130,7 @@ def _check_files(place: Folder, said: Mapping[str, str]) -> Iterator[dict[str, A
 
 
 def _compare(what: str, said: Any, found: Any) -> Iterator[dict[str, Any]]:
-    """Where two documents differ, as deep as they have the same form."""
+    """Yield the differences between two documents, recursing as long as both have the same type."""
     if isinstance(said, dict) and isinstance(found, dict):
         for name in sorted(said.keys() | found.keys()):
             yield from _compare(f"{what}.{name}" if what else name, said.get(name), found.get(name))

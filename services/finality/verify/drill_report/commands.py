@@ -1,4 +1,4 @@
-"""Who led when: genesis and epoch commands, as the control topics have them."""
+"""Reconstructs the history of active sites from the genesis and epoch commands in a report's control topics."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ Home = tuple[str, int]  # a site and a generation of its topics
 
 
 class Takeover(NamedTuple):
-    """A command that made another home lead. at: ms since 1970. since: the takeover before it, 0 without one."""
+    """A switchover or failover. `at` is its time in ms since 1970, and `since` is that of the previous one, or 0."""
 
     epoch: int
     old: Home
@@ -28,9 +28,12 @@ class Takeover(NamedTuple):
 
 
 class Commands:
-    """genesis: value of the first record, b"" without any control topic. first: who led by it. partitions: how many.
+    """The history of active sites.
 
-    takeovers: in the order of their epochs. others: sites of genesis that do not lead in the end."""
+    `genesis` is the genesis record's value, or b"" without a control topic. `first` and `leads` are the first and the
+    final active site. `takeovers` is ordered by epoch, and `others` lists the genesis sites that are not active at the
+    end.
+    """
 
     def __init__(self, folder: Folder) -> None:
         self.genesis = b""

@@ -1,4 +1,4 @@
-"""Every figure of a report, computed again from the raw records. What each of them means: schemas/drill-report.json."""
+"""Recomputes every measurement of a drill report from its raw records. schemas/drill-report.json defines them."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from finality.verify.drill_report.sites import Sources, read_sites, site_names
 __all__ = ["compute"]
 
 _OF_TAKEOVERS = ("fault_ms", "led_ms", "certified_ms", "missed", "missed_ms", "unread")
-_COUNTS = ("lost", "doubled", "wrong")  # the last one is for a load that is known
+_COUNTS = ("lost", "doubled", "wrong")  # The last one needs a load with known outcomes.
 _TRUTHS = ("equal", "untouched", "clean")
 
 
 def compute(folder: Folder, goals: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """The figures. goals: what the report says was wanted, by `figure` and `wanted`."""
+    """Return the recomputed measurements. `goals` are the report's goals, each with `figure` and `wanted`."""
     journal = Journal(folder)
     commands = Commands(folder)
     jobs = Jobs()
@@ -93,7 +93,10 @@ def _greatest(numbers: Iterable[int | None]) -> int | None:
 
 
 def _compare(commands: Commands, sites: Mapping[Home, Site]) -> tuple[list[dict[str, Any]], bool | None]:
-    """The rows of all partitions, and whether all sites say the same as the refold; None if that cannot be told."""
+    """Return a row for each partition, and whether all sites match the refold.
+
+    That is None if it cannot be determined.
+    """
     leads = sites.get(commands.leads)
     if leads is None or not leads.has_log:
         return [], None
@@ -101,7 +104,7 @@ def _compare(commands: Commands, sites: Mapping[Home, Site]) -> tuple[list[dict[
     for name in commands.others:
         logs = [home for home, site in sites.items() if home[0] == name and site.has_log]
         others.append(sites[max(logs)] if logs else None)
-    archives = {row.old for row in commands.takeovers if row.is_forced}  # they went their own way
+    archives = {row.old for row in commands.takeovers if row.is_forced}  # Their logs may have forked.
     rows, is_equal = [], True
     for number, own in enumerate(leads.partitions):
         shared = []
@@ -139,8 +142,11 @@ def _goals(
     counts: Sequence[str],
     witnessed: Mapping[str, int | None],
 ) -> list[dict[str, Any]]:
-    """The same goals with what was found. Those that every drill has (`counts`, and what must be true) are wanted to be
-    0, and stand at the end if the report has left them out."""
+    """Return the goals with their measured values.
+
+    The goals that every drill has (`counts` and the boolean checks) must be 0, and are appended if the report omits
+    them.
+    """
     always = dict.fromkeys((*counts, *_TRUTHS, *(name for name in witnessed if name != "notified_ms")), 0)
     named = {goal["figure"] for goal in goals}
     rows = [(goal["figure"], always.get(goal["figure"], goal["wanted"])) for goal in goals]

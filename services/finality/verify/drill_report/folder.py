@@ -1,7 +1,7 @@
-"""The folder of a report, which a stranger may have made: only files in it are opened, and no more than stated is read.
+"""Reads the folder of an untrusted drill report safely: only files inside it are opened, and all reads have limits.
 
-Files are found by listing `raw/`, never by a name that a document says. Links and whatever else is no regular file are
-named and left closed. Packed files are read line by line, so memory does not grow with them.
+Files are found by listing `raw/`, never by a name from a document. Links and other special files are reported and never
+opened. Compressed files are read line by line, so memory use does not grow with their size.
 """
 
 from __future__ import annotations
@@ -22,16 +22,18 @@ from finality.core.errors import DependencyError, Failed, UsageError
 __all__ = ["MOST_BYTES", "MOST_FILES", "MOST_LINES", "MOST_OF_LINE", "MOST_OF_REPORT", "Folder"]
 
 MOST_OF_REPORT = 16 * 2**20  # bytes of report.json
-MOST_OF_LINE = 16 * 2**20  # bytes of a raw file's line, unpacked
-MOST_LINES = 20_000_000  # of all raw files
-MOST_BYTES = 32 * 2**30  # of all raw files, unpacked
+MOST_OF_LINE = 16 * 2**20  # bytes of one decompressed line of a raw file
+MOST_LINES = 20_000_000  # in all raw files
+MOST_BYTES = 32 * 2**30  # in all raw files, decompressed
 MOST_FILES = 1_000
 
 
 class Folder:
-    """files: paths of all regular files under `raw/`, such as `raw/journal.ndjson`. odd: of what is none.
+    """A report's folder. Raises `UsageError` if it does not exist, and `Failed` if it has no raw data.
 
-    Raises `UsageError` when there is no such folder, `Failed` when it has no raw data."""
+    `files` has the paths of the regular files under `raw/`, such as `raw/journal.ndjson`, and `odd` has all other
+    paths.
+    """
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -42,7 +44,7 @@ class Folder:
             raise UsageError(f"{path} is not a folder; specify the folder that contains report.json")
 
     def document(self, name: str, most: int) -> bytes | None:
-        """A file beside `raw/`; None when it is not there. Raises `UsageError` for a larger one."""
+        """Read a top-level file, or return None if it is missing. Raises `UsageError` if it exceeds `most` bytes."""
         if not os.path.lexists(self._path / name):
             return None
         with self._open(name) as file:
@@ -52,7 +54,7 @@ class Folder:
         return found
 
     def list_raw(self) -> None:
-        """Find the files."""
+        """List the files under `raw/` into `files` and `odd`."""
         raw = self._path / "raw"
         if raw.is_symlink() or not raw.is_dir():
             raise Failed(f"{raw} is missing; the results cannot be recomputed without the raw records")
@@ -77,7 +79,7 @@ class Folder:
                     raise UsageError(f"{self._path / 'raw'} has more than the limit of {MOST_FILES} files")
 
     def sha256(self, name: str) -> str:
-        """Of a file as it lies there."""
+        """Return the SHA-256 of a file as stored, in hex."""
         found = sha256()
         with self._open(name) as file:
             while part := file.read(2**20):
@@ -85,7 +87,10 @@ class Folder:
         return found.hexdigest()
 
     def rows(self, name: str) -> Iterator[Any]:
-        """The JSON document of each line. Raises `Failed` for a line that is none, `UsageError` beyond the limits."""
+        """Yield the JSON document on each line.
+
+        Raises `Failed` for an invalid line, and `UsageError` beyond the limits.
+        """
         with self._open(name) as file:
             packed = gzip.GzipFile(fileobj=file) if name.endswith(".gz") else file
             with io.BufferedReader(packed, 2**18) as lines:  # type: ignore[type-var]

@@ -1,8 +1,8 @@
-"""Input and certified log of one site in one generation, read once from their first record on, or from a stated place.
+"""Reads the input and certified log of one site and generation from a report, in one pass from a known start.
 
-Of each record that counts only what figures need is kept, in columns: about fifty bytes. The site that leads in the end
-is refolded meanwhile; both of its logs are read side by side, since the refold keeps what it could not compare yet.
-Without its beginning or a saved state, each block must only name the chain value that the input has there.
+Only about fifty bytes are kept for each accepted record, in columns. The final active site is refolded in the same
+pass. Its two logs are read in step, because the refold buffers whatever it cannot compare yet. Without the start of the
+input or a saved state, the only check is that each block has the input's hash at its position.
 """
 
 from __future__ import annotations
@@ -23,15 +23,16 @@ from finality.verify.refold.writing import stream_of
 
 __all__ = ["Partition", "Site"]
 
-MOST_DIGESTED = 300_000_000  # items of all digests at a site: genesis says how often the whole state is hashed
+MOST_DIGESTED = 300_000_000  # limits the work, because the untrusted genesis sets the digest interval
 TakeEntry = Callable[[bytes], None]
 
 
 class Site:
-    """What a home's inputs and logs have in common.
+    """The data that all partitions of one site and generation share.
 
-    has_input, has_log: there are such files. places: by source partition the offsets that its input names. events,
-    certified: how many in each second, by its number since `began` (ms)."""
+    `has_input` and `has_log` are true if the report has such files. `places` has the source offsets in its input, by
+    source partition. `events` and `certified` are counts for each second since `began` (ms).
+    """
 
     def __init__(self, genesis: bytes, home: Home, began: int, has_input: bool, has_log: bool) -> None:
         self.genesis = genesis
@@ -46,7 +47,7 @@ class Site:
         self._digested = 0
 
     def count_digest(self, entry: bytes) -> None:
-        """The refold hashed its whole state. Raises `UsageError` when it had to do so too often."""
+        """Count the items of a digest that the refold computed. Raises `UsageError` beyond `MOST_DIGESTED`."""
         self._digested += json.loads(entry).get("items", 0)
         if self._digested > MOST_DIGESTED:
             where = f"{self.home[0]}, generation {self.home[1]}"
@@ -54,10 +55,12 @@ class Site:
 
 
 class Partition:
-    """One partition of a site. refold: to be fed with the same records. take: sees each certified entry. since: where
-    the records begin.
+    """One partition of a site.
 
-    led, certified: by epoch, time stamp of the first record of its own. is_equal: the log is what its input says."""
+    `refold` receives the same records, and `take` each certified entry. `since` is the state at which the records
+    start. `led` and `certified` have, by epoch, the timestamps of the first LEADER record and block that this site
+    wrote itself. `is_equal` is true if the log matches its input.
+    """
 
     def __init__(
         self,
@@ -75,14 +78,14 @@ class Partition:
         self.led: dict[int, int] = {}
         self.certified: dict[int, int] = {}
         self.is_equal = refold is not None or since is not None
-        self._epochs: list[tuple[int, int]] = []  # with the position from which on each rules
+        self._epochs: list[tuple[int, int]] = []  # (epoch, its first position)
         self._times = array("q")
-        self._sourced = array("q")  # how many events of each record a source gave
+        self._sourced = array("q")  # for each record, the number of its events that came from a source
         self._input_chain = Chain(self.input.position, self.input.chain)
         self._log_chain = Chain(self.log.index, self.log.chain)
 
     def read(self, inputs: Iterator[Record], log: Iterator[Record]) -> None:
-        """Take all records of both."""
+        """Process all records of the input and the log."""
         for record in log:
             known = self.log.index
             self._read_log(record)
@@ -99,7 +102,7 @@ class Partition:
         if self._refold is not None and self.is_equal:
             try:
                 rows = self._refold.feed_input(record.key, record.value, record.headers)
-            except ValueError:  # it begins with another genesis
+            except ValueError:  # The input starts with a different genesis.
                 self.is_equal, rows = False, []
             for row in rows:
                 if row["entry"].startswith(b'{"digest":'):
@@ -139,7 +142,10 @@ class Partition:
             self._note(before.epoch, record.timestamp, rows)
 
     def _note(self, epoch: int, timestamp: int, rows: list[LogRow]) -> None:
-        """What this site itself wrote. epoch: before the record; a leader's own is that after it."""
+        """Record the time of a record that this site wrote.
+
+        `epoch` is the one before it; a LEADER counts for the new one.
+        """
         if rows:
             self.certified.setdefault(epoch, timestamp)
             self._site.certified[(timestamp - self._site.began) // 1_000] += len(rows)
@@ -151,7 +157,7 @@ class Partition:
         return self._log_chain.shared(other._log_chain)
 
     def missed(self, new: Partition, epoch: int) -> tuple[int, int]:
-        """What a site that took over with an epoch lacks of this input: how many records with a source, how many ms."""
+        """Return how much of this input the site that became active in `epoch` is missing, as (source events, ms)."""
         first = self._input_chain.first
         end = next((position - 1 for known, position in self._epochs if known >= epoch), self.input.position) - first
         common = max(self._input_chain.shared(new._input_chain) - first, 0)

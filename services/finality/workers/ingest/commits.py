@@ -1,11 +1,12 @@
-"""Which source offsets ingest may store: those of events that lie before any takeover.
+"""Decides which source offsets ingest may commit: those whose events were appended before any change of active site.
 
-An event that was acknowledged may still lie behind an epoch command in its input partition, where it counts for
-nothing. Ingest cannot see that, but it can see the control topic, into which every such command goes first. So offsets
-are stored when that topic was read to an end that was asked for after the last acknowledgement, and still names this
-site. What is not stored is read again, by whoever follows, and repeats are dropped.
+An acknowledged event may still be after an epoch command in its input partition, where it is not accepted. Ingest
+cannot see that, but every such command is first written to the control topic. Ingest therefore commits offsets only
+after it has read the control topic to an end offset fetched after the last acknowledgement, and this site is still
+active. Uncommitted records are read again by the next consumer, and the fold drops the duplicates.
 
-Two sets take turns, one that waits for such an end and one that gathers, so that a busy ingest stores all the time.
+Two sets of offsets alternate, so that a busy ingest keeps committing: one waits for that check while the other
+collects.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ _Offsets = dict[SourcePartition, int]
 
 
 class Commits:
-    """Next offsets to read, by source partition. control: reader of the control topic; None: no other site can lead."""
+    """The uncommitted next offsets by source partition. `control` reads the control topic, or is None for one site."""
 
     def __init__(self, control: RecordReader | None) -> None:
         self._control = control
@@ -30,20 +31,20 @@ class Commits:
         self._since = self._acknowledged_at = 0
 
     def add(self, offsets: Mapping[SourcePartition, int], now: int) -> None:
-        """Everything below these was acknowledged by now (monotonic ns)."""
+        """Record that all records below these offsets were acknowledged at `now` (monotonic ns)."""
         self._gathering.update(offsets)
         self._acknowledged_at = now
 
     def put_back(self, offsets: Iterable[tuple[SourcePartition, int]]) -> None:
-        """Offer these again, because the group has refused them.
+        """Queue offsets again after their commit failed.
 
-        The lag watch reads the committed offsets. In a partition that gets no further record, it would otherwise hold
+        The lag watch reads the committed offsets. In a partition that gets no further record, it would otherwise pause
         log time for ever.
         """
         self._refused.update(offsets)
 
     def drop(self, place: SourcePartition) -> None:
-        """Another process reads this partition."""
+        """Forget the offsets of a partition that was assigned to another process."""
         self._gathering.pop(place, None)
         self._waiting.pop(place, None)
         self._refused.pop(place, None)
@@ -54,7 +55,7 @@ class Commits:
         return not (self._gathering or self._waiting or self._refused)
 
     def take(self) -> list[tuple[SourcePartition, int]]:
-        """What may be stored now."""
+        """Remove and return the offsets that may be committed now."""
         ready: _Offsets = {}
         if self._waiting and self._has_looked_since(self._since):
             ready, self._waiting = self._waiting, {}

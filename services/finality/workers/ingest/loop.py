@@ -1,16 +1,18 @@
-"""Ingest: foreign records of the source topics become accepted input, at least once and without a hole.
+"""The ingest loop, which converts source records to input records, at least once and without gaps.
 
-No transaction. A gapless idempotent producer writes in order. When nothing is left unacknowledged, and no takeover can
-have come before it (`commits.py`), the group offsets are committed, as a hint. Each record carries its source
-coordinates and, within a *session* of a source partition, the coordinate of the record sent before it to the same input
-partition, so that the fold drops repeats and refuses what came after a hole. Any delivery error ends the process before
-offsets are committed; the next session sends it all again. Silence is no error: while the brokers cannot take records,
-ingest waits, however long, and says so.
+It uses no transactions. A gapless idempotent producer writes in order. The group offsets are committed, as a hint, when
+all records are acknowledged and no change of active site can have preceded them (`commits.py`).
 
-No record blocks its partition; what each becomes: `map_batch.py`.
+Each record carries its source coordinates. Within a *session* of a source partition, it also carries the coordinate of
+the previous record sent to the same input partition, so that the fold drops duplicates and records after a gap.
 
-Ingest writes at the active site only: it reads control to its end before the first record, and ends when a command
-makes another (site, generation) active, there or at another site.
+Any delivery error ends the process before offsets are committed, and the next session sends everything again. A missing
+acknowledgement is not an error: while the brokers cannot accept records, ingest logs that and waits indefinitely.
+
+An invalid record never blocks its partition. `map_batch.py` describes what each record becomes.
+
+Ingest writes only at the active site. It reads the control topic to its end before the first record, and stops when a
+command, here or at another site, activates another (site, generation).
 """
 
 from __future__ import annotations
@@ -47,13 +49,19 @@ from finality.workers.ingest.senders import CheckSenders, Senders
 __all__ = ["Ingest", "IngestOptions", "PartitionKey", "Roles", "by_job", "by_root"]
 
 _IDLE_POLLS = 5  # With nothing to commit, a poll may wait this many times longer. A record ends the wait.
-_ASK_NS = 2_000_000_000  # between two questions whether there may be packs
+_ASK_NS = 2_000_000_000  # the interval between checks of whether packs are allowed
 
 
 class IngestOptions(NamedTuple):
-    """batch: records of one poll. silence_s: without acknowledgement before that is said. part: bytes of a rejected
-    record's value that fit into one input record. rates: the events per second of each tenant that has a limit.
-    marks_delays: whether the site knows the label that `Delays` adds. has_version_4: see `BatchMapper`."""
+    """The options of ingest.
+
+    - `batch` is the number of records per poll.
+    - `silence_s` is how long acknowledgements may be missing before that is reported.
+    - `part` is how many bytes of a rejected record's value fit into one input record.
+    - `rates` has the events per second of each tenant that has a limit.
+    - `marks_delays` returns whether the site's fold version supports the label that `Delays` adds.
+    - `has_version_4` is described in `BatchMapper`.
+    """
 
     batch: int = 2_000
     poll_s: float = 0.1
@@ -66,10 +74,15 @@ class IngestOptions(NamedTuple):
 
 
 class Roles(NamedTuple):
-    """Where this ingest writes, and the control topic that names the active home. log: shared with the reader of the
-    sources, which looks for closed gaps in it. others: what other sites say. is_open: every input partition has the
-    command of this epoch; what came before counts for nothing. stands_by: it waits until its site leads. reads_packs:
-    every partition folds by a version that knows packs."""
+    """What ingest needs to decide whether its site (`home`) is active.
+
+    - `control` reads the control topic into `log`. The source reader shares `log` to look up closed gaps.
+    - `others` reports the active site according to the other sites.
+    - `is_open` returns whether every input partition has an epoch's command. Records written before it are not
+      accepted.
+    - With `stands_by`, ingest waits until its site is active.
+    - `reads_packs` returns whether every partition's fold version supports packs.
+    """
 
     home: Home
     control: RecordReader
@@ -81,12 +94,13 @@ class Roles(NamedTuple):
 
 
 class Ingest:
-    """See the module's head.
+    """The ingest service.
 
-    choose: the source of a record, by its topic, value and headers (None: nobody knows its shape). keys: what decides
-    the input partition, by source topic. roles: None = always active. counts: records, events, rejected, unknown words.
-    watch: reports recreated source topics, which are then read from their start. log: where that is reported.
-    records: maps the records in place of `choose` and `keys`.
+    - `choose` returns the source adapter for a record's topic, value and headers, or None for an unknown format.
+    - `keys` has the partition key function of each source topic. `records` replaces both `choose` and `keys`.
+    - `roles` is None if the site is always active.
+    - `watch` detects recreated source topics, which are then read from their start and reported to `log`.
+    - `counts` counts records, events, rejected records and unknown statuses.
     """
 
     def __init__(
@@ -115,13 +129,13 @@ class Ingest:
         self._roles = roles
         self._commits = Commits(roles.control if roles is not None else None)
         self._sessions: dict[SourcePartition, Session] = {}
-        self._work: Iterator[Out] | None = None  # what is left of the batch at hand, mapped as it is appended
-        self._next: Out | None = None  # taken from it, not yet by the producer
-        self._places: set[SourcePartition] = set()  # whose records the batch holds
-        self._open_in = 1  # the epoch for which the input was seen to be open
-        self._open = 0  # appended, and not reported on
+        self._work: Iterator[Out] | None = None  # the rest of the current batch, mapped lazily
+        self._next: Out | None = None  # taken from `_work`, but not yet accepted by the producer
+        self._places: set[SourcePartition] = set()  # the source partitions in the current batch
+        self._open_in = 1  # the epoch whose command every input partition is known to have
+        self._open = 0  # appended records without a delivery report
         self._heard_at = 0
-        self._appended_at = -1  # when the batch's first record was, ms
+        self._appended_at = -1  # the timestamp of the batch's first record, in ms
         self._times = Spread()
         self._packs = False
         self._asked_at = -_ASK_NS
@@ -142,10 +156,11 @@ class Ingest:
         )
 
     def step(self) -> int:
-        """Read a batch, or go on with the one at hand: map, append, wait a little for acknowledgements, commit.
+        """Read a batch or continue the current one: map, append, wait briefly for acknowledgements, and commit.
 
-        The number of records read. Raises `DependencyError` after a delivery error: the process must end, and the next
-        session repeats the batch. Raises `Retry` while the brokers are silent, `Fenced` where the site is not active.
+        Returns the number of records read. Raises `DependencyError` after a delivery error, and the process must then
+        exit so that the next session repeats the batch. Raises `Retry` while the brokers do not respond, and `Fenced`
+        if the site is not active.
         """
         if not self._may_write():
             return 0
@@ -174,7 +189,7 @@ class Ingest:
         return read
 
     def figures(self) -> list[Figure]:
-        """Numbers for whoever watches."""
+        """Return the service's metrics."""
         names = {"records": "records", "events": "events", "rejected": "rejected", "unknown": "unknown_words"}
         found = [Figure(f"finality_source_{name}_total", self.counts[key]) for key, name in names.items()]
         found += [
@@ -186,16 +201,16 @@ class Ingest:
         return [*found, *self._rates.figures(), Figure("finality_unacknowledged_records", self._open)]
 
     def close(self) -> None:
-        """Leave the group; what was not acknowledged is sent again by the next session."""
+        """Leave the consumer group. The next session resends the unacknowledged records."""
         self._reader.close()
         self._appender.close()
 
     def _may_write(self) -> bool:
-        """The control topic was read to an end, and names this home."""
+        """Whether the control topic has been read to its end, and this site and generation are active."""
         if self._roles is None:
             return True
         home, control, log, others, is_open, stands_by, _ = self._roles
-        stands_by = stands_by and self._open_in == 1  # it has not led since it began
+        stands_by = stands_by and self._open_in == 1  # It has not been active since it started.
         for record in control.poll(100, 0 if _is_read(control) and not stands_by else self._options.poll_s):
             log.read(record)
         if not _is_read(control):
@@ -209,7 +224,7 @@ class Ingest:
                 "ingest there"
             )
         if log.order is None:
-            return log.active in (None, home)  # another site's control topic may know more than this one, as yet
+            return log.active in (None, home)  # Another site's control topic may be ahead of this one.
         if self._open_in != log.last[0] and is_open(log.last[0]):
             self._open_in = log.last[0]
         return self._open_in == log.last[0]
@@ -251,7 +266,7 @@ class Ingest:
         self._follow_group()
 
     def _may_pack(self) -> bool:
-        """Whether many events may go into one record. Once true, it stays so: there is no way back."""
+        """Whether events may be written as packs. Once true, it stays true, because fold versions never decrease."""
         now = self._clock.monotonic_ns()
         if self._packs or self._roles is None or self._roles.log.fold < 2 or now - self._asked_at < _ASK_NS:
             return self._packs
@@ -262,7 +277,7 @@ class Ingest:
     # -- appending ----------------------------------------------------------------------------
 
     def _hand_over(self) -> bool:
-        """Give the batch to the producer, as much as it takes now; True when all of it is given."""
+        """Pass as much of the batch to the producer as it accepts, and return True when all of it is queued."""
         assert self._work is not None
         while True:
             if self._next is None:
@@ -274,14 +289,17 @@ class Ingest:
             try:
                 self._appender.append(*self._next)
                 self._open += 1
-            except Retry:  # its queue is full
+            except Retry:  # The producer's queue is full.
                 self._await_reports()
                 return False
             self._next = None
 
     def _is_acknowledged(self) -> bool:
-        """Wait a little; True when the broker has acknowledged everything. Each record's own report counts, not what
-        the client says is left: one that was lost must not look like an acknowledgement."""
+        """Wait briefly, and return True if the broker has acknowledged every record.
+
+        This counts delivery reports instead of the client's queue length, so that a lost record never looks
+        acknowledged.
+        """
         self._await_reports()
         return self._open == 0
 
@@ -302,7 +320,7 @@ class Ingest:
             )
 
     def _commit(self) -> None:
-        """Store what may be stored; the group knows by itself who still holds what."""
+        """Commit the offsets that are ready. The consumer group checks which partitions this process still owns."""
         ready = self._commits.take()
         if not ready:
             return
@@ -318,7 +336,7 @@ class Ingest:
 
 
 def _must_end(report: Delivery) -> DependencyError:
-    """An error after which this process may not go on: what it sent is in doubt, and only a new session repeats it."""
+    """Return the fatal error for a failed delivery. What was sent is in doubt, and only a new session resends it."""
     remedy = "set max.message.bytes as shown by `finality setup check`" if report.error == "MSG_SIZE_TOO_LARGE" else ""
     error = DependencyError(
         f"ingest: the broker rejected a record for input partition {report.partition} ({report.error}); nothing was "

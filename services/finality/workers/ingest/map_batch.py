@@ -1,18 +1,18 @@
-"""What ingest writes for the records it read: mapped, checked, with their places in the source, and packed.
+"""Maps a batch of source records to validated input records with their source coordinates, and packs them.
 
-| the record | becomes |
+| if the source record | it becomes |
 | --- | --- |
-| says something of jobs | an `event` for each, or a part of a `pack` |
+| reports on jobs | an `event` for each, or a part of a `pack` |
 | ends the children of a job | the same event in every partition, because the children may be in any |
 | is the copy of a rerun's event | the same in every partition, because the original job may be in any |
-| is sound and says nothing of any job | nothing |
-| cannot be mapped | `rejected`: its raw bytes are the value, its headers are carried, the cause is a code in a header |
-| cannot be mapped, and is too large for one input record (it was packed) | the same in parts, each with its place |
+| is valid but reports on no job | nothing |
+| cannot be mapped | `rejected`, with its raw bytes as the value, its headers, and the error code in a header |
+| cannot be mapped, and is too large for one input record (it was compressed) | the same in numbered parts |
 | exceeds its tenant's rate limit | `rejected`, cause RATE_LIMITED, in each partition that its events were meant for |
-| cannot be unpacked by any reader (over 100 MB in one batch) | `rejected` without a value, cause UNREADABLE |
+| cannot be decompressed by any reader (over 100 MB in one batch) | `rejected` without a value, cause UNREADABLE |
 
-Within a *session* of a source partition each input record says what was sent before it to the same input partition, so
-that the fold drops repeats and refuses what came after a hole.
+Within a *session* of a source partition, each input record names the previous one sent to the same input partition, so
+that the fold drops duplicates and records after a gap.
 """
 
 from __future__ import annotations
@@ -57,8 +57,8 @@ from finality.workers.ingest.senders import Senders
 __all__ = ["BatchMapper", "Out", "PartitionKey", "RecordMapper", "Session", "by_job", "by_root"]
 
 _TRACE_BYTES = 128  # a traceparent has 55; it is repeated for each event of a record
-_FAULT_BYTES = 512  # of each text that says what is wrong with a rejected record
-_HEADER_BYTES = 32_768  # of a rejected record's own headers, names included
+_FAULT_BYTES = 512  # the limit for each text that explains a rejected record
+_HEADER_BYTES = 32_768  # the limit for a rejected record's original headers, including their names
 _PACK_EVENTS = 500  # their entries fit into one block of the certified log
 _PACK_BYTES = 65_536
 _KNOWN_JOBS = 10_000
@@ -68,12 +68,12 @@ PartitionKey = Callable[[Event], str]
 
 
 def by_job(event: Event) -> str:
-    """Partition key: the job itself."""
+    """Partition events by their job key."""
     return event.job
 
 
 def by_root(event: Event) -> str:
-    """Partition key: the root job, so that a family lies in one partition (needed for cascades)."""
+    """Partition events by their root job, so that a job family is in one partition, as cascades require."""
     return event.root or event.parent or event.job
 
 
@@ -84,10 +84,10 @@ class RecordMapper(Protocol):
         """The events of a record from the latest batch. Raises `Rejected`."""
 
     def stored_at(self, raw: RawRecord) -> int:
-        """When the record was written, or when Finality was asked to read its topic if that was later, in ms."""
+        """Return when the record was written, or when its topic was added to Finality if that was later, in ms."""
 
     def key_of(self, topic: str) -> PartitionKey:
-        """What decides the input partition of the topic's events."""
+        """Return the partition key function for a topic's events."""
 
 
 class Out(NamedTuple):
@@ -100,7 +100,7 @@ class Out(NamedTuple):
 
 
 class _Waiting:
-    """Events on their way to one input partition, as the next pack will hold them. key: of the first one."""
+    """The events buffered for the next pack of one input partition. `key` is the first event's partition key."""
 
     __slots__ = ("arrivals", "key", "leader_epoch", "places", "size", "traces", "values")
 
@@ -122,7 +122,10 @@ class _Waiting:
 
 
 class Session:
-    """One source partition since it came to this process. before: the last place sent, by input partition."""
+    """One assignment of a source partition to this process.
+
+    `before` is the last coordinate sent, by input partition.
+    """
 
     __slots__ = ("base", "before", "next_offset", "waiting")
 
@@ -134,10 +137,15 @@ class Session:
 
 
 class BatchMapper:
-    """See the module's head. choose: the source of a record, by its topic, value and headers (None: nobody knows its
-    shape). keys: what decides the input partition, by source topic. part: bytes of a rejected record's value that fit
-    into one input record. counts: records, events, rejected, unknown words. rates: the tenants' limits.
-    has_version_4: whether every partition has switched to that fold version."""
+    """Maps source records to input records.
+
+    - `choose` returns the source adapter for a record's topic, value and headers, or None for an unknown format.
+    - `keys` has the partition key function of each source topic.
+    - `part` is how many bytes of a rejected record's value fit into one input record.
+    - `counts` counts records, events, rejected records and unknown statuses.
+    - `rates` enforces the tenants' rate limits.
+    - `has_version_4` returns whether every partition has switched to that fold version.
+    """
 
     def __init__(
         self,
@@ -163,20 +171,19 @@ class BatchMapper:
         self._keys = keys
         self._part = part
         self._counts = counts
-        self._targets: dict[str, int] = {}  # input partitions of the latest jobs, whose keys are sound
+        self._targets: dict[str, int] = {}  # caches the input partitions of recent, already validated job keys
 
     def map(
         self, batch: Sequence[RawRecord], sessions: Mapping[SourcePartition, Session], packs: bool
     ) -> Iterator[Out]:
-        """The input records of a batch, each made when the one before it was appended. packs: whether there may be
-        any."""
+        """Lazily yield the input records of a batch. `packs` specifies whether events may be packed."""
         most = _PACK_EVENTS if packs else 1
         self._stamps = bool(batch) and self._has_version_4()
         if len(self._targets) > _KNOWN_JOBS:
             self._targets.clear()
         for place, run in groupby(batch, attrgetter("place")):
             session = sessions.get(place)
-            if session is not None:  # else it went away
+            if session is not None:  # Otherwise the partition was revoked.
                 self._senders.begin(records := list(run), self._stamps)
                 for kernel, part in self._with_kernels(records, most):
                     yield from self._map_fast(kernel, list(part), session, most)
@@ -220,13 +227,13 @@ class BatchMapper:
         yield from self._map_run(place.topic, run[number:], session, most)
 
     def _map_run(self, topic: str, run: Iterable[RawRecord], session: Session, most: int) -> Iterator[Out]:
-        """Records that follow each other in one source partition."""
+        """Map consecutive records of one source partition."""
         key_of = self._keys.get(topic, by_job) if self._records is None else self._records.key_of(topic)
         records = taken = 0
         for raw in run:
             offset = raw.record.offset
             if offset < session.next_offset:
-                continue  # handed out before
+                continue  # It was processed before.
             records += 1
             try:
                 events = self._events_of(topic, raw)
@@ -246,8 +253,10 @@ class BatchMapper:
         self._counts["events"] += taken
 
     def _events_of(self, topic: str, raw: RawRecord) -> list[tuple[Event, bytes]]:
-        """All events of a record with their values in the input; or `Rejected` for the whole record, never a part of
-        one, where the fold would refuse any."""
+        """Return all events of a record, each with its encoded value.
+
+        Raises `Rejected` for the whole record if the fold would reject any of its events.
+        """
         record = raw.record
         if raw.is_unreadable:
             raise Rejected("UNREADABLE")
@@ -273,7 +282,7 @@ class BatchMapper:
                 events.append((event, encoded))
         except (Rejected, MemoryError):
             raise
-        except Exception as error:  # a mistake of ours in one source must not stop all the others
+        except Exception as error:  # A bug in one source adapter must not stop the others.
             raise Rejected("SOURCE_FAILED", f"{source.name if source else topic}: {type(error).__name__}") from error
         if mapped.unknown:
             self._counts["unknown"] += len(mapped.unknown)
@@ -284,7 +293,7 @@ class BatchMapper:
     def _take(
         self, raw: RawRecord, session: Session, events: Sequence[tuple[Event, bytes]], most: int, key_of: PartitionKey
     ) -> list[Out]:
-        """Add the events of a record to the packs; those that are full."""
+        """Add a record's events to the buffered packs, and return the input records that are now complete."""
         place, record = raw.place, raw.record
         trace = _trace_of(record.headers) if record.headers else b""
         is_alone = most == 1 or (trace and not is_packable_trace(trace))
@@ -341,7 +350,7 @@ class BatchMapper:
             yield Out(target, keys[ordinal].encode(), record.value, ((KIND, REJECTED), (SOURCE, mark), *headers))
 
     def _refuse(self, raw: RawRecord, session: Session, refusal: Rejected) -> Iterator[Out]:
-        """The rejected record with its bytes and headers, in as many parts as it needs."""
+        """Yield a rejected record with its original bytes and headers, split into parts if it is too large."""
         place, record = raw.place, raw.record
         key = f"{place.topic}/{place.partition}".encode()
         target = partition_of(key, self._partitions)
@@ -367,7 +376,7 @@ def _refusal_headers(refusal: Rejected, carried: Headers) -> Headers:
 
 
 def _release(place: SourcePartition, session: Session, target: int) -> Out:
-    """What waits for an input partition, as one record."""
+    """Turn the events buffered for an input partition into one record."""
     held = session.waiting.pop(target)
     places = held.places
     mark = _mark(place, session, target, Coordinate(*places[0]), held.leader_epoch)

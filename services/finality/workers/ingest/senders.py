@@ -28,7 +28,9 @@ class Senders:
         self._topic, self._read_ms = b"", 0
 
     def begin(self, run: list[RawRecord], is_recorded: bool) -> None:
-        """Take consecutive records of one partition, and remove their signatures so that no dead letter shows one."""
+        """Process consecutive records of one partition, and remove their signatures so that no dead letter
+        shows one.
+        """
         self._topic = f"topic {run[0].place.topic}".encode() if is_recorded else b""
         self._read_ms = self._now_ns() // 10**6 if self._now_ns else 0
         self._names = {}

@@ -1,7 +1,7 @@
-"""The reconciler: folds the input of its partitions, agrees with its peers, and publishes what a quorum computed.
+"""The reconciler, which folds the input of its partitions, votes with its peers, and publishes certified entries.
 
-`loop.py` is the service, `leader.py` the leadership of one partition, `liveness.py` the freshness of what was read,
-`flusher.py` writes the state, `catch_up.py` says how a process came to where its peers are.
+`loop.py` is the service. `leader.py` handles one partition's leadership, `liveness.py` detects stuck readers,
+`flusher.py` saves the state, and `catch_up.py` reports on recovery after a start.
 """
 
 from finality.workers.reconciler.loop import Reconciler, ReconcilerInterfaces, ReconcilerOptions

@@ -1,7 +1,7 @@
-"""How a process came to where its peers are: from a flushed state or from the beginning, in what time.
+"""Tracks a reconciler's recovery after a start: whether each partition used a saved state, and how long it took.
 
-A process has recovered when each of its partitions was folded up to an end of input and log that was fetched after the
-start, and agrees with that log. It says so in one line; the rows are there for whoever shows the state of services.
+A process has recovered when each partition has read its input and log to end offsets fetched after the start, and
+agrees with the log. It then logs one line, and keeps the details for status reports.
 """
 
 from __future__ import annotations
@@ -19,9 +19,10 @@ __all__ = ["CatchUp", "CatchUps", "ReplicaStart"]
 
 
 class ReplicaStart(NamedTuple):
-    """Where a partition began. position: of the state, 1 = genesis; reason: why not later, "" where a state was found.
+    """The point from which a partition started.
 
-    records: read from the topic `state`.
+    `position` is the input position of its state, where 1 is the genesis. `reason` explains why no saved state was
+    used, or is "". `records` counts the records read from the `state` topic.
     """
 
     position: int
@@ -30,7 +31,7 @@ class ReplicaStart(NamedTuple):
 
 
 class CatchUp(NamedTuple):
-    """One partition's way. folded: input records since its origin. seconds: from the start of the process."""
+    """One partition's recovery. `folded` counts input records since `origin`, and `seconds` since the process start."""
 
     partition: int
     origin: ReplicaStart
@@ -39,7 +40,7 @@ class CatchUp(NamedTuple):
 
 
 class CatchUps:
-    """See the module's head. began_at: monotonic ns. rows: partitions that have arrived."""
+    """Tracks the recovery of all partitions. `began_at` is in monotonic ns, and `rows` lists the recovered ones."""
 
     def __init__(self, began_at: int, origins: Mapping[int, ReplicaStart], log: Log | Callable[[str], None]) -> None:
         self._began_at = began_at
@@ -48,7 +49,7 @@ class CatchUps:
         self.rows: list[CatchUp] = []
 
     def look(self, replica: Replica, feeds: tuple[Liveness, Liveness], now: int) -> None:
-        """See whether a partition has arrived. feeds: of input and log."""
+        """Check whether a partition has caught up. `feeds` tracks its input and log readers."""
         origin = self._missing.get(replica.partition)
         if origin is None or not replica.agrees:
             return
@@ -63,11 +64,11 @@ class CatchUps:
             self._log.event("recovered", self.line(), "info", **values)
 
     def lacks(self) -> str:
-        """What keeps this process from being where its peers are, "" when nothing does."""
+        """Describe the partitions that are still catching up, or return "" if there are none."""
         return f"{counted(len(self._missing), 'partition')} catching up" if self._missing else ""
 
     def line(self) -> str:
-        """The whole in one line."""
+        """Summarise the recovery in one line."""
         rows = sorted(self.rows)
         known = [row for row in rows if not row.origin.reason]
         records = sum(row.origin.records for row in known)

@@ -24,7 +24,7 @@ _LIMIT_NS = 5_000_000_000
 
 
 def renew_checkpoint(place: Place, appender: Appender) -> None:
-    """Ask for a digest if the saved state of a partition that is led here has lost its input record."""
+    """Request a digest if this process leads the partition and its saved state has lost its input record."""
     replica = place.seat.replica
     if replica.needs_checkpoint and _append(place, appender):
         replica.needs_checkpoint = False

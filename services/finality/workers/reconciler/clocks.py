@@ -1,11 +1,11 @@
-"""The clocks of the voters, as one replica sees them move.
+"""Tracks which voters are alive by watching their clocks advance.
 
-Each voter writes its clock into its row every second. A clock counts while it was *seen to move* within the last
-`WINDOW_NS` by the watcher's own monotonic time: so neither a row that a dead process left behind counts, whatever time
-stands in it, nor does it matter what the watcher's own wall clock says.
+Each voter writes its wall clock into its row every second. A clock counts if it was seen to advance within the last
+`WINDOW_NS` of the observer's monotonic time. The row of a dead process therefore never counts, whatever time it
+contains, and the observer's own wall clock is irrelevant.
 
-Only a step forwards is movement. A Redis server that has lost its latest writes shows older rows, whose clocks are
-wrong. A voter whose clock was really set back moves forwards again with its next row.
+Only a forward step counts, because a Redis server that has lost its latest writes returns older rows with stale clocks.
+A voter whose clock was really set back advances again with its next row.
 """
 
 from __future__ import annotations
@@ -23,26 +23,26 @@ ReferenceClock = Callable[[], int | None]  # the time on another server in ns UT
 
 
 class Clocks:
-    """Clocks of one partition's voters. checked: what a leader makes of them for its ticks."""
+    """The clocks of one partition's voters. `checked` validates the time that a leader uses for its ticks."""
 
     __slots__ = ("_looked_at", "_read", "_seen", "checked")
 
     def __init__(self) -> None:
-        self._read: dict[str, int] = {}  # voter -> the clock in its row at the last look
+        self._read: dict[str, int] = {}  # voter -> the clock in its row at the last read
         self._seen: dict[str, tuple[int, int]] = {}  # voter -> clock, and when it was seen to move (monotonic ns)
         self._looked_at = 0
         self.checked = TickClock()
 
     def look(self, rows: Mapping[str, VoterState], now: int) -> None:
-        """Take note of the rows; `now`: monotonic ns."""
+        """Update the clocks from the voters' rows. `now` is in monotonic ns."""
         if now - self._looked_at > _BLIND_NS:
-            self._read.clear()  # a row may have changed at any time since, so its clock may be that old
+            self._read.clear()  # A row may have changed at any time since the last read, so its clock may be stale.
         self._looked_at = now
         for replica, row in rows.items():
-            if row.clock_ns > self._read.get(replica, row.clock_ns):  # the first sight shows no movement
+            if row.clock_ns > self._read.get(replica, row.clock_ns):  # The first read cannot show an advance.
                 self._seen[replica] = (row.clock_ns, now)
             self._read[replica] = row.clock_ns
 
     def moving(self, now: int) -> dict[str, int]:
-        """Voter to clock (ns UTC), of those that are alive."""
+        """Return the clock (ns UTC) of each live voter."""
         return {replica: clock for replica, (clock, at) in self._seen.items() if now - at <= WINDOW_NS}

@@ -1,20 +1,20 @@
-"""The flusher of one partition: writes what changed in the fold's state to the topic `state`.
+"""Saves the changes in one partition's fold state to the `state` topic.
 
-The lease holder of each site flushes, leading or standing by. Only digest positions are flushed, each in one
-transaction, on the sink's thread; the loop hands over a batch and goes on.
+The lease holder flushes, at both active and standby sites. The state is flushed only at digest positions, each in one
+transaction on the sink's thread, so the loop does not wait.
 
 | stage | until | then |
 | --- | --- | --- |
-| idle | a digest was taken | open the sink: it fences whoever flushed before, and reads what lies in the topic |
-| comparing | every item was held against that, a few in each step | batch |
-| batch | the block with the digest was read back and accepted, equal to the own chain | submit |
-| submitted | it is committed | the next digest, at the earliest `every_ms` after this one began |
+| idle | a digest was taken | open the sink, which fences the previous flusher and reads the topic |
+| comparing | every item was compared with the topic, a few in each step | batch |
+| batch | the digest's block was read back and accepted, and matches this replica's chain | submit |
+| submitted | it is committed | the next digest, at least `every_ms` after this one started |
 
-While a batch waits, what changes at later digests gathers for the next one, each item once. Comparing needs no copy of
-the state: the fold keeps the old bytes of what it changes until the next digest, so an item can be had as the last
-digest saw it, and what a later digest finds changed comes by itself.
+While a batch waits, changes at later digests accumulate for the next one, with each item once. The comparison needs no
+copy of the state. The fold keeps the old bytes of changed items until the next digest, so each item is available as of
+the last digest, and later changes are tracked anyway.
 
-After any doubt the sink opens again, and everything is compared again: what the topic says is never assumed.
+After any uncertain write, the sink reopens and everything is compared again. The topic's content is never assumed.
 """
 
 from __future__ import annotations
@@ -30,16 +30,17 @@ from finality.core.records import Out
 
 __all__ = ["Flusher", "OpenState"]
 
-OpenState = Callable[[int, Callable[[Held], None]], Sink]  # told what lies in the topic each time the sink begins
+# The callback receives the topic's content whenever the sink opens.
+OpenState = Callable[[int, Callable[[Held], None]], Sink]
 
 
 class Flusher:
-    """See the module's head. flushed: position of the last commit record that was committed here, 0 = none."""
+    """Flushes one partition's state. `flushed` is the position of its last committed flush, or 0."""
 
     def __init__(
         self, replica: Replica, open_sink: OpenState, probe: StepHook, every_ms: int, slice_items: int = 500
     ) -> None:
-        """slice_items: compared in one step; so many take a few milliseconds."""
+        """`slice_items` is the number of items compared per step. The default takes a few milliseconds."""
         self._replica = replica
         self._open_sink = open_sink
         self._probe = probe
@@ -47,17 +48,20 @@ class Flusher:
         self._slice = slice_items
         self._sink: Sink | None = None
         self._told: list[Held] = []
-        self._held: Held = {}  # not yet compared
+        self._held: Held = {}  # the topic's records that are not yet compared
         self._rest: Iterator[str] | None = None  # items not yet compared
-        self._gone: list[bytes] = []  # keys that the topic holds and the fold does not
-        self._marker: CommitRecord | None = None  # of the batch that waits or was submitted
+        self._gone: list[bytes] = []  # keys that are in the topic but not in the fold's state
+        self._marker: CommitRecord | None = None  # the commit record of the pending batch
         self._batch: Changes = {}
         self._submitted = False
         self._begun_at = -(2**62)
         self.flushed = 0
 
     def step(self, holds_lease: bool, now: int) -> None:
-        """Do what can be done now, without waiting. now: monotonic ns. Raises the named fault that stopped the sink."""
+        """Advance the flush without blocking.
+
+        `now` is in monotonic ns. Raises the fault that stopped the sink, if any.
+        """
         marker = self._replica.marker
         if not holds_lease:
             if self._sink is not None:
@@ -86,11 +90,11 @@ class Flusher:
 
     @property
     def is_comparing(self) -> bool:
-        """Every step brings it further."""
+        """Whether the initial comparison is running, which advances with every step."""
         return self._rest is not None
 
     def close(self) -> None:
-        """Stop; an open transaction ends when the next flusher opens."""
+        """Close the sink. An open transaction is aborted when the next flusher opens."""
         if self._sink is not None:
             self._sink.close()
         self._sink = self._marker = self._rest = None
@@ -113,7 +117,7 @@ class Flusher:
             self._hold_against(key, state.at_digest(key))
         if len(keys) == self._slice:
             return
-        for key, item in state.touched():  # among them those that moved while the others were compared
+        for key, item in state.touched():  # This includes items that changed during the comparison.
             self._hold_against(key, item)
         self._gone = list(self._held)
         self._held, self._rest = {}, None
@@ -131,7 +135,7 @@ class Flusher:
     # -- flushing -----------------------------------------------------------------------------
 
     def _take(self, now: int) -> None:
-        """What changed up to the newest digest becomes a batch; it waits for the block of that digest."""
+        """Turn the changes up to the latest digest into a batch, which waits until that digest is certified."""
         state, marker = self._replica.fold.state, self._replica.marker
         if marker is None or marker.position <= self.flushed or state.changed is None:
             return
@@ -154,7 +158,7 @@ class Flusher:
 
 
 def _records(marker: CommitRecord, gone: list[bytes], batch: Changes) -> Iterator[Out]:
-    """The records of a flush, made while they are sent, on the sink's thread: nothing in here changes any more."""
+    """Lazily yield the records of a flush on the sink's thread. The arguments must not change afterwards."""
     for name in gone:
         yield Out(marker.position, name, None, ())
     for key, (position, item) in batch.items():

@@ -1,4 +1,4 @@
-"""What a leader writes into the input: ticks and commands. Both may be written twice without harm."""
+"""Appends a leader's ticks and commands to the input log. Duplicates of both are harmless."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _BATCH, _BATCH_BYTES = 250, 500_000  # Events wait while a batch of contracts is
 
 
 class _Interfaces(Protocol):
-    """What is used here of `ReconcilerInterfaces`."""
+    """The part of `ReconcilerInterfaces` that this module uses."""
 
     @property
     def input_appender(self) -> Appender: ...
@@ -37,7 +37,7 @@ class _Interfaces(Protocol):
 
 
 class InputWriter:
-    """See the module's head. control: the commands, in their order. reference: checks the clock of a single voter."""
+    """Writes ticks and commands. `control` has the commands in order, and `reference` checks a sole voter's clock."""
 
     def __init__(
         self,
@@ -52,7 +52,10 @@ class InputWriter:
         self._control = control
 
     def lead(self, place: Place, now: int) -> None:
-        """Write what is due in a partition that is led here; now: monotonic ns."""
+        """Append the commands and ticks that are due in a partition that this process leads.
+
+        `now` is in monotonic ns.
+        """
         replica = place.seat.replica
         if place.claim.is_over or replica.input.active != replica.home:
             return
@@ -64,7 +67,7 @@ class InputWriter:
             if now - place.tick_at >= _TICK_NS:
                 self._tick(place, now)
         except Retry:
-            return  # the producer's queue is full; the next round compares again
+            return  # The producer's queue is full, so the next round retries.
 
     def append(self, place: Place, command: Numbered, now: int) -> None:
         """Append a command, and again when it was not read back in time. Raises `Retry` when the queue is full."""
@@ -93,7 +96,7 @@ class InputWriter:
         place.inject_at = now
 
     def alerts(self, place: Place, name: str, now: int) -> list[Alert]:
-        """A CLOCK alert while this voter leads a partition and doubts the time. name: the voter's id."""
+        """Return a CLOCK alert if this voter leads the partition and its time is suspect. `name` is the voter's ID."""
         replica, doubt = place.seat.replica, place.clocks.checked.doubt
         if doubt is None or place.seat.role is not Role.LEADER or now - doubt.since < _ALERT_AFTER_NS:
             return []
@@ -114,7 +117,7 @@ class InputWriter:
             at = place.clocks.checked.read(at, reference, state.log_time, now)
         if at is None or at <= state.log_time:
             return
-        tick = self._contents.tick(state, at, self._control.forced_at)  # Asking keeps the watches up to date.
+        tick = self._contents.tick(state, at, self._control.forced_at)  # The call also refreshes the watches.
         if tick is None or is_held:
             return
         place.tick_at = now

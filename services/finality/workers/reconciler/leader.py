@@ -1,24 +1,29 @@
-"""The leadership of one partition: who leads it, and what the leader appends.
+"""Runs one partition's leader election, and appends the leader's records to the certified log.
 
-Nothing here is needed for safety; acceptance is. The leadership keeps leaders out of each other's way and keeps appends
-few.
+Safety depends on the acceptance rules, not on this module. It only prevents competing leaders and keeps the number of
+appends low.
 
 | role | when | next |
 | --- | --- | --- |
-| FOLLOWER | fit and the lease is mine | CANDIDATE: append LEADER |
-| CANDIDATE | my LEADER was read back and accepted | LEADER |
-| CANDIDATE | another term was accepted, or unfit | FOLLOWER |
-| LEADER | a certified range, nothing in flight | LEADER: append one BLOCK |
-| LEADER | another term was accepted, or unfit | FOLLOWER, the lease released |
-| LEADER | its blocks are read back and refused, again and again | the same: something is wrong with it |
+| FOLLOWER | it is fit and holds the lease | CANDIDATE: append LEADER |
+| CANDIDATE | its LEADER record was read back and accepted | LEADER |
+| CANDIDATE | another term was accepted, or it is unfit | FOLLOWER |
+| LEADER | a range is certified and nothing is in flight | LEADER: append one BLOCK |
+| LEADER | another term was accepted, or it is unfit | FOLLOWER, and the lease is released |
+| LEADER | its blocks are repeatedly read back but not accepted | the same, because the replica is faulty |
 
-Whoever lost a term to another process sits out one lease: two that both hold a lease (Redis split or forgetful) would
-else depose each other hundreds of times a second, and publish hardly anything.
+A process that loses a term to another waits for one lease period. Otherwise two processes that both hold a lease, after
+a Redis split or data loss, would depose each other hundreds of times a second and publish almost nothing.
 
-Rules of the log (each has a mutant that breaks without it): L1 what counts is what was read back and accepted · L2 lead
-only after the own LEADER, by boot id · L3 votes per voter id · L4 no block without its quorum · L5 silence and delivery
-errors prove nothing: read to the end, go on from the accepted tip; append again only after the delivery report, or
-after the producer was dropped · L6 a term that moved ends leadership at once.
+Each of these rules has a mutation test:
+
+- L1: only records that were read back and accepted count.
+- L2: a process leads only after its own LEADER record, identified by boot ID.
+- L3: votes count per voter ID.
+- L4: no block is appended without its quorum.
+- L5: timeouts and delivery errors prove nothing. The leader reads to the end and continues from the accepted tip. It
+  appends again only after the delivery report, or after the producer was discarded.
+- L6: a new term ends leadership immediately.
 """
 
 from __future__ import annotations
@@ -44,7 +49,7 @@ _REFUSALS = 3
 
 
 class Role(StrEnum):
-    """Where a replica stands in one partition."""
+    """A replica's role in one partition."""
 
     FOLLOWER = "FOLLOWER"
     CANDIDATE = "CANDIDATE"
@@ -52,8 +57,11 @@ class Role(StrEnum):
 
 
 class Identity:
-    """Who this process is. boot: a fresh id for every process, which may end in `.f` and the greatest fold version that
-    it knows; build, settings: fingerprints. sign: signs votes, where the site does."""
+    """The identity of this process.
+
+    `boot` is a unique ID for each process start, which may end in `.f` and the highest supported fold version. `build`
+    and `settings` are fingerprints. `sign` signs votes if the site uses signatures.
+    """
 
     __slots__ = ("boot", "build", "replica", "settings", "sign")
 
@@ -68,13 +76,13 @@ class Identity:
 
 
 class _Flight:
-    """The one append of this partition that is on its way."""
+    """The partition's single in-flight append."""
 
     __slots__ = ("asked_at", "error", "kind", "last", "offset", "term", "ticket")
 
     def __init__(self, kind: str, ticket: int, asked_at: int, term: int, last: int) -> None:
         self.kind = kind
-        self.ticket = ticket  # -1: its producer was dropped
+        self.ticket = ticket  # -1 if its producer was discarded
         self.asked_at = asked_at
         self.term = term  # the term that it opens or belongs to
         self.last = last  # last index of a block, 0 for a LEADER
@@ -93,16 +101,16 @@ class Leadership:
         self._feed = log_feed
         self._probe = probe
         self._flight: _Flight | None = None
-        self._doubt_since = -1  # monotonic ns: read to an end fetched after this before appending again
-        self._sought = 0  # the term that the last own LEADER asked for
+        self._doubt_since = -1  # monotonic ns; the next append waits for an end offset fetched after this
+        self._sought = 0  # the term of this process's last LEADER record
         self._lost_term = False
-        self._refused = 0  # own blocks in a row that the log holds and nobody accepts, in the own term
+        self._refused = 0  # consecutive blocks of its own term that were written but not accepted
         self.appended = 0
 
-    # -- what came back -----------------------------------------------------------------------
+    # -- results of appends -------------------------------------------------------------------
 
     def delivered(self, report: Delivery) -> None:
-        """A delivery report of the log's producer."""
+        """Process a delivery report of the log's producer."""
         flight = self._flight
         if flight is not None and flight.ticket == report.ticket:
             flight.offset = report.offset
@@ -111,20 +119,20 @@ class Leadership:
                 self._probe.at(f"{flight.kind}.acknowledged", self.replica.partition)
 
     def dropped(self, now: int) -> None:
-        """The producer was dropped with everything in flight; some of it may still land."""
+        """Record that the producer was discarded. Its in-flight record may still be written."""
         if self._flight is not None:
             self._flight = None
             self._doubt_since = now
 
     def needs_drop(self, now: int) -> bool:
-        """True when an append has neither been read back nor reported in time: its producer must go (L5)."""
+        """Whether an append failed or timed out without a report, so that the producer must be discarded (L5)."""
         flight = self._flight
         if flight is None:
             return False
         return bool(flight.error) or (flight.offset < 0 and now - flight.asked_at > READ_BACK_NS)
 
     def look(self, now: int) -> None:
-        """Compare with the accepted tip: land what was in flight, notice a term that moved."""
+        """Compare with the accepted tip, to complete the in-flight append and to detect a new term."""
         tip = self.replica.tip
         flight = self._flight
         if flight is not None:
@@ -150,27 +158,32 @@ class Leadership:
                 self._lost_term = tip.term >= self._sought
 
     def take_lost_term(self) -> bool:
-        """True once after another process was accepted where this one led or stood for election, and after refusals."""
+        """Return True once after this process lost its term or an election, or after its blocks were repeatedly
+        ignored.
+        """
         lost, self._lost_term = self._lost_term or self._refused >= _REFUSALS, False
         if lost:
             self._refused = 0
         return lost
 
-    # -- what goes out ------------------------------------------------------------------------
+    # -- appending and voting -----------------------------------------------------------------
 
     @property
     def is_idle(self) -> bool:
-        """Nothing in flight and no doubt: an append may go out."""
+        """Whether a record may be appended, because none is in flight or in doubt."""
         return self._flight is None and self._doubt_since < 0
 
     @property
     def has_more(self) -> bool:
-        """Some entries are neither in the log nor in the block that is in flight."""
+        """Whether some entries are neither in the log nor in the in-flight block."""
         replica, flight = self.replica, self._flight
         return bool(replica.window) and (flight is None or flight.last < replica.number)
 
     def stand(self, now: int, epoch: int, proof: EpochProof | None = None) -> None:
-        """The lease is mine and I am fit: append LEADER for the next term, once. proof: where it opens an epoch."""
+        """Start an election by appending one LEADER record for the next term.
+
+        The caller must hold the lease and be fit. `proof` is needed if the record starts an epoch.
+        """
         tip = self.replica.tip
         if self.role is not Role.FOLLOWER or not self.is_idle:
             return
@@ -193,11 +206,13 @@ class Leadership:
         self._append(encode_log_record(leader), LEADER, now, tip.term + 1, 0)
 
     def step_down(self) -> None:
-        """Give up; what is in flight may land and is accepted or ignored as the log's order says."""
+        """Become a follower. An in-flight record may still be written, and the log's order decides if it is
+        accepted.
+        """
         self.role = Role.FOLLOWER
 
     def proposal(self) -> Proposal | None:
-        """What the leader proposes: where its next block would end. It lines up the votes."""
+        """Return the end of the leader's next block as a proposal, so that all voters vote on the same index."""
         if self.role is not Role.LEADER or not self.replica.agrees:
             return None
         last = self.replica.certifiable(self.replica.number)
@@ -207,7 +222,7 @@ class Leadership:
         return Proposal(self.replica.tip.term, row.number, row.chain, row.position, row.input_chain)
 
     def vote(self, proposal: Proposal | None) -> Vote | None:
-        """The fact that this replica attests: at min(own tip, proposal). None when there is nothing new to say."""
+        """Return this replica's vote at the lower of its last index and the proposal, or None if it has no new vote."""
         replica = self.replica
         if proposal is None or replica.quarantine is not None:
             return None
@@ -218,7 +233,7 @@ class Leadership:
         return None if row is None else Vote(me.replica, me.boot, index, row.chain, row.position, row.input_chain)
 
     def standing(self) -> Vote | None:
-        """The fact at the own head: where this replica is, for those who wait for it. None when it has no voice."""
+        """Return a vote for this replica's last entry, which shows peers its progress, or None if it cannot vote."""
         replica, me = self.replica, self._me
         if replica.quarantine is not None or not replica.number or not (replica.window or replica.agrees):
             return None
@@ -226,7 +241,7 @@ class Leadership:
         return Vote(me.replica, me.boot, replica.number, at.chain, at.position, at.input_chain)
 
     def signed(self, vote: Vote) -> Vote:
-        """The vote as it goes out."""
+        """Return the vote with its signature, if the site signs votes."""
         if self._me.sign is None:
             return vote
         said = statement(self.replica.tip.stream, vote.index, vote.chain, vote.position, vote.input_chain)
@@ -245,7 +260,7 @@ class Leadership:
         if certified is None:
             return False
         end = replica.certifiable(certified[0])
-        if end != certified[0]:  # a block has to end before: ask for what was certified there
+        if end != certified[0]:  # The block must end earlier, so look for a quorum there.
             certified = certify(rows, lambda at: replica.fact_at(at) if at <= end else None, *_rule(voters))
             if certified is None:
                 return False
@@ -269,7 +284,7 @@ class Leadership:
         return None if vote is None else replace(view, rows={row.replica: replace(row, votes=(*row.votes, vote))})
 
     def votes_for(self, view: PartitionView, index: int) -> tuple[Vote, ...]:
-        """The votes of a quorum of this site for the own fact at an index; none while they are too few."""
+        """Return a quorum's votes for this replica's result at an index, or () if there are too few."""
         replica = self.replica
         voters = replica.tip.voters_of(replica.home.site)
         if voters is None:
@@ -280,8 +295,10 @@ class Leadership:
         return votes if len(votes) >= voters.quorum else ()
 
     def _with_own(self, rows: Mapping[str, VoterState]) -> Mapping[str, VoterState]:
-        """The rows, and in the own one what this replica computed wherever another attests something: it need not tell
-        itself through Redis, which would cost two more exchanges."""
+        """Return the rows with this replica's votes added at every index that another voter has voted on.
+
+        Sending those votes through Redis would cost two more exchanges.
+        """
         mine = rows.get(self._me.replica)
         if mine is None:
             return rows
@@ -290,7 +307,7 @@ class Leadership:
         return {**rows, mine.replica: replace(mine, votes=(*mine.votes, *known))}
 
     def _sound(self, votes: tuple[Vote, ...], voters: Voters) -> tuple[Vote, ...]:
-        """The votes that readers will count: with a signature of their voter, where these have keys."""
+        """Return the votes that readers will count. If the voters have keys, these are the validly signed ones."""
         if not voters.keys:
             return votes
         votes = tuple([self.signed(vote) if vote.replica == self._me.replica else vote for vote in votes])

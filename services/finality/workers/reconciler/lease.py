@@ -1,21 +1,21 @@
-"""The right to one partition's lease: who tries for it, and who gives it back.
+"""Decides when a replica acquires, renews and releases one partition's leader lease.
 
-The lease is a hint that spares duels; nothing here is needed for safety. What it must do is keep a partition from being
-held by somebody who cannot serve it. So only a *fit* replica takes or keeps it; who is not gives it back at once, and
-sits out one lease:
+The lease only prevents competing elections, and safety does not depend on it. Its purpose is to keep a partition away
+from a replica that cannot serve it. Only a *fit* replica acquires or keeps the lease. An unfit one releases it
+immediately, and waits for one lease period:
 
-| not fit | seen by |
+| reason for being unfit | detected by |
 | --- | --- |
-| quarantined, or behind the accepted tip | its own comparison with the log |
-| its reader of input or log is stuck | `liveness.py` |
-| outvoted: a quorum of others attests something else | their votes |
-| its blocks are refused by every reader | `leader.py` |
-| its fold lags: a quorum of others has long been where it still has to come | their votes |
-| no voter (any more) | the accepted voters |
-| another site leads in a later epoch | that site's control topic |
+| it is quarantined, or behind the accepted tip | its own comparison with the log |
+| its input or log reader is stuck | `liveness.py` |
+| a quorum of other voters has a different result | their votes |
+| no reader accepts its blocks | `leader.py` |
+| its fold has long been behind a quorum of other voters | their votes |
+| it is not a voter, or no longer one | the accepted voters |
+| another site is active in a later epoch | that site's control topic |
 
-Voter p mod V is preferred for partition p, so that the partitions spread. A free lease is left to it for a moment; and
-once it votes along, whoever stands in for it hands over, now and then.
+Voter p mod V is the preferred leader of partition p, which spreads the partitions over the voters. The others briefly
+leave a free lease to it. Once it is voting again, a substitute leader periodically hands the lease back.
 """
 
 from __future__ import annotations
@@ -31,13 +31,15 @@ from finality.workers.reconciler.liveness import Liveness
 __all__ = ["LeaseHolder"]
 
 _COURTESY_NS = 60_000_000  # how long others leave a free lease to the preferred leader
-_RETRY_NS = 50_000_000  # between two tries of one replica
-_HAND_OVER_LEASES = 10  # a stand-in offers the leadership once in so many leases
+_RETRY_NS = 50_000_000  # the minimum time between two attempts of one replica
+_HAND_OVER_LEASES = 10  # a substitute offers the lease back once in this many lease periods
 
 
 class LeaseHolder:
-    """One replica's right to one partition. lease_ms, renew_ms: see `ReconcilerOptions`. is_over: another site leads,
-    and this one has not heard of it in its own logs."""
+    """Manages one replica's lease on one partition. See `ReconcilerOptions` for `lease_ms` and `renew_ms`.
+
+    `is_over` is true if another site is active, although this site's own logs do not show that yet.
+    """
 
     __slots__ = (
         "_ahead",
@@ -64,11 +66,11 @@ class LeaseHolder:
         self._lease_ns = lease_ms * 1_000_000
         self._renew_ns = renew_ms * 1_000_000
         self._outvoted = self.is_over = False
-        self._ahead = 0  # where a quorum of others was at `_ahead_at`, and this replica was not
+        self._ahead = 0  # the index that a quorum of other voters had reached at `_ahead_at`
         self._ahead_at = self._free_at = self._offered_at = self._tried_at = self._out_until = -(2**62)
 
     def look(self, view: PartitionView, now: int) -> None:
-        """Take note of what the vote store shows; `now`: monotonic ns."""
+        """Update the state from the vote store's view. `now` is in monotonic ns."""
         if view.lease is not None:
             self._free_at = -(2**62)
         elif self._free_at < 0:
@@ -83,7 +85,7 @@ class LeaseHolder:
             self._ahead_at = now
 
     def is_fit(self, now: int) -> bool:
-        """This replica can serve the partition."""
+        """Whether this replica is able to lead the partition."""
         voters = self._voters
         if self.is_over or not self._replica.agrees or voters is None or self._me.replica not in voters.voters:
             return False
@@ -91,18 +93,20 @@ class LeaseHolder:
         return not lags and not self._outvoted and all(feed.is_alive(now) for feed in self._feeds)
 
     def is_sure(self, now: int) -> bool:
-        """This replica has read to the end of things: it agrees with the accepted log, or knows that it does not."""
+        """Whether this replica is up to date enough to know if it agrees with the certified log."""
         replica = self._replica
         return replica.quarantine is not None or (replica.agrees and all(feed.is_alive(now) for feed in self._feeds))
 
     def holds(self, view: PartitionView | None) -> bool:
-        """The lease is this very process's."""
+        """Whether this process holds the lease."""
         lease = view.lease if view is not None else None
         return lease is not None and lease.owner == self._me.replica and lease.boot == self._me.boot
 
     def write(self, view: PartitionView | None, alive: Collection[str], lost: bool, now: int) -> LeaseWrite | None:
-        """What to say about the lease now. lost: another process took the term. Who releases gives up the
-        leadership."""
+        """Return the lease operation to perform now, or None. A release also gives up the leadership.
+
+        `lost` means that another process has taken the term.
+        """
         partition, lease_ms = self._replica.partition, self._lease_ns // 1_000_000
         if lost:
             self._out_until = now + self._lease_ns
@@ -125,7 +129,7 @@ class LeaseHolder:
         return LeaseWrite(partition, "acquire", lease_ms)
 
     def _hands_over(self, view: PartitionView, alive: Collection[str], now: int) -> bool:
-        """The preferred leader lives, votes for what is newest, and was not offered the leadership of late."""
+        """Whether the preferred leader is alive and up to date, and has not been offered the lease recently."""
         if (
             self._preferred not in alive
             or self._is_preferred

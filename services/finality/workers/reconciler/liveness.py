@@ -1,8 +1,8 @@
-"""Whether a reader is alive: what a replica must show before it leads.
+"""Detects a stuck Kafka reader, so that a replica with one does not lead.
 
-A leader whose consumer is stuck would keep its lease and publish nothing. So a replica is fit to lead only if, within
-the last `WINDOW_NS`, it stood at an end that was fetched in that time, or its position moved. (Under a long backlog
-nobody stands at the end; moving on is what tells a busy replica from a stuck one.)
+A leader with a stuck consumer would keep its lease and publish nothing. A replica is therefore fit to lead only if,
+within the last `WINDOW_NS`, its reader either reached a freshly fetched end offset or advanced. A busy reader with a
+long backlog never reaches the end, so advancing is what distinguishes it from a stuck one.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ WINDOW_NS = 3_000_000_000
 
 
 class Liveness:
-    """One partition of one reader, watched."""
+    """Tracks the progress of one reader in one partition."""
 
     __slots__ = ("_alive_at", "_caught_up_at", "_partition", "_position", "_reader")
 
@@ -27,7 +27,7 @@ class Liveness:
         self._caught_up_at = -1
 
     def look(self, now: int) -> None:
-        """Take note of where the reader stands; `now`: monotonic ns."""
+        """Sample the reader's position. `now` is in monotonic ns."""
         position = self._reader.position(self._partition)
         if position != self._position:
             if self._position >= 0:
@@ -39,16 +39,18 @@ class Liveness:
             self._alive_at = max(self._alive_at, end.fetched_at)
 
     def excuse(self, now: int) -> None:
-        """The reader delivers as much as it is asked for, so this partition may only be waiting for its turn."""
+        """Keep a live partition alive while the reader returns full batches, because it may only be waiting for its
+        turn.
+        """
         if self.is_alive(now):
             self._alive_at = now
 
     def is_alive(self, now: int) -> bool:
-        """Moved, or stood at a fresh end, within the window."""
+        """Whether the reader advanced or reached a fresh end offset within the window."""
         return now - self._alive_at <= WINDOW_NS
 
     def stood_at_end_of(self, since: int) -> bool:
-        """The reader has read to an end that was fetched after `since` (monotonic ns)."""
+        """Whether the reader has reached an end offset that was fetched after `since` (monotonic ns)."""
         return self._caught_up_at > since
 
     @property
@@ -58,5 +60,5 @@ class Liveness:
 
     @property
     def position(self) -> int:
-        """The next offset."""
+        """The next offset to read."""
         return self._reader.position(self._partition)

@@ -1,11 +1,13 @@
-"""The reconciler's loop: poll, fold, exchange votes, append. Single-threaded, `step()` never blocks for long.
+"""The reconciler's loop, which polls, folds, exchanges votes and appends.
 
-One process folds the partitions of its slot, for one voter of one site, active or standby: at a site that is not
-active the same loop folds the copied input, compares it with the copied log at every block, and writes nothing until
-its site is to lead (`succession.py`).
+It is single-threaded, and `step()` never blocks for long.
 
-A step works for the partitions that have something to do. All of them are looked at in each *round*, some times a
-second; between two rounds a quiet process waits for the next record.
+One process folds its share of the partitions for one voter of one site. At a standby site, the same loop folds the
+replicated input and compares it with the replicated log at every block. It writes nothing until its site is to become
+active (`succession.py`).
+
+A step serves only the partitions that have work. Every partition is checked in each *round*, several times a second.
+Between rounds, an idle process waits for the next record.
 """
 
 from __future__ import annotations
@@ -57,11 +59,16 @@ _TELL_NS = 1_000_000_000
 
 
 class ReconcilerOptions(NamedTuple):
-    """Timings. batch: records of one poll. The lease is a hint; its length decides only how long a partition is
-    without a leader after one died. busy_exchange_ms: between two exchanges of votes while entries wait for a quorum;
-    idle_exchange_ms: between two rounds; calm_exchange_ms: the same while this process holds all leases. poll_ms: how
-    long a step waits for records while something is to do. stall_ms: how long entries may wait before people are told.
-    flush_ms: least time between two flushes of the state; a restart folds again what came since the last one."""
+    """The reconciler's timings.
+
+    - `lease_ms` determines only how long a partition has no leader after one died.
+    - `busy_exchange_ms` is the interval between vote exchanges while entries wait for a quorum.
+    - `idle_exchange_ms` is the interval between rounds. `calm_exchange_ms` replaces it while this process holds all
+      leases.
+    - `poll_ms` is the poll timeout while there is work, and `batch` is the number of records per poll.
+    - `stall_ms` is how long entries may wait before an alert opens.
+    - `flush_ms` is the minimum time between two flushes of the state. A restart refolds the input since the last one.
+    """
 
     lease_ms: int = 5_000
     renew_ms: int = 1_600
@@ -76,8 +83,11 @@ class ReconcilerOptions(NamedTuple):
 
 
 class ReconcilerInterfaces(NamedTuple):
-    """What the loop needs from outside. open_state: the sink of a partition of `state`; None = nothing is flushed.
-    retention: the latest warnings about readers that retention will soon overtake."""
+    """The reconciler's dependencies.
+
+    `open_state` opens the sink of a `state` partition, and None disables flushing. `retention` returns the latest
+    warnings about readers that retention will soon overtake.
+    """
 
     input: RecordReader
     log: RecordReader
@@ -101,7 +111,7 @@ class ReconcilerInterfaces(NamedTuple):
 
 
 class Reconciler:
-    """See the module's head. replicas: by partition. recovery: how they came to where they are, for status."""
+    """The reconciler service. `replicas` is keyed by partition, and `recovery` tracks their catch-up for the status."""
 
     def __init__(
         self,
@@ -141,16 +151,16 @@ class Reconciler:
 
     @property
     def seats(self) -> Mapping[int, Leadership]:
-        """The seats by partition, for status and tests."""
+        """Each partition's `Leadership`, for the status and for tests."""
         return {partition: place.seat for partition, place in self._places.items()}
 
     def step(self) -> int:
-        """One step; how many records it read."""
+        """Run one iteration, and return the number of records read."""
         read = self._read_log()
         if folded := self._fold_input():
             read += folded
             if not all(place.seat.is_idle for place in self._places.values()):
-                read += self._read_log()  # The last block has usually landed during the wait for input.
+                read += self._read_log()  # The last block has usually arrived during the wait for input.
         now = self._ports.clock.monotonic_ns()
         places: Mapping[int, Place] = self._places
         is_round = self._read_control() or now >= self._round_at
@@ -163,7 +173,7 @@ class Reconciler:
             if place.seat.role is Role.LEADER and self._last_save is None:
                 self._writer.lead(place, now)
                 renew_checkpoint(place, self._ports.input_appender)
-            if place.flusher is not None and place.view is not None:  # an unanswered Redis takes no lease away
+            if place.flusher is not None and place.view is not None:  # A Redis timeout does not revoke the lease.
                 place.flusher.step(place.claim.holds(place.view), now)
             place.has_news = False
         if is_round:
@@ -171,7 +181,7 @@ class Reconciler:
         return read
 
     def figures(self) -> list[Figure]:
-        """Numbers for whoever watches."""
+        """Return the service's metrics."""
         now = self._ports.clock.monotonic_ns()
         found = [
             Figure("finality_fold_seconds", self._fold_times),
@@ -191,7 +201,9 @@ class Reconciler:
             self.step()
 
     def close(self) -> None:
-        """Give the leases back (others need not wait for their end), and end alerts that only a watcher can tell."""
+        """Release the leases so that peers need not wait for their expiry, and resolve this process's
+        transient alerts.
+        """
         for place in self._places.values():
             if place.flusher is not None:
                 place.flusher.close()
@@ -220,13 +232,13 @@ class Reconciler:
         return len(records)
 
     def _wait_s(self) -> float:
-        """How long to wait for input: until the next exchange; without anything to do, until the next round."""
+        """Return the input poll timeout: until the next vote exchange or, if idle, until the next round."""
         options, now = self._options, self._ports.clock.monotonic_ns()
         due = self._round_at
         most_ms = options.calm_exchange_ms // 2  # A command does not end the wait.
         if any(place.is_awake for place in self._places.values()):
             due, most_ms = self._voting.due_at, options.poll_ms
-        left_ms = -((now - due) // 1_000_000)  # rounded up: the client knows whole milliseconds
+        left_ms = -((now - due) // 1_000_000)  # rounded up, because the client uses whole milliseconds
         return min(left_ms if left_ms > 0 else options.poll_ms, most_ms) / 1000
 
     def _read_log(self) -> int:
@@ -244,7 +256,7 @@ class Reconciler:
         return bool(records)
 
     def _end_round(self, now: int) -> None:
-        """Tell what people must know, and say when the next round is due."""
+        """Update the alerts, and schedule the next round."""
         if now - self._told_at >= _TELL_NS:
             self._told_at = now
             self._tell(now)
@@ -269,17 +281,17 @@ class Reconciler:
             for place in self._places.values():
                 place.seat.dropped(now)
         if any(report.error for report in ports.input_appender.poll()):
-            ports.input_appender.reset()  # ticks and commands are compared again: a lost one is written again
+            ports.input_appender.reset()  # A lost tick or command is detected and written again.
 
     def _tell(self, now: int) -> None:
-        """Alerts: levels, told again and again; a partition that is not read to its end yet is no news."""
+        """Report all open alerts. A partition that has not caught up yet cannot resolve any."""
         wall = self._ports.clock.wall_ns()
         opened: list[Alert] = []
         for place in self._places.values():
             speaks = place.view is None or place.view.lease is None or place.claim.holds(place.view)
             found = place.alarms.look(place.view, place.clocks.moving(now), speaks, wall, now)
             opened += {row.key: row for row in self._writer.alerts(place, self._me.replica, now) + found}.values()
-        first = self._places.get(0)  # The leader of this partition speaks for the site.
+        first = self._places.get(0)  # The leader of this partition raises the site-wide alerts.
         if first is not None and first.seat.role is Role.LEADER and (lines := self._ports.retention()):
             cause, text = "READER", lines[0]
             opened.append(Alert("RETENTION", first.seat.replica.home.site, self._me.replica, 0, cause, text))

@@ -1,4 +1,4 @@
-"""All that a reconciler keeps of one partition, and the numbers by which it shows how that partition does."""
+"""Holds a reconciler's state for one partition, and computes that partition's metrics."""
 
 from __future__ import annotations
 
@@ -17,9 +17,13 @@ __all__ = ["Place"]
 
 
 class Place:
-    """See the module's head. feeds: of the input and of the log. view: what Redis said last. asked: the accepted index
-    on which the first proposal of the next block was made, and when. has_news: records came since the last look. voted:
-    the last entry that had been computed at the last exchange."""
+    """A reconciler's state for one partition.
+
+    - `feeds` tracks the input and log readers. `view` is the last response from Redis.
+    - `asked` is the accepted index at which the next block was first proposed, and the time of that proposal.
+    - `has_news` is true if records have arrived since the last step.
+    - `voted` is the last entry that had been computed at the last vote exchange.
+    """
 
     __slots__ = (
         "alarms",
@@ -64,8 +68,10 @@ class Place:
 
     @property
     def is_awake(self) -> bool:
-        """It has something to do, or waits for what must not wait. Reading a block back can wait, unless the leader
-        already has entries for the next one."""
+        """Whether the partition has work or is waiting for something urgent.
+
+        Reading a block back is not urgent, unless the leader already has entries for the next one.
+        """
         seat, flusher = self.seat, self.flusher
         return (
             self.has_news
@@ -77,9 +83,12 @@ class Place:
 
     @property
     def awaits_votes(self) -> bool:
-        """The next block needs an exchange. Who votes alone has nobody to tell how far it is while a block is under
-        way. A follower that has voted for its last entry waits for a proposal only if the next block must end earlier;
-        if the leader lags, the follower answers its proposal in the next round."""
+        """Whether the next block needs a vote exchange.
+
+        A sole voter needs none while a block is in flight. A follower that has voted for its last entry waits for a
+        proposal only if the next block must end earlier. If the leader lags, the follower responds to its proposal in
+        the next round.
+        """
         replica = self.seat.replica
         if not replica.window or replica.home not in (replica.tip.active, replica.input.active):
             return False
@@ -91,14 +100,17 @@ class Place:
         return self.seat.is_idle or (voters is not None and len(voters.voters) > 1)
 
     def is_calm(self, active: Home | None) -> bool:
-        """The lease is held here, and nobody has to follow another. active: who leads, as the control topic says."""
+        """Whether this process holds the lease and is either the leader or at a standby site.
+
+        `active` is the active site according to the control topic.
+        """
         if not self.claim.holds(self.view):
             return False
         replica = self.seat.replica
         return self.seat.role is Role.LEADER or replica.home not in (active, replica.tip.active, replica.input.active)
 
     def figures(self, now: int) -> list[Figure]:
-        """Numbers for whoever watches; now: monotonic ns."""
+        """Return the partition's metrics. `now` is in monotonic ns."""
         replica = self.seat.replica
         state = replica.fold.state
         found = {

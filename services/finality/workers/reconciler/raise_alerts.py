@@ -1,10 +1,11 @@
-"""What a person must know of one partition, as this replica sees it: see `core/alerts.py` for the names.
+"""Derives the system alerts of one partition from this replica's state. `core/alerts.py` lists their names.
 
-A quarantined replica knows only that a quorum computed something else. Whether it or the majority is wrong, it cannot
-tell; a majority can be. So the alert says so, and nothing is repaired by itself.
+A quarantined replica knows only that a quorum computed a different result, and not which side is wrong. The alert
+therefore says that the majority may be wrong, and nothing is repaired automatically.
 
-Entries that wait too long are a stall. Its cause is looked for from the outside in: is there a vote store, do enough
-voters live, do enough of them agree, does anybody lead. Whoever holds the lease speaks; when nobody does, all do.
+Entries that wait too long are a stall. Its cause is found by checking, in order, whether the vote store is reachable,
+enough voters are alive, enough of them agree, and there is a leader. The lease holder raises this alert, or every
+replica if there is no lease holder.
 """
 
 from __future__ import annotations
@@ -20,11 +21,11 @@ from finality.core.quorum.votes import HashAtIndex, PartitionView, quorum_clock
 
 __all__ = ["Alarms"]
 
-_CLOCK_NS = 5_000_000_000  # clocks in rows are up to a second old
+_CLOCK_NS = 5_000_000_000  # the tolerated clock skew; the clocks in the rows are up to a second old
 
 
 class Alarms:
-    """Alarms of one partition. name: the voter id. stall_ms: how long entries may wait."""
+    """Computes one partition's alerts. `name` is the voter ID, and `stall_ms` is how long entries may wait."""
 
     __slots__ = ("_index", "_name", "_replica", "_since", "_stall_ns")
 
@@ -38,7 +39,11 @@ class Alarms:
     def look(
         self, view: PartitionView | None, clocks: Mapping[str, int], speaks: bool, wall: int, now: int
     ) -> list[Alert]:
-        """What is open now. clocks: of the living voters. speaks: nobody else holds the lease. wall: ns UTC."""
+        """Return the alerts that are open now.
+
+        `clocks` has the live voters' clocks, and `wall` is in ns UTC. `speaks` is true if no other process holds the
+        lease.
+        """
         replica = self._replica
         voters = replica.tip.voters_of(replica.home.site)
         if replica.quarantine is not None:
@@ -53,7 +58,10 @@ class Alarms:
         return found
 
     def waits_ns(self, now: int) -> int:
-        """For how long entries have waited while none was certified; as exact as `look` is often called."""
+        """Return how long entries have waited without any being certified.
+
+        Its precision is the interval between `look` calls.
+        """
         return now - self._since if self._replica.window and self._since else 0
 
     def _alert(self, name: str, cause: str, text: str, index: int = 0, position: int = 0) -> Alert:
@@ -111,7 +119,7 @@ class Alarms:
 
 
 def _is_split(view: PartitionView, voters: Voters) -> bool:
-    """At some index enough voters attest something, and no fact has a quorum."""
+    """Whether enough voters have voted at some index, but no result there has a quorum."""
     facts: defaultdict[int, Counter[HashAtIndex]] = defaultdict(Counter)
     for replica, row in view.rows.items():
         if replica in voters.voters:

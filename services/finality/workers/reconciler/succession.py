@@ -1,16 +1,17 @@
-"""How a standby comes to lead one partition.
+"""Promotes one partition of a standby site to active after a forced failover.
 
-After a planned takeover there is nothing to do: the epoch command comes with the copied input, its certified entry with
-the copied log, which is thereby passed on. After a forced one the old site says nothing more. Then the own control
-topic names this site, and whoever holds the lease here
+A switchover needs no work here: the epoch command arrives with the replicated input, and its certified entry arrives
+with the replicated log and transfers it. After a forced failover, nothing more arrives from the old site. This site's
+control topic then names it as active, and the lease holder takes these steps:
 
 | step | until |
 | --- | --- |
-| appends the command to the own input | it was read back |
-| asks the voters of this site for the fact at its entry | a quorum attests it |
-| stands for election with that as proof | the LEADER was read back |
+| append the command to this site's input | it was read back |
+| propose the command's entry to this site's voters | a quorum has voted for it |
+| append a LEADER record with those votes as proof | that record was read back |
 
-Each step is taken from what the logs say, so a process may die between any two, and several may do the same at once.
+Each step is derived from the logs, so a process may die between any two, and several processes may run them
+concurrently.
 """
 
 from __future__ import annotations
@@ -28,18 +29,18 @@ __all__ = ["Succession"]
 
 
 class Succession:
-    """One partition at one replica. control: of this site."""
+    """The failover progress of one partition at one replica. `control` is this site's control log."""
 
     __slots__ = ("_control", "_index", "_replica")
 
     def __init__(self, replica: Replica, control: ControlLog) -> None:
         self._replica = replica
         self._control = control
-        self._index = 0  # of the command's entry, once found
+        self._index = 0  # the index of the command's entry, once it is found
 
     @property
     def lacks(self) -> Numbered | None:
-        """The command that makes this site active and is not in its input yet."""
+        """The command that activates this site, if it is not in the input yet."""
         order = self._control.order
         if order is None or self._control.active != self._replica.home or order.place[0] <= self._replica.input.epoch:
             return None
@@ -47,7 +48,7 @@ class Succession:
 
     @property
     def entry(self) -> OwnEntry | None:
-        """The entry whose votes open the epoch; None while nothing is to be opened by votes."""
+        """The epoch command's entry, which needs a quorum to start the epoch. None if no epoch is waiting for votes."""
         replica, order = self._replica, self._control.order
         if order is None or self._control.active != replica.home or replica.input.active != replica.home:
             return None
@@ -60,7 +61,7 @@ class Succession:
         return row
 
     def proposal(self) -> Proposal | None:
-        """What the voters are asked for."""
+        """Return the proposal for the epoch command's entry, or None."""
         row = self.entry
         if row is None:
             return None

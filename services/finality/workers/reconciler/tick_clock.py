@@ -1,8 +1,9 @@
 """Decides which time a leader may write into a tick.
 
-Log time never goes back, and a jump of it ends deadlines. So the voters' clock is checked against two others: the
-leader's monotonic clock, and, where one voter is a quorum, a reference clock on another server. While the right time is
-in doubt, no tick is written. That delays deadlines but never shortens one, because a deadline starts at the next tick.
+Log time never goes back, and a forward jump makes deadlines expire. The voters' clock is therefore checked against two
+others: the leader's monotonic clock and, if one voter is a quorum, a reference clock on another server. While the time
+is in doubt, no tick is written. That delays deadlines but never shortens one, because a deadline starts at the next
+tick.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ _SECOND = 1_000_000_000
 _AGREE_NS = 10 * _SECOND  # the voters' clocks are up to four seconds old when they are read
 _HARMLESS_NS = 60 * _SECOND  # up to this difference, the slower of two clocks is good enough to start with
 _SHORTEST_WAIT_NS = 30 * _SECOND
-_WAIT_DIVISOR = 60  # a clock that jumped by an hour is believed after a minute
+_WAIT_DIVISOR = 60  # a clock that jumped by an hour is trusted after a minute
 _LONG_STOP_NS = 31 * 86_400 * _SECOND
 _LONG_STOP_WAIT_NS = 300 * _SECOND  # time for NTP to correct a machine that booted with a wrong date
 
@@ -61,7 +62,7 @@ class TickClock:
         return at
 
     def _choose(self, voters: int, reference: int | None, now: int) -> tuple[int | None, int, str]:
-        """The better of the two clocks, by how much the voters' clock is off, and what to tell people."""
+        """Return the more plausible of the two clocks, the error of the voters' clock, and the text for an alert."""
         if reference is None or abs(voters - reference) <= _AGREE_NS:
             return voters, 0, ""
         error = voters - reference
@@ -79,7 +80,7 @@ class TickClock:
         return self._offset is not None and abs(at - now - self._offset) <= _AGREE_NS
 
     def _wait_for(self, at: int, log_time: int, now: int) -> int:
-        """How long in total a clock that jumped must run steadily before it is believed; 0 once it is."""
+        """Return how long in total a clock that jumped must run steadily before it is trusted, or 0 once it is."""
         if self._offset is None:
             wait = _LONG_STOP_WAIT_NS if log_time > 0 and at - log_time > _LONG_STOP_NS else 0
         elif self._is_steady(at, now):

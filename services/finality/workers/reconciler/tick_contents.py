@@ -107,7 +107,10 @@ class TickContents:
 
 
 def _unrecorded(state: State, intake: IntakeGaps, at: int, forced_at: int) -> list[Gap]:
-    """Only a gap that still lasts ends at the tick itself. That tells the next leader to continue it."""
+    """Return the gaps that no tick has recorded yet.
+
+    Only an ongoing gap ends exactly at the tick's time, which lets the next leader recognize and continue it.
+    """
     gaps = [gap for gap in intake.past if max(state.gap[1], state.log_time - _LOOK_BACK) < gap[1] < at + _RETRIES]
     if state.log_time < forced_at:
         gaps.append((state.log_time - _IN_TRANSIT, at))

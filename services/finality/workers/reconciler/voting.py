@@ -1,4 +1,4 @@
-"""A reconciler's exchanges of votes with Redis, and what it does with the answers."""
+"""Exchanges a reconciler's votes, proposals and leases with Redis, and acts on the responses."""
 
 from __future__ import annotations
 
@@ -24,7 +24,11 @@ _FIRST_RETRY_NS = 2_000_000  # The other voters got the same records at the same
 
 
 class Voting:
-    """due_at: when the next exchange between two rounds may take place. times: how long blocks waited for a quorum."""
+    """Runs the vote exchanges of one reconciler.
+
+    `due_at` is the earliest time of the next exchange between two rounds. `times` measures how long blocks waited for a
+    quorum.
+    """
 
     def __init__(
         self, me: Identity, ports: ReconcilerInterfaces, options: ReconcilerOptions, writer: InputWriter
@@ -80,7 +84,8 @@ class Voting:
                     place.seat.step_down()
                     place.view = None
             if replica.home not in (replica.tip.active, replica.input.active):
-                # a standby's lease says who flushes the state, its row how far it has verified; nothing else follows
+                # At a standby, the lease only selects who flushes the state, and the row only shows verification
+                # progress.
                 writes += self._attest(partition, place, None, now, wall)
                 continue
             proposal = place.seat.proposal()
@@ -91,7 +96,7 @@ class Voting:
             known = place.view.proposal if place.view is not None else None
             if proposal is not None and proposal != known:
                 writes.append(ProposeWrite(partition, proposal))
-            writes += self._attest(partition, place, proposal or known, now, wall)  # who may become a voter, too
+            writes += self._attest(partition, place, proposal or known, now, wall)  # A future voter votes too.
         if not reads:
             return
         self._ports.probe.at("ballots.exchange", -1)
@@ -104,11 +109,12 @@ class Voting:
                 self._decide(place, place.view, now)
 
     def _attest(self, partition: int, place: Place, proposal: Proposal | None, now: int, wall: int) -> list[Write]:
-        """The own row: whenever what it should say is not what Redis shows, and every second for its clock.
+        """Return the write of this replica's row, if Redis does not have its votes yet or its clock is due (every
+        second).
 
-        It says what is proposed, for a quorum must meet at one index; and where work is open, how far this replica is:
-        most often that is enough, and nobody waits for a proposal. Both are written together, so that many of the one
-        do not push out the other.
+        The replica votes at the proposed index, because a quorum must form at one index. While entries are uncertified,
+        it also votes for its own last entry, which usually gives a quorum without waiting for a proposal. Both votes
+        are written together, so that many of one kind cannot evict the other.
         """
         seat, row = place.seat, place.view.rows.get(self._me.replica) if place.view is not None else None
         is_due = now - place.clock_at >= self._options.clock_ms * 1_000_000
@@ -142,10 +148,10 @@ class Voting:
             self.times.add((self._ports.clock.monotonic_ns() - place.asked[1]) / 1e9)
 
     def _succeed(self, place: Place, view: PartitionView, now: int) -> None:
-        """Take the next step to lead, where this site is to."""
+        """Take the next failover step, if this site is to become active."""
         seat, succession = place.seat, place.succession
         if seat.role is Role.LEADER:
-            seat.step_down()  # the log was passed on to another site
+            seat.step_down()  # The log has been transferred to another site.
         order, entry = succession.lacks, succession.entry
         if order is not None:
             with suppress(Retry):
@@ -157,7 +163,7 @@ class Voting:
 
 
 def _is_over(replica: Replica, elsewhere: ActiveSite | None) -> bool:
-    """Another site leads in an epoch that the own input knows nothing of."""
+    """Whether another site is active in an epoch that this replica's input has not reached."""
     return (
         elsewhere is not None
         and elsewhere.epoch > replica.input.epoch
@@ -166,7 +172,9 @@ def _is_over(replica: Replica, elsewhere: ActiveSite | None) -> bool:
 
 
 def _is_said(vote: Vote, row: VoterState, signs: bool) -> bool:
-    """The row says this already; or it holds another value there, which is kept whatever is said again."""
+    """Whether writing the vote would change nothing, because the row has it or has a conflict at or before
+    its index.
+    """
     if row.conflict is not None and row.conflict.index <= vote.index:
         return True
     return any(
