@@ -1,4 +1,4 @@
-"""Says what a producer must send so that an UNPROVEN run can be judged."""
+"""Explains what a producer must send so that an UNPROVEN run can be judged."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Stores when open attempts become overdue. The state machine has no timer for them, so no entry will say so.
+"""Stores when open attempts become overdue. The state machine has no timer for them, so no entry records it.
 
-Few jobs have such a timer at a time, so each is a row of the table `facts`, named after its job's ID. So is each job
-that waits for an action.
+Few jobs have such a timer at a time, so each timer is a row of the table `facts`, named after its job's ID. The jobs
+that wait for an action are stored in the same way.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ def overdue_attempts(base: Database) -> list[Row]:
 
 
 def set_waiting(base: Database, job_id: int, is_waiting: bool) -> None:
-    """Note whether a job waits for an action."""
+    """Record whether a job waits for an action."""
     set_fact(base, f"{_WAITING}{job_id}", "1" if is_waiting else "")
 
 

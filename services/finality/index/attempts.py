@@ -1,7 +1,7 @@
-"""Decides what a job's earlier attempts mean for its latest entry, for status, alerts and reports alike.
+"""Combines a job's earlier attempts with its latest entry, in the same way for status, alerts and reports.
 
 A certified entry describes only the latest attempt. The index therefore keeps the last result before it, and applies
-two rules: only a success undoes a failure, and an outcome stands until a further attempt has ended or is overdue.
+two rules. Only a success clears a failure. An outcome remains valid until a further attempt has ended or is overdue.
 """
 
 from __future__ import annotations
@@ -32,10 +32,10 @@ _DECIDED = 2
 
 
 class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
-    """What an earlier entry said about a run. The fields from `outcome` on are those of that entry.
+    """The result of a run according to an earlier entry. The fields from `outcome` on are those of that entry.
 
     `cause` is the cause under which it alerts or would have alerted, and `missed_ns` is the time of that miss.
-    `was_miss` is false for a failure that only waited for its outcome or for an action.
+    `was_miss` is false for a failure that was still waiting for its outcome or for an action.
     """
 
     cause: str
@@ -55,14 +55,14 @@ class EarlierResult(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
 
     @property
     def weight(self) -> int:
-        """Of two results, the later one counts unless the earlier one has more weight."""
+        """The precedence of this result. Of two results, the later one counts unless the earlier has a higher value."""
         if self.was_miss or self.outcome == "SATISFIED":
             return _DECIDED
         return _FAILED if self.cause else _CANCELLED
 
 
 def is_reopened(run: Run) -> bool:
-    """Whether an entry amends an outcome while the job is open again. Its outcome then says only that."""
+    """Whether an entry amends an outcome because the job is open again. Its outcome is then not a result."""
     is_open_amendment = run.kind == "amendment" and run.phase not in ENDED and "CONFLICT" not in run.marks
     return is_open_amendment and run.outcome in ("UNPROVEN", "EXPIRED")
 
@@ -83,7 +83,7 @@ def inherit_result(run: Run, earlier: Run) -> bool:
 
 
 def apply_earlier_result(run: Run) -> None:
-    """Make a run that has inherited a result say what counts. Calling it again changes nothing."""
+    """Update a run's fields from its inherited result, where that result counts. The call is idempotent."""
     earlier = run.earlier
     if earlier is None or run.carried_miss is not None:
         return
@@ -135,7 +135,7 @@ def _carry(run: Run, earlier: EarlierResult) -> None:
 
 
 def _is_decided(run: Run) -> bool:
-    """Whether an entry itself is a success or a miss. A cancelled rerun leaves the earlier miss standing."""
+    """Whether an entry itself is a success or a miss. After a cancelled rerun, the earlier miss still counts."""
     if run.outcome == "CANCELLED" and (run.reruns or (run.attempts or 1) > 1):
         return False
     return run.carried_miss is None and (run.outcome == "SATISFIED" or bool(run.miss)) and not is_reopened(run)
@@ -163,7 +163,10 @@ def _own_result(run: Run) -> EarlierResult | None:
 
 
 def pending_cause(run: Run) -> str:
-    """The outcome for which an open job would get an action. One that is only late by its own times has no delta."""
+    """Return the outcome for which an open job would get an action.
+
+    A job that is late only according to its own reported times has no delta.
+    """
     if run.outcome or run.phase == "CANCELLED":
         return ""
     if run.delta.get("deadline") == "UNMET" or (run.phase in ENDED and not run.delta):
@@ -174,13 +177,19 @@ def pending_cause(run: Run) -> str:
 
 
 def _has_failed(run: Run, earlier: EarlierResult) -> bool:
-    """An ending that lacked nothing for certain counts only if Finality started a rerun for it."""
+    """Whether the earlier result is a failure.
+
+    An ending that did not definitely miss a requirement counts only if Finality started a rerun for it.
+    """
     is_certain = earlier.was_miss or "UNMET" in earlier.delta.values() or len(run.reruns) > earlier.reruns
     return bool(earlier.cause) and is_certain
 
 
 def _is_later_attempt(run: Run, earlier: EarlierResult) -> bool:
-    """Otherwise the entry corrects the same attempt, or belongs to a much later run with the same key."""
+    """Whether the entry belongs to a later attempt of the same run.
+
+    If not, it corrects the same attempt, or belongs to a much later run with the same key.
+    """
     if run.kind != "amendment" and run.created and 0 < earlier.time_ns < run.created_ns - DAY:
         return False
     has_restarted = earlier.phase in ENDED and run.start != earlier.start and run.start_ns > earlier.missed_ns

@@ -28,7 +28,10 @@ _FETCH_RECORDS = 5_000
 
 
 class Backfill:
-    """Reads one partition backwards from `place`. `finished` is called with the time of the oldest block, ms or 0."""
+    """Reads one partition backwards from `place`.
+
+    At the end, `finished` is called with the time of the oldest block in ms, or with 0.
+    """
 
     def __init__(
         self, site: OpenSite, writer: IndexWriter, partition: int, place: Checkpoint, finished: Callable[[int], None]

@@ -12,9 +12,10 @@ _FAR_ENTRIES = 20_000  # A few records can hold these, and they take seconds to 
 
 
 class Backlog:
-    """An index has caught up once it has read what was there when it fell behind. A busy log never stays at lag 0.
+    """Tracks whether the index is catching up.
 
-    `reason` is empty unless it is catching up. `is_far` says that the unread records hold very many entries.
+    A busy log never stays at lag 0, so the index has caught up once it has read the records that existed when it fell
+    behind. `reason` is empty unless it is catching up. `is_far` means that the unread records hold very many entries.
     """
 
     def __init__(self) -> None:
@@ -23,7 +24,10 @@ class Backlog:
         self.is_far = False
 
     def update(self, indexed: int, behind: int, entries: float) -> None:
-        """Take the records indexed since the last call, those still unread (-1 if unknown), and their entries."""
+        """Update the state from the records indexed since the last call, and the unread records and entries.
+
+        `behind` is -1 if the number of unread records is unknown.
+        """
         self.is_far = entries > _FAR_ENTRIES
         if behind < 0:
             return

@@ -31,9 +31,10 @@ _decode_request = msgspec.json.Decoder(_Request).decode
 
 
 class Change(NamedTuple):
-    """A new entry of a job. changed: when it was certified, ms UTC. proof: None where the log no longer holds it.
+    """A new certified entry of a job.
 
-    Writing a change completes its `run` with the fields that only earlier entries of the job had.
+    `changed` is when it was certified, in ms UTC. `proof` is None if the log no longer holds the entry. Writing a
+    change completes its `run` with the fields that only earlier entries of the job had.
     """
 
     partition: int
@@ -45,7 +46,7 @@ class Change(NamedTuple):
 
     @property
     def run(self) -> Run:
-        """The run as this entry describes it. The field keeps its released name."""
+        """The run as this entry describes it. The field `said` keeps its name, because that has been released."""
         return self.said
 
     @property
@@ -60,8 +61,11 @@ class Change(NamedTuple):
 
 
 class Mark(NamedTuple):
-    """How far a partition was read. text: an encoded `Checkpoint`. at: time of the newest record, ms. number: the
-    newest entry."""
+    """The read position in a partition.
+
+    `text` is an encoded `Checkpoint`, `at` is the time of the newest record in ms, and `number` is the index of the
+    newest entry.
+    """
 
     text: bytes
     at: int
@@ -69,7 +73,7 @@ class Mark(NamedTuple):
 
 
 class Ended(NamedTuple):
-    """Jobs that ended in one second of log time."""
+    """The key under which jobs are counted that ended in the same second of log time."""
 
     second: int
     tenant: str
@@ -78,7 +82,7 @@ class Ended(NamedTuple):
 
 
 def ended_of(said: Run) -> tuple[Ended, Achieved] | None:
-    """What an entry adds to the share of met contracts; None for nothing."""
+    """Return an entry's contribution to the counts of met and missed contracts, or None if it has none."""
     if said.kind != "outcome" or said.contract[0] in ("", BUILT_IN) or said.is_rerun or not said.time:
         return None
     found = _MISSED if said.miss else _MET if said.outcome == "SATISFIED" else None
@@ -88,7 +92,7 @@ def ended_of(said: Run) -> tuple[Ended, Achieved] | None:
 
 
 def change_of(attested: CertifiedEntry, partition: int, changed: int) -> Change | None:
-    """What an entry says of a job, or None if the index does not need it. See also `Change.request`."""
+    """Convert an entry to a change, or return None if the index does not need it. See also `Change.request`."""
     run = decode_run(attested.entry)
     return (
         Change(partition, attested.number, changed, run, attested.entry, attested)
@@ -105,9 +109,10 @@ def is_indexed(kind: str, job: str) -> bool:
 def remembered(
     job: str, word: LatestEntry, partition: int, details: Mapping[str, Any] = {}, earliest: int = 0
 ) -> Change:
-    """The latest word on a job whose entry the log no longer holds. details: further members of the entry.
+    """Build a change from the saved state, for a job whose latest entry the log no longer holds.
 
-    earliest: the earliest time at which a finished job can have got its outcome, ms UTC.
+    `details` are further fields of the entry. `earliest` is the earliest time at which a finished job can have received
+    its outcome, in ms UTC.
     """
     document = {
         "kind": "remembered",
@@ -126,7 +131,7 @@ def remembered(
 
 
 def count_ended(ended: dict[Ended, Achieved], run: Run) -> None:
-    """Add what an entry contributes to the share of met contracts."""
+    """Add an entry's contribution to the counts of met and missed contracts."""
     if (found := ended_of(run)) is not None:
         place, more = found
         before = ended.get(place)

@@ -35,14 +35,14 @@ _GROUPS = {
 
 
 class Counted(NamedTuple):
-    """What runs are counted by. An open run has the outcome OPEN."""
+    """The key by which runs are counted. An open run has the outcome OPEN."""
 
     outcome: str
     is_miss: bool
 
 
 def count_since(base: Database, contract: tuple[str, str], starts: Sequence[int], until: int) -> list[Counter[Counted]]:
-    """The runs from each of these times up to `until`. contract: tenant and name."""
+    """Count the runs from each of `starts` up to `until`. `contract` is the tenant and the name."""
     sums = ", ".join(f"count(*) filter (where time >= {start:d})" for start in starts)
     values = _values(contract, min(starts), until, min(starts) - _SKEW)
     rows = base.execute(f"select outcome, miss, {sums} {_RUNS} group by 1, 2", values)
@@ -51,7 +51,7 @@ def count_since(base: Database, contract: tuple[str, str], starts: Sequence[int]
 
 
 def find_ended(base: Database, contract: tuple[str, str], span: tuple[int, int], group: Group, limit: int) -> Rows:
-    """The rows of a group of the counted runs, newest first. limit: -1 for all."""
+    """Return the rows of a group of the counted runs, newest first. A `limit` of -1 returns all."""
     sql = f"select id {_RUNS} and {_GROUPS[group]} order by time desc, id limit ?"
     return base.execute(sql, (*_values(contract, *span), _LATEST if limit < 0 else limit))
 

@@ -41,7 +41,7 @@ class Rows(Protocol):
 
 
 class Candidates(NamedTuple):
-    """The `from` clause, the condition and the values that lead to some jobs. The caller checks each job again."""
+    """The `from` clause, condition and values that select candidate jobs. The caller checks each job again."""
 
     tables: str
     condition: str
@@ -49,7 +49,7 @@ class Candidates(NamedTuple):
 
 
 class Texts(msgspec.Struct, gc=False):
-    """What a search finds a job by: its columns `key`, `text` and `tags`."""
+    """The searchable columns of a job: `key`, `text` and `tags`."""
 
     key: str
     text: str
@@ -71,10 +71,10 @@ class Database(Protocol):
         """Run a query for each row of values, in one round trip."""
 
     def reading(self, limit_s: float) -> AbstractContextManager[None]:
-        """A transaction that sees one state of the index. Raises `Retry` when the time is over."""
+        """Open a transaction that reads one snapshot of the index. Raises `Retry` after `limit_s`."""
 
     def writing(self) -> AbstractContextManager[None]:
-        """A transaction beside which nobody else writes."""
+        """Open a transaction that excludes all other writers."""
 
     def index_texts(self, jobs: Sequence[tuple[int, Texts | None, Texts | None]]) -> None:
         """Update the search for these jobs, each with its texts before and after. None means that it does not exist."""
@@ -83,10 +83,10 @@ class Database(Protocol):
         """The jobs that have all of these tags."""
 
     def with_text(self, texts: Sequence[str]) -> Candidates:
-        """At least the jobs whose key, text or series contains one of these lowercase texts."""
+        """Select a superset of the jobs whose key, text or series contains one of these lowercase texts."""
 
     def close(self) -> None:
-        """Free the connection."""
+        """Close the connection."""
 
 
 def sql_list(numbers: Iterable[int]) -> str:

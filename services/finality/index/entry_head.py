@@ -13,7 +13,7 @@ _EMPTY = msgspec.Raw(b"{}")
 
 
 class EntryHead(msgspec.Struct, gc=False):
-    """The fields are those of `Run`. The ones from `name` on are all that a delta or an outcome can inherit."""
+    """A subset of the fields of `Run`. Those from `name` on are all that a delta or an outcome can inherit."""
 
     kind: str = ""
     job: str = ""

@@ -1,8 +1,8 @@
 """The SQL that finds a page of jobs.
 
-A page is merged from the newest jobs of each kind that matches. With a time, text or label filter, the newest jobs are
-scanned first, because a common match fills the page quickly. Only then are all older matches looked up and sorted. The
-runs of one series have an index of their own.
+A page is merged from the newest jobs of each matching row of the table `kinds`. With a time, text or label filter, the
+newest jobs are scanned first, because a common match fills the page quickly. Only then are all older matches looked up
+and sorted. The runs of one series have an index of their own.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ _ORDERS = {
 
 
 def find_jobs(base: Database, query: JobQuery, limit: int, after: Cursor | None) -> list[Found]:
-    """The newest jobs of a query behind a cursor."""
+    """Return the newest jobs that match a query, starting after a cursor."""
     where, order, after = kind_where(query), _ORDERS[query.order], after or Cursor(_LATEST, 0)
     kinds = _few_kinds(base, query, where)
     if kinds == [] or (query.series and query.ungrouped):
@@ -86,7 +86,7 @@ def find_jobs(base: Database, query: JobQuery, limit: int, after: Cursor | None)
 
 
 class _Search(NamedTuple):
-    """All conditions of a query, which the database applies to a choice of candidates."""
+    """All conditions of a query, which the database applies to a set of candidates."""
 
     base: Database
     order: _Order
@@ -149,7 +149,7 @@ def _conditions(base: Database, query: JobQuery) -> tuple[str, list[object]]:
 
 
 def _narrowest(base: Database, query: JobQuery) -> Candidates:
-    """The way to the fewest candidates."""
+    """Choose the database index that yields the fewest candidates for a query."""
     if tags := _tags(query):
         tagged = base.with_tags(tags)
         sql = f"select 1 from {tagged.tables} where {tagged.condition} limit 1 offset {_COMMON}"

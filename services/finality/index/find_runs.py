@@ -16,10 +16,11 @@ _LATEST = 2**63 - 1
 
 
 class RunQuery(NamedTuple):
-    """Set `series` or `contract`. since, until: bounds on `Run.began`, both included. labels: each as `name=value`.
+    """A query for the runs of a series or a contract. Set either `series` or `contract`.
 
-    outcomes: if set, only runs with one of them, where "" means open. member: if set, only the runs of the series
-    whose member overlaps it; it cannot be combined with `labels`. tie: what orders its runs with the same time.
+    `since` and `until` are inclusive bounds on `Run.began`. Each of `labels` is `name=value`. If `outcomes` is set,
+    only runs with one of them match, where "" means open. If `member` is set, only the runs of the series whose member
+    overlaps it match; it cannot be combined with `labels`. `tie` orders that member's runs that have the same time.
     """
 
     tenant: str

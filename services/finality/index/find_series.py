@@ -28,7 +28,11 @@ _RECENT = 30  # runs
 
 
 class SeriesQuery(NamedTuple):
-    """tenants: those that the caller may see, or None for all. name: exact. text: any part of the name."""
+    """A filter for series.
+
+    `tenants` are those that the caller may see, or None for all. `name` must match exactly, and `text` may be any part
+    of the name.
+    """
 
     tenants: frozenset[str] | None = None
     tenant: str = ""
@@ -38,7 +42,10 @@ class SeriesQuery(NamedTuple):
 
 
 class SeriesRow(NamedTuple):
-    """A series. latest: the row of the run that gives it its status. members: how many count."""
+    """A row of the table `series`.
+
+    `latest` is the row of the run that determines its status, and `members` is the number of members that count.
+    """
 
     id: int
     tenant: str
@@ -48,7 +55,7 @@ class SeriesRow(NamedTuple):
 
 
 class RecentRun(NamedTuple):
-    """A run of a series. began, took: as in `Run`."""
+    """A run of a series. `began` and `took` are as in `Run`."""
 
     key: str
     state: RunState

@@ -1,7 +1,8 @@
-"""Keeps the index up to a site's certified log: one step reads a little and writes it, with its place in the log.
+"""Keeps the index up to date with a site's certified log.
 
-A file that was kept goes on at its place. A partition is begun anew where the log does not hold that place any more, or
-is shorter; what retention took from the log's beginning, the fold's flushed state still knows of jobs.
+Each step reads some records and writes their changes together with the log position. An existing index resumes from its
+stored position. A partition is indexed again from the start if the log no longer holds that position, or ends before
+it. If retention has deleted the start of the log, the jobs from that part come from the state machine's saved state.
 """
 
 from __future__ import annotations
@@ -50,14 +51,14 @@ __all__ = [
 _RECORDS = 200  # These are fetched at once. A block has up to thousands of entries.
 _ENTRIES = 8_000  # A read ends with the block that reaches this number.
 _BACKLOG_ENTRIES = 1_000  # With fewer unread entries, the index is not behind.
-_ROWS = 5_000  # remembered jobs of one write
+_ROWS = 5_000  # jobs from the saved state in one write
 _TIMERS_S = 5.0
 _PAUSE_S = 30.0
 _IN_TRANSIT_NS = 5 * 10**9  # An ending that was sent in time gets this long to be certified.
 
 
 class Tell(Protocol):
-    """Takes what has just been written. numbers: how far each partition of it was read."""
+    """A callback for the changes that have just been written. `numbers` has the last entry read in each partition."""
 
     def __call__(self, changes: Sequence[Change], numbers: Mapping[int, int]) -> None: ...
 
@@ -91,10 +92,11 @@ class NotYet(Exception):
 
 
 class LogFollower:
-    """See the module's head. views: at the place where the log is read on. other: takes entries, with their partition,
-    that say nothing of how a job stands. backfills: finished before anything newer is read.
+    """Reads the certified log and writes its entries to the index.
 
-    `indexed_records` is the number of log records that the last step has written.
+    `views` must be at the position from which `log` is read. `other` receives, with their partition, the entries that
+    do not describe a job's state. `backfills` are finished before anything newer is read. `indexed_records` is the
+    number of log records that the last step has written.
     """
 
     def __init__(
@@ -120,9 +122,10 @@ class LogFollower:
         self._timers_at_s = 0.0
 
     def step(self, timeout_s: float = BEAT_S) -> int:
-        """Read, write and tell. Returns the number of log records that were written, or else of those that were read.
+        """Read a batch, write it and notify the callback.
 
-        Raises as `RecordReader.poll` does, and can be retried.
+        Returns the number of log records that were written or, if there are none, that were read. Raises as
+        `RecordReader.poll` does, and can be retried.
         """
         self.indexed_records = 0
         if self._backfills:
@@ -179,7 +182,7 @@ class LogFollower:
 
     @property
     def is_backfilling(self) -> bool:
-        """The index is still reading the log before the saved state that it started from."""
+        """Whether the index is still reading the log before the saved state that it started from."""
         return bool(self._backfills)
 
     def fire_timers(self, monotonic_s: float, now_ns: int) -> None:
@@ -197,7 +200,7 @@ class LogFollower:
 
     @property
     def rows(self) -> int:
-        """Written since it began."""
+        """The number of rows written since the follower started."""
         return self._writer.rows
 
     def numbers(self) -> dict[int, int]:
@@ -205,34 +208,34 @@ class LogFollower:
         return dict(self._numbers)
 
     def epoch(self) -> int:
-        """That all partitions have reached."""
+        """Return the epoch that all partitions have reached."""
         return min((view.tip.epoch for view in self._log.views.values()), default=1)
 
     def leads(self) -> bool:
-        """The log says that its own site leads."""
+        """Whether the log's own site is the active site, according to the log."""
         return all(view.tip.active == view.home for view in self._log.views.values())
 
     def behind(self) -> int:
-        """Log records that are known to be there and not indexed, -1 when the end is not known."""
+        """Return the number of log records that are not indexed yet, or -1 if the end offsets are unknown."""
         lag = None if self._backfills else self._log.lag()
         return -1 if lag is None else lag + self._schedule.records + (self._unwritten.records if self._unwritten else 0)
 
     def entries_behind(self) -> float:
-        """An estimate of the entries in those records, from the size of the last blocks."""
+        """Estimate the number of entries that are not indexed yet, from the size of the last blocks."""
         return max(self.behind() - self._schedule.records, 0) * self._block_entries + self._schedule.entries
 
     def heard_s(self) -> float:
-        """When the brokers last said where the log ends, by a clock that never goes back; 0 before that."""
+        """Return when the end offsets were last fetched, in monotonic seconds, or 0 before the first fetch."""
         return self._log.ends_fetched_at() / 1e9
 
     def close(self) -> None:
-        """Free the connection and the file."""
+        """Close the log reader and the index writer."""
         self._log.close()
         self._writer.close()
 
 
 def history_id(site: OpenSite) -> str:
-    """Names a history; the same at every site that holds it."""
+    """Return an ID of the certified history, which is the same at every site that holds it."""
     return sha256(site.genesis_value).hexdigest()[:16]
 
 
@@ -243,9 +246,9 @@ def log_identity(site: OpenSite) -> str:
 
 
 def follow_site(site: OpenSite, path: Path, tell: Tell, other: Other = lambda partition, entry: None) -> LogFollower:
-    """The follower of a site's log, from where the file stands.
+    """Create a follower of a site's log that resumes from the position in the index file.
 
-    Raises `UsageError`, `DependencyError`.
+    Raises `UsageError` or `DependencyError`.
     """
     writer = IndexWriter(open_tables(path, log_identity(site)), SplitLabels(site))
     try:
@@ -258,7 +261,7 @@ def follow_site(site: OpenSite, path: Path, tell: Tell, other: Other = lambda pa
 def follow_partitions(
     site: OpenSite, writer: IndexWriter, partitions: Sequence[int], tell: Tell, other: Other
 ) -> LogFollower:
-    """The follower of some partitions, from where the writer's index stands."""
+    """Create a follower of some partitions that resumes from the position in the writer's index."""
     known, ends = writer.marks(), end_offsets(site.kafka, site.names.topic("log"), partitions)
     starts: dict[int, LogStart | None] = {}
     for partition in partitions:

@@ -1,4 +1,4 @@
-"""The job index as a history of runs, for the terms across runs."""
+"""Provides the job index as a history of runs, for the contract terms that compare runs."""
 
 from __future__ import annotations
 

@@ -52,7 +52,7 @@ _LOAD = (
 
 
 class _Stored(msgspec.Struct, gc=False):
-    """What the tables say about a job, and must be taken back when it changes."""
+    """The stored values of a job, which must be removed from the counts and the search when it changes."""
 
     texts: Texts
     member: str
@@ -70,7 +70,7 @@ class Job(msgspec.Struct, gc=False):
 
 
 class JobBatch:
-    """Use it within `Database.writing`, and finish with `flush`."""
+    """A batch of changes to jobs. Use it within `Database.writing`, and finish with `flush`."""
 
     def __init__(self, base: Database) -> None:
         self._base = base
@@ -208,7 +208,7 @@ def _columns(
 def _ids(
     base: Database, table: str, columns: str, keys: Collection[_Key], extra: str, extra_of: Callable[[_Key], object]
 ) -> dict[_Key, int]:
-    """The rows with these values in `columns`. Missing ones are created, with a value for the column `extra`."""
+    """Return the IDs of the rows with these values in `columns`. Missing rows are created, with a value for `extra`."""
     names, ordered = columns.split(", "), sorted(keys)
     sql = f"select id from {table} where {' and '.join(f'{name} = ?' for name in names)}"
     results = zip(ordered, base.execute_each(sql, ordered), strict=True)

@@ -19,7 +19,7 @@ __all__ = ["REDACTIONS", "Redaction", "redacted_at", "redacted_in"]
 
 
 class Redaction(msgspec.Struct, frozen=True):
-    """The audit trail says who made it, and when."""
+    """The redaction of a job. The audit trail records who made it, and when."""
 
     tenant: str
     reason: str = ""
@@ -42,7 +42,7 @@ def redacted_in(notes: Notes) -> frozenset[str]:
 
 
 def redacted_at(site: OpenSite) -> frozenset[str]:
-    """The same for a command that reads the log itself. It also works for a user who may not read the notes."""
+    """Like `redacted_in`, for a command that reads the log itself. It is empty if the user may not read the notes."""
     from finality.kafka.notes_topic import read_notes
 
     try:

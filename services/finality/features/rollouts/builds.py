@@ -37,7 +37,7 @@ class Example(msgspec.Struct, frozen=True):
 
 
 class PartitionResult(msgspec.Struct, frozen=True):
-    """compared: how many entries. differences: how many of them differ, by cause."""
+    """The result for one partition: the number of entries `compared`, and of `differences` by cause."""
 
     partition: int
     compared: int
@@ -46,7 +46,7 @@ class PartitionResult(msgspec.Struct, frozen=True):
 
 
 class _NoAlerts:
-    """A check only reads, so it raises no system alert."""
+    """An `Alerts` that does nothing, because a check only reads and raises no system alert."""
 
     def show(self, standing: Iterable[Alert], judged: Collection[int] = ()) -> None:
         """See `Alerts`."""

@@ -29,12 +29,12 @@ def bundle_data(standing: Standing, tenant: str, policies: Mapping[str, Any]) ->
 
 
 def revision_of(data: Mapping[str, Any]) -> str:
-    """It depends on the contents only, so every API process at every site gives the same one."""
+    """Return a bundle's revision. It is a hash of the contents, so every API process at every site agrees on it."""
     return sha256(_canonical(data)).hexdigest()[:16]
 
 
 def pack_bundle(tenant: str, data: Mapping[str, Any], sign: Callable[[dict[str, Any]], str]) -> bytes:
-    """The archive. sign: makes a JSON Web Token from its claims."""
+    """Return the bundle as a signed archive. `sign` makes a JSON Web Token from its claims."""
     files = {
         ".manifest": _canonical({"revision": revision_of(data), "roots": [f"finality/{tenant}"]}),
         "data.json": _canonical({"finality": {tenant: data}}),
@@ -55,6 +55,6 @@ def _version(contract: Contract) -> dict[str, Any]:
 
 
 def _canonical(tree: Any) -> bytes:
-    """OPA hashes a JSON file after encoding it again with Go's encoder, which escapes the two line separators."""
+    """Encode JSON as OPA does before hashing it: with Go's encoder, which escapes the two line separators."""
     text = json.dumps(tree, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
     return text.replace("\u2028", "\\u2028").replace("\u2029", "\\u2029").encode()

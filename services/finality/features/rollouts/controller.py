@@ -37,8 +37,11 @@ _ROLLED_BACK_MS = 3_600_000
 
 
 class RolloutSite(NamedTuple):
-    """read: the current contracts and rollouts. send: appends a command. Both may raise `FinalityError`.
-    known_until: for a contract and a time, the time before which collectors have delivered its runs."""
+    """The controller's access to a site.
+
+    `read` returns the current contracts and rollouts, and `send` appends a command. Both may raise `FinalityError`.
+    `known_until` returns, for a contract and a time, the time before which collectors have delivered its runs.
+    """
 
     jobs: IndexReader
     read: Callable[[], Standing]
@@ -47,7 +50,7 @@ class RolloutSite(NamedTuple):
 
 
 class RolloutController:
-    """`step` is called from one thread, at the active site. The evaluation runs in `pool`, so it delays no alert."""
+    """Drives rollouts at the active site. One thread calls `step`; evaluations run in `pool`, and delay no alert."""
 
     def __init__(self, site: RolloutSite, notes: Notes, clock: Clock, pool: Executor) -> None:
         self._site, self._notes, self._clock, self._pool = site, notes, clock, pool
@@ -95,7 +98,10 @@ class RolloutController:
             MEASUREMENTS.put(self._notes, ident, found, now)
 
     def _look(self, holds: dict[str, str]) -> dict[str, Measurement]:
-        """An earlier hold stays, because its runs may no longer be among the newest ones."""
+        """Measure each running rollout, and act on the result.
+
+        An earlier hold is kept, because its runs may no longer be among the newest ones.
+        """
         standing, measured, stuck = self._site.read(), dict[str, Measurement](), set()
         for running in standing.running.values():
             rollout, now = running.rollout, self._clock.wall_ns()

@@ -1,4 +1,4 @@
-"""What the commands and the API say about rollouts. Times are in ms since 1970, UTC."""
+"""The documents that the commands and the API return for rollouts. Times are in ms since 1970, UTC."""
 
 from __future__ import annotations
 

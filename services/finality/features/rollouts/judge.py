@@ -11,7 +11,7 @@ __all__ = ["Verdict", "comparison", "is_worse", "judge"]
 
 
 class Verdict(NamedTuple):
-    """reason: a clause for people."""
+    """What to do with a rollout. `reason` is a clause for messages."""
 
     action: Literal["wait", "advance", "roll back"]
     reason: str
@@ -29,9 +29,10 @@ def comparison(stable_missed: int, new_missed: int, runs: int) -> str:
 
 
 def judge(plan: RolloutPlan, found: Measurement, now_ms: int) -> Verdict:
-    """Before a step ends, only misses that the whole step could not make up for cause a rollback.
+    """Decide whether to wait, advance or roll back.
 
-    A step without any run never ends, because nothing is known about the new version then.
+    Before a step ends, only misses that the whole step could not make up for cause a rollback. A step without any run
+    never ends, because nothing is known about the new version then.
     """
     is_due = now_ms >= plan.step_started_ms + plan.step_seconds * 1_000
     is_over = found.step_runs >= (1 if is_due else plan.step_runs)

@@ -32,7 +32,7 @@ class Running(NamedTuple):
 
 
 class Standing(NamedTuple):
-    """A copy of the ledger that other threads may read. ended: newest first."""
+    """A snapshot of the contracts and rollouts, which other threads may read. `ended` is newest first."""
 
     contracts: dict[Place, Contract]
     running: dict[Place, Running]
@@ -40,7 +40,7 @@ class Standing(NamedTuple):
 
 
 class Ledger:
-    """Used by one thread at a time."""
+    """Derives the contracts and rollouts from the control topic. Only one thread at a time may use it."""
 
     def __init__(self) -> None:
         self._tail = ControlTail()
@@ -63,7 +63,7 @@ class Ledger:
         return self.standing()
 
     def standing(self) -> Standing:
-        """What the commands so far say."""
+        """Return a snapshot of the state after the commands so far."""
         if self._standing is None:
             contracts = {place: found for place in self._documents if (found := self._stable(place)) is not None}
             self._standing = Standing(contracts, dict(self._running), tuple(self._ended))

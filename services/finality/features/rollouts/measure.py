@@ -30,7 +30,10 @@ _MISS = "miss"
 
 
 def measure(jobs: IndexReader, applied: Mapping[Place, Contract], running: Running, until: int) -> Measurement:
-    """until: all events from before this time are in the index, in ns. Raises `UsageError` beyond the limits."""
+    """Measure a rollout. Raises `UsageError` beyond the limits.
+
+    All events from before `until` (ns) are in the index.
+    """
     rollout, new = running
     place, effort = (new.tenant, new.name), Effort(MOST_RUNS, _MOST_S)
     before = {key: one for key, one in applied.items() if key[0] == new.tenant}
@@ -97,7 +100,7 @@ def _selects(rehearsal: Rehearsal, job: str, contract: str) -> bool:
 
 
 def _hold(lost: Sequence[str], excused: Sequence[str]) -> str:
-    """Fewer misses can mean a mistake in the new version, so only a person may accept them."""
+    """Return why the rollout must wait for a person, or "". Fewer misses can mean a mistake in the new version."""
     reasons = [f"no longer selects {counted(len(lost), 'run')}, such as {lost[-1]}"] if lost else []
     if excused:
         reasons.append(f"excuses {counted(len(excused), 'run')} that missed the stable version, such as {excused[-1]}")

@@ -18,7 +18,10 @@ _ENDED = 20
 
 
 class RolloutNotes(NamedTuple):
-    """measurements, consumers: by the ID of the note. policies: the placement policies by tenant and name."""
+    """The notes that rollout status needs.
+
+    `measurements` and `consumers` are keyed by note ID. `policies` has the placement policies by tenant and name.
+    """
 
     measurements: Mapping[str, Measurement] = {}
     consumers: Mapping[str, BundleConsumer] = {}

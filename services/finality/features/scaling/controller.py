@@ -1,11 +1,10 @@
-"""Says how many workers to ask for: a PID controller that knows how late it sees what it does.
+"""Computes the number of workers to request, with a PID controller that compensates for dead time.
 
-What is asked for comes with a lag, and is seen after a delay. A model of both runs beside it, so the controller acts on
-what will have come, and not once more on what is on its way (Smith's predictor). The delay in the model is Padé's
-approximation of first order, (1 - s d/2) / (1 + s d/2). The longer the delay, the less the model can be trusted, so the
-gains fall.
+Requested workers arrive with a lag, and are observed after a delay. A Smith predictor models both, so that the
+controller does not request again what is already on its way. The model uses the first-order Padé approximation of the
+delay, (1 - s d/2) / (1 + s d/2). The gains fall as the delay grows, because the model is then less reliable.
 
-Nothing piles up while the size is at a bound: the integral moves only where that leads back inside.
+To prevent windup at a size limit, the integral changes only in the direction that leads back within the limits.
 """
 
 from __future__ import annotations
@@ -15,13 +14,13 @@ from typing import NamedTuple
 
 __all__ = ["Controller", "Gains", "lowered"]
 
-_LOWERED = ((0.1, 1.0), (0.4, 0.65), (0.8, 0.38))  # seconds of delay: share of the gains that is left
+_LOWERED = ((0.1, 1.0), (0.4, 0.65), (0.8, 0.38))  # pairs of a delay in seconds and the gain factor at that delay
 _FILTERED_S = 0.8  # from this delay on, the derivative is smoothed
-_STEPS_A_LAG = 20  # of the model
+_STEPS_A_LAG = 20  # simulation steps of the model in one lag
 
 
 class Gains(NamedTuple):
-    """For a lag of one second; the integral's and the derivative's follow a longer one."""
+    """The PID gains for a lag of one second. The integral and derivative gains are scaled for longer lags."""
 
     now: float = 1.0
     integral: float = 1.0
@@ -29,7 +28,7 @@ class Gains(NamedTuple):
 
 
 def lowered(delay_s: float) -> float:
-    """The share of the gains that is left at this delay."""
+    """Return the factor by which the gains are reduced at this delay."""
     if delay_s <= _LOWERED[0][0]:
         return 1.0
     for (early, more), (late, less) in pairwise(_LOWERED):
@@ -40,33 +39,39 @@ def lowered(delay_s: float) -> float:
 
 
 class Controller:
-    """lag_s: until most of what is asked for has come. least, most: bounds of what is asked for."""
+    """The PID controller.
+
+    `lag_s` is the time until most requested workers have arrived. `least` and `most` bound the output.
+    """
 
     def __init__(self, lag_s: float, least: float, most: float, gains: Gains = Gains()) -> None:  # noqa: B008
-        self.delay_s = 0.0  # as it is measured
+        self.delay_s = 0.0  # the measured delay
         self._lag_s = lag_s
         self._bounds = (least, most)
         self._gains = gains
         self._integral = 0.0
-        self._come = 0.0  # by the model, without the delay
-        self._seen = 0.0  # by the model, with it
-        self._delayed = 0.0  # inside Padé's fraction
+        self._come = 0.0  # the model's size, without the delay
+        self._seen = 0.0  # the model's size, with the delay
+        self._delayed = 0.0  # the state of the Padé approximation
         self._error = 0.0
         self._slope = 0.0
         self.asked = 0.0
 
     def begin(self, size: float) -> None:
-        """So many are there, and asked for."""
+        """Reset the controller to a steady state at this size."""
         self.asked = self._come = self._seen = self._delayed = self._integral = size
         self._error = self._slope = 0.0
 
     @property
     def expected(self) -> float:
-        """How many there should be by now."""
+        """The number of workers that the model expects to be observed now."""
         return self._seen
 
     def step(self, wanted: float, there: float, seconds: float) -> float:
-        """What to ask for. wanted: workers that are needed; there: that are seen; seconds: since the last step."""
+        """Return the number of workers to request.
+
+        `wanted` is the number needed, `there` the number observed, and `seconds` the time since the last step.
+        """
         self._foresee(seconds)
         gains, share = self._gains, lowered(self.delay_s)
         error = wanted - (there + self._come - self._seen)
@@ -84,7 +89,7 @@ class Controller:
         return self.asked
 
     def _foresee(self, seconds: float) -> None:
-        """Let the model go on: what was asked for comes, and is seen later."""
+        """Advance the model of the lag and the delay by `seconds`."""
         steps = max(1, round(seconds * _STEPS_A_LAG / min(self._lag_s, self.delay_s or self._lag_s)))
         part = seconds / steps
         for _ in range(min(steps, 1_000)):

@@ -1,4 +1,4 @@
-"""How many workers a fleet should have, and why: as whoever scales fleets keeps it in the notes, for seven days."""
+"""The scaling decisions and current state of each fleet. The notes keep decisions for seven days."""
 
 from __future__ import annotations
 
@@ -11,13 +11,15 @@ from finality.core.notes import Notes
 
 __all__ = ["DECISION", "DECISIONS", "FLEET", "FLEETS", "Decision", "FleetState", "Rule", "decisions_in"]
 
-DECISION = "decision"  # kind of note, by FLEET/ms UTC
-FLEET = "fleet"  # one for each fleet: how it stands
+DECISION = "decision"  # The note kind. The key is FLEET/ms UTC.
+FLEET = "fleet"  # The note kind for a fleet's current state.
 
 
 class Rule(msgspec.Struct, frozen=True, array_like=True):
-    """Something that was asked. says: yes, for the change; no, against it, and that counts; -: nothing. why: in
-    words."""
+    """One rule's vote on a change of size.
+
+    `says` is "yes" for the change, "no" to veto it, or "-" to abstain. `why` is the reason.
+    """
 
     name: str
     says: Literal["yes", "no", "-"]
@@ -25,11 +27,15 @@ class Rule(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Decision(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
-    """A graph: what was seen, the rules that were asked, and the size that follows.
+    """A scaling decision: the observations, the rules' votes and the resulting size. None means unknown.
 
-    before, after: workers. busy, waiting: jobs. there: workers that were seen. needed: by the load. percent: of
-    contracts that were met. room: how many times the need is kept. late_ms: how old all of that was. None: not known.
-    advised: nobody acts on it.
+    - `before`, `after`: numbers of workers.
+    - `busy`, `waiting`: numbers of jobs.
+    - `there`: the workers observed. `needed`: the workers that the load requires.
+    - `percent`: the percentage of contracts that were met.
+    - `room`: the headroom factor applied to the load.
+    - `late_ms`: the age of the observations.
+    - `advised`: the decision is only advice, and is not applied.
     """
 
     mode: str
@@ -47,7 +53,7 @@ class Decision(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
 
 
 class FleetState(msgspec.Struct, frozen=True, omit_defaults=True):
-    """How a fleet stands. at: since when it has had this size and mode, ms UTC."""
+    """A fleet's current size and mode. `at` is since when it has had them, in ms UTC."""
 
     size: int
     mode: str
@@ -60,7 +66,7 @@ FLEETS = Collection(FLEET, FleetState, key="SITE/FLEET", about="The size and mod
 
 
 def decisions_in(notes: Notes, now: int, fleet: str = "") -> list[tuple[str, int, Decision]]:
-    """Fleet, time in ms UTC, decision; the newest first; of one fleet, or of all. now: ns UTC."""
+    """Return (fleet, time in ms UTC, decision) for one fleet or for all, newest first. `now` is in ns UTC."""
     found: list[tuple[str, int, Any]] = []
     for ident, decision in DECISIONS.all(notes, now).items():
         name, _, at = ident.rpartition("/")

@@ -1,12 +1,12 @@
-"""Decides how many workers one fleet has. Pure: it is told what is seen, and says what follows.
+"""Decides the size of one fleet from observations. It does no I/O.
 
-Three clocks. At each look, several times a second, the mode follows from the load. Every few seconds the controller
-says how many workers the jobs need. Every half minute the share of met contracts is looked at: it says whether the
+It works on three time scales. Several times a second, it derives the mode from the load. Every few seconds, the
+controller computes how many workers the jobs need. Every 30 seconds, the share of met contracts determines whether the
 fleet may grow beyond that, or shrink.
 
-A fleet grows while it is disturbed, and when fewer contracts are met than should be and it gets worse: then it also
-keeps more room from now on. It shrinks only after a good time, or without any job for so long. Too few jobs say
-nothing, so nothing follows from them. Who turns round too often may not shrink for a while.
+A fleet grows while it is overloaded. It also grows if the share of met contracts is below the target and falling, and
+then keeps more headroom from then on. It shrinks only after a period of met contracts, or an equally long one without
+jobs. A share from too few jobs is ignored. A fleet that changes direction too often may not shrink for a while.
 """
 
 from __future__ import annotations
@@ -28,14 +28,23 @@ SERVICE_S = 5.0
 BUSINESS_S = 30.0
 _TURNS = 3  # changes of direction within the time below
 _TURNING_S = 600.0
-_ROOM = (0.8, 3.0)  # of what the load needs
-_MORE, _LESS = 1.3, 0.97  # by which the room grows after misses, and falls while all is met
+_ROOM = (0.8, 3.0)  # the bounds of the headroom factor
+# The headroom is multiplied by the first after misses, and by the second while contracts are met.
+_MORE, _LESS = 1.3, 0.97
 
 
 class Limits(NamedTuple):
-    """Of a fleet. least, most: workers. places: jobs that one does at once. out_below, in_above: shares of met
-    contracts in percent; falling: points a minute; in_for_s: how long it must be good. few: fewer ended jobs say
-    nothing. cooldown_s: between a change and a smaller size. comes_s: until a worker that is asked for is there."""
+    """The scaling settings of a fleet.
+
+    - `least`, `most`: the bounds on the number of workers.
+    - `places`: the number of jobs that one worker runs at once.
+    - `out_below`, `in_above`: the percentages of met contracts for scaling out and in.
+    - `falling`: the decline in points per minute that scaling out also requires.
+    - `in_for_s`: how long the share must stay good before scaling in.
+    - `few`: the minimum number of ended jobs for the share to count.
+    - `cooldown_s`: the time after a change before the fleet may shrink.
+    - `comes_s`: the time until a requested worker is running.
+    """
 
     least: int = 1
     most: int = 10
@@ -50,7 +59,10 @@ class Limits(NamedTuple):
 
 
 class Seen(NamedTuple):
-    """What is known at a moment. there: workers, None = as many as were asked for. late_s: how old it is."""
+    """One observation of a fleet.
+
+    `there` is the number of workers, or None to assume the requested number. `late_s` is the observation's age.
+    """
 
     busy: int
     waiting: int
@@ -60,35 +72,38 @@ class Seen(NamedTuple):
 
 
 class Governor:
-    """size: how many workers there are."""
+    """Makes the scaling decisions of one fleet. `size` is its current number of workers."""
 
     def __init__(self, limits: Limits, size: int) -> None:
         self.limits = limits
         self.size = min(max(size, limits.least), limits.most)
         self.mode = Mode.IDLE
-        self.room = 1.0  # how many times what the load needs
+        self.room = 1.0  # the headroom factor applied to the load
         self._controller = Controller(max(limits.comes_s, SERVICE_S), limits.least, limits.most)
         self._controller.begin(self.size)
-        self._shares: deque[tuple[float, float | None]] = deque()  # one for each look at the contracts
-        self._needs: deque[tuple[float, int]] = deque()  # of the cool-down's time
-        self._turns: deque[tuple[float, int]] = deque()  # changes: when, and +1 or -1
+        self._shares: deque[tuple[float, float | None]] = deque()  # the share of met contracts at each check
+        self._needs: deque[tuple[float, int]] = deque()  # the workers needed at each step within the cooldown
+        self._turns: deque[tuple[float, int]] = deque()  # the time and direction (+1 or -1) of each change
         self._serviced = self._judged = self._changed = -inf
         self._quiet_since = inf
-        self._good_s = 0.0  # for how long contracts were met, as far as that was known
-        self._is_short = False  # fewer are met than should be, and it gets worse
+        self._good_s = 0.0  # how long the share of met contracts has been known to be good
+        self._is_short = False  # The share of met contracts is below the target and falling.
 
     @property
     def is_blind(self) -> bool:
-        """Nobody knows how the fleet's jobs stand."""
+        """Whether the state of the fleet's jobs is unknown."""
         return self.mode is Mode.SAFETY_LOCK
 
     @property
     def percent(self) -> float | None:
-        """Of contracts that were met, at the last look; None where too few jobs ended."""
+        """The percentage of contracts met at the last check, or None if too few jobs ended."""
         return self._shares[-1][1] if self._shares else None
 
     def step(self, now: float, seen: Seen | None) -> Decision | None:
-        """What follows; None where nothing was to be decided. now: seconds. seen: None = nobody can say."""
+        """Process an observation, and return a decision or None.
+
+        `now` is in seconds. `seen` is None if the state of the jobs is unknown.
+        """
         before, load = self.mode, self._load(now, seen)
         self.mode = next_mode(before, load)
         if seen is None or load is None:
@@ -115,7 +130,7 @@ class Governor:
         return self.size if seen.there is None else seen.there
 
     def _judge(self, now: float, achieved: Achieved) -> None:
-        """Look at the contracts."""
+        """Record the share of met contracts, and adjust the headroom."""
         since = min(now - self._judged, 2 * BUSINESS_S) if self._judged > -inf else 0.0
         self._judged = now
         share = achieved.percent if achieved.all >= self.limits.few else None
@@ -132,7 +147,7 @@ class Governor:
             self.room = max(self.room * _LESS, _ROOM[0])
 
     def _falls(self, now: float, share: float | None) -> float:
-        """By how many points a minute, over the last one."""
+        """Return by how many percentage points the share has fallen in the last minute."""
         earlier = [old for at, old in self._shares if old is not None and now - at >= 60.0]
         return earlier[-1] - share if share is not None and earlier else 0.0
 
@@ -149,7 +164,7 @@ class Governor:
         wanted = ceil(asked - 0.5)
         if needed > self.size:
             wanted = max(wanted, needed)
-        else:  # no larger, and no smaller than it had to be a moment ago
+        else:  # Do not grow, and do not shrink below the peak need within the cooldown.
             wanted = min(self.size, max(wanted, *(need for _, need in self._needs)))
         wanted = min(max(wanted, self.limits.least), self.limits.most)
         if wanted == self.size:

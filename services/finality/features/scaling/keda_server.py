@@ -1,7 +1,7 @@
-"""Tells KEDA how many workers a fleet should have: `schemas/externalscaler.proto`, by gRPC.
+"""Serves fleet sizes to KEDA as a gRPC external scaler; see `schemas/externalscaler.proto`.
 
-The metric is the number of workers, and its target is one for each: so the autoscaler that KEDA sets up comes to that
-size. It tells sizes and nothing of jobs, so whoever reaches it may ask.
+The metric is the number of workers with a target of 1, so KEDA's autoscaler converges on that size. The server exposes
+only sizes and no job data, so it needs no authentication.
 
 Source: KEDA's documentation, "External Scalers" (contract, `external-push`); Kubernetes, "Horizontal Pod Autoscaling"
 (AverageValue, and its tolerance of a tenth).
@@ -22,7 +22,7 @@ from finality.runtime.telemetry.serve_pages import Address
 __all__ = ["KedaServer", "message"]
 
 _PACKAGE = "externalscaler"
-_LOOK_S = 0.2  # between two looks of a stream
+_LOOK_S = 0.2  # the polling interval of a stream
 message = messages_of("externalscaler", _PACKAGE)
 _IsActive, _Spec, _Specs = message("IsActiveResponse"), message("MetricSpec"), message("GetMetricSpecResponse")
 _Value, _Values = message("MetricValue"), message("GetMetricsResponse")
@@ -30,10 +30,10 @@ _Object, _Asked = message("ScaledObjectRef"), message("GetMetricsRequest")
 
 
 class KedaServer(GrpcServer):
-    """size: of a fleet, None = there is none of this name; called by the server's thread. known: their names. cert,
-    key: PEM files, "" = without TLS.
+    """The external scaler's gRPC server. Raises `UsageError` for an unusable address or certificate.
 
-    Raises `UsageError` for an address or a certificate that cannot be used.
+    `size` returns a fleet's size, or None for an unknown name, and is called on the server's thread. `known` returns
+    the fleets' names. `cert` and `key` are PEM files, or "" to disable TLS.
     """
 
     def __init__(
@@ -52,7 +52,7 @@ class KedaServer(GrpcServer):
         super().__init__(f"{_PACKAGE}.ExternalScaler", methods, address, cert, key, grace_s=1.0)
 
     async def _of(self, asked: Any, context: Any) -> tuple[str, int]:
-        """Name and size of the fleet that a trigger means."""
+        """Return the name and size of the fleet that a trigger refers to."""
         fleet = asked.scalerMetadata.get("fleet", "")
         size = self._size(fleet)
         if size is None:
@@ -70,7 +70,7 @@ class KedaServer(GrpcServer):
         return _IsActive(result=size > 0)
 
     async def _stream(self, asked: Any, context: Any) -> AsyncGenerator[Any]:
-        """Until the client or the server ends it."""
+        """Stream each change of whether the fleet is active, until the client or the server ends the call."""
         told: bool | None = None
         while True:
             _, size = await self._of(asked, context)

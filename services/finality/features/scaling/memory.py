@@ -1,4 +1,4 @@
-"""What is kept of fleets: the size of each, and the decisions of seven days, in the notes that all sites share."""
+"""Stores the size of each fleet, and seven days of decisions, in the notes that all sites share."""
 
 from __future__ import annotations
 
@@ -8,27 +8,28 @@ from finality.features.scaling.decisions import DECISIONS, FLEETS, Decision, Fle
 
 __all__ = ["FleetMemory"]
 
-_AGAIN_MS = 60_000  # between two decisions that changed nothing
-_OFTEN_MS = 10_000  # between two modes of one size
+_AGAIN_MS = 60_000  # the minimum time between two stored decisions that change nothing
+_OFTEN_MS = 10_000  # the minimum time between two stored mode changes at one size
 
 
 class FleetMemory:
-    """notes: followed by whoever steps. site: whose fleets these are."""
+    """The stored state of one site's fleets. The service's loop keeps `notes` up to date by calling `follow`."""
 
     def __init__(self, notes: Followed, clock: Clock, site: str) -> None:
         self._notes = notes
         self._clock = clock
         self._site = site
-        self._kept: dict[str, tuple[int, list[str] | None]] = {}  # when, and what the rules said
+        # the time and the votes of each fleet's last stored decision
+        self._kept: dict[str, tuple[int, list[str] | None]] = {}
         self._stands: dict[str, FleetState] = {}
 
     def size(self, fleet: str) -> int | None:
-        """That it had last."""
+        """Return a fleet's last stored size, or None."""
         state = FLEETS.get(self._notes.notes, self._name(fleet), self._clock.wall_ns())
         return state.size if state is not None else None
 
     def stands(self, fleet: str, state: FleetState) -> None:
-        """How it stands now; at: when that was looked at. A mode that changes often is written now and then."""
+        """Store a fleet's current state, as observed at `state.at`. Frequent changes of mode alone are throttled."""
         last = self._stands.get(fleet)
         if last is not None:
             is_same = (last.size, last.mode) == (state.size, state.mode)
@@ -38,11 +39,11 @@ class FleetMemory:
         FLEETS.put(self._notes.notes, self._name(fleet), state, self._clock.wall_ns())
 
     def follow(self) -> None:
-        """Take in what others said, and write what was said here."""
+        """Read the notes of other processes, and write this one's."""
         self._notes.follow()
 
     def keep(self, fleet: str, decision: Decision) -> bool:
-        """Remember a decision, if it is news: a change, or other rules that were against one."""
+        """Store a decision if it changes the size or has new votes against a change. Return whether it was stored."""
         now = self._clock.wall_ns()
         at = now // 10**6
         answers = [f"{rule.name} {rule.says}" for rule in decision.rules]
@@ -54,7 +55,7 @@ class FleetMemory:
         return True
 
     def close(self) -> None:
-        """Write what is left, and free the connections."""
+        """Write the pending notes, and close the connections."""
         self._notes.follow()
         self._notes.close()
 

@@ -1,12 +1,12 @@
-"""How a fleet stands, as one table: the mode that follows from each mode and sign.
+"""The state machine of a fleet's mode, as a table from the current mode and the load signal to the next mode.
 
-| sign | what is seen |
+| Signal | Observation |
 | --- | --- |
-| `BLIND` | nothing, or nothing new: nobody can say how the fleet stands |
-| `QUIET` | no job is there |
-| `CALM` | at most 70 % of the workers are busy, and no job waits |
-| `DISTURBED` | more are busy, or jobs wait, and nothing was done about it |
-| `ANSWERED` | the same, and workers are on their way |
+| `BLIND` | There is no current data on the fleet. |
+| `QUIET` | There are no jobs. |
+| `CALM` | At most 70 % of the workers are busy, and no job is waiting. |
+| `DISTURBED` | More are busy or jobs are waiting, and no workers have been requested. |
+| `ANSWERED` | The same, but more workers are starting. |
 """
 
 from __future__ import annotations
@@ -21,8 +21,14 @@ CALM_LOAD = 0.7
 
 
 class Mode(StrEnum):
-    """IDLE: nothing to do. STEADY: enough workers. DISTURB_DETECTED: too few, more are asked for. RECOVERING: they
-    come, or what they did is watched for a step. SAFETY_LOCK: the size stays."""
+    """The mode of a fleet.
+
+    - IDLE: there are no jobs.
+    - STEADY: there are enough workers.
+    - DISTURB_DETECTED: there are too few workers, and more are being requested.
+    - RECOVERING: new workers are starting, or their effect is observed for one step.
+    - SAFETY_LOCK: the size is frozen.
+    """
 
     IDLE = "IDLE"
     STEADY = "STEADY"
@@ -32,7 +38,7 @@ class Mode(StrEnum):
 
 
 class Sign(StrEnum):
-    """See the module's head."""
+    """The load signal, as defined in the module's docstring."""
 
     BLIND = "BLIND"
     QUIET = "QUIET"
@@ -42,7 +48,7 @@ class Sign(StrEnum):
 
 
 class Load(NamedTuple):
-    """places: jobs that all workers can do at once. coming: there will be more than that."""
+    """A fleet's load. `places` is how many jobs all workers can run at once, and `coming` means that it will grow."""
 
     busy: int
     waiting: int
@@ -51,7 +57,7 @@ class Load(NamedTuple):
 
     @property
     def share(self) -> float:
-        """Of the places that are taken; without workers 1 as soon as there is a job."""
+        """The share of job slots in use. Without workers, it is 1 if there is any job."""
         return self.busy / self.places if self.places else float(self.busy + self.waiting > 0)
 
 
@@ -71,7 +77,7 @@ TABLE: Mapping[Mode, Mapping[Sign, Mode]] = {
 
 
 def sign_of(load: Load | None) -> Sign:
-    """load: None = nobody knows."""
+    """Classify a load, which is None if it is unknown."""
     if load is None:
         return Sign.BLIND
     if not load.busy and not load.waiting:
@@ -82,5 +88,5 @@ def sign_of(load: Load | None) -> Sign:
 
 
 def next_mode(mode: Mode, load: Load | None) -> Mode:
-    """The mode that follows."""
+    """Return the next mode for this load."""
     return TABLE[mode][sign_of(load)]

@@ -19,9 +19,9 @@ _CLASSES: tuple[SlaClass, ...] = ("gold", "silver", "bronze")
 
 
 class Pools:
-    """A governor says how many workers its fleet needs, and this says how many it gets.
+    """Limits each fleet's size to its share of a pool. A governor computes only what its fleet needs.
 
-    A fleet has the highest SLA class among its tenants, and is Bronze without any. sizes: by fleet.
+    A fleet has the highest SLA class among its tenants, and is Bronze without any. `sizes` is keyed by fleet.
     """
 
     def __init__(

@@ -1,8 +1,8 @@
-"""Keeps so many local processes of a command. They outlive whoever keeps them, who finds them again when he is back.
+"""Keeps a given number of local worker processes running. They outlive the scaler, which adopts them on restart.
 
-Each process has a file in a folder, with its id and when it began, so that an id that was given anew is not taken for
-it. One too many gets SIGTERM, and SIGKILL when its grace is over. One that ended is replaced; where they end at once
-again and again, the pauses grow.
+Each process has a file with its ID and start time, so that a reused ID is not mistaken for it. A surplus worker gets
+SIGTERM, and SIGKILL after the grace period. A worker that exits is replaced, with growing backoff if workers keep
+exiting immediately.
 """
 
 from __future__ import annotations
@@ -23,13 +23,13 @@ from finality.settings import Context
 
 __all__ = ["Processes", "state_of", "stop_workers", "workers_in"]
 
-_YOUNG_S = 10.0  # who ends before that has failed
+_YOUNG_S = 10.0  # A worker that exits sooner than this has failed.
 _LONGEST_S = 60.0
 _CALM_S = 60.0
 
 
 def state_of(context: Context, fleet: str) -> Path:
-    """The folder that remembers a fleet's workers."""
+    """Return the folder that holds the state files of a fleet's workers."""
     return Path(context.path).parent.absolute() / ".finality" / "fleets" / context.namespace / fleet
 
 
@@ -41,18 +41,18 @@ class _Worker(NamedTuple):
 
     @property
     def lives(self) -> bool:
-        """`began` is empty for a process that exited before its start time could be read."""
+        """Whether the process is still running. `began` is empty if it exited before its start time could be read."""
         return bool(self.began) and _began(self.pid) == self.began
 
     def signal(self, number: signal.Signals) -> None:
-        """To it and to what it started."""
+        """Send a signal to the worker's process group."""
         with suppress(ProcessLookupError):
             if self.lives:
                 os.killpg(self.pid, number)
 
 
 def _began(pid: int) -> str:
-    """When a process began, as this machine tells it; "" for one that ended."""
+    """Return a process's start time in the operating system's format, or "" if it has exited."""
     try:
         parts = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
         return "" if parts[0] in "ZX" else parts[19]
@@ -67,13 +67,13 @@ def _began(pid: int) -> str:
 
 
 def workers_in(folder: Path) -> list[_Worker]:
-    """Those that run, the oldest first; files of others are removed."""
+    """Return the running workers, oldest first, and remove the state files of the others."""
     found = []
     for file in folder.glob("*.worker"):
         number = file.name.partition(".")[0]
         try:
             began, since = file.read_text("utf-8").strip(), file.stat().st_mtime
-        except FileNotFoundError:  # somebody else took leave of it
+        except FileNotFoundError:  # Another process has removed the file.
             continue
         worker = _Worker(int(number) if number.isdecimal() else 0, began, since, file)
         if worker.pid and worker.lives:
@@ -84,9 +84,10 @@ def workers_in(folder: Path) -> list[_Worker]:
 
 
 class Processes:
-    """A `Workers`. folder: where they are remembered. where: their working folder. grace_s: from SIGTERM to SIGKILL.
+    """A `Workers` that runs local processes.
 
-    Raises `UsageError` for a command that cannot be found, `DependencyError` for a folder that cannot be written.
+    `folder` holds their state files, and `where` is their working directory. `grace_s` is the time from SIGTERM to
+    SIGKILL. Raises `UsageError` if `where` does not exist, and `DependencyError` if `folder` cannot be created.
     """
 
     def __init__(self, name: str, command: Sequence[str], folder: Path, where: Path, grace_s: float) -> None:
@@ -96,7 +97,7 @@ class Processes:
         self._where = where
         self._grace_s = grace_s
         self._children: dict[int, subprocess.Popen[bytes]] = {}
-        self._ending: dict[_Worker, float] = {}  # until when they may take
+        self._ending: dict[_Worker, float] = {}  # the deadline for each worker that is being stopped
         self._failures = 0
         self._not_before = 0.0
         try:
@@ -151,7 +152,7 @@ class Processes:
         worker = _Worker(child.pid, _began(child.pid), time.time(), self._folder / f"{child.pid}.worker")
         try:
             worker.file.write_text(worker.began, "utf-8")
-        except OSError as error:  # nobody would find it again
+        except OSError as error:  # Without its file, the worker could not be found after a restart.
             worker.signal(signal.SIGKILL)
             child.wait()
             self._failed(f"{worker.file} cannot be written: {error.strerror}")
@@ -161,7 +162,7 @@ class Processes:
         return True
 
     def _look(self) -> None:
-        """Take leave of those that ended."""
+        """Reap the workers that have exited, and kill those past their grace period."""
         for pid in [pid for pid, child in self._children.items() if child.poll() is not None]:
             del self._children[pid]
         for worker, until in list(self._ending.items()):
@@ -189,7 +190,7 @@ class Processes:
 
 
 def stop_workers(folder: Path, grace_s: float) -> int:
-    """End all workers of a folder, and return when they have ended; how many there were."""
+    """Stop all workers of a folder, wait until they have exited, and return their number."""
     workers = workers_in(folder)
     for worker in workers:
         worker.signal(signal.SIGTERM)

@@ -1,7 +1,7 @@
-"""Scales fleets as a service: it follows the certified log, lets each fleet's governor decide, and has it done.
+"""The scaling service. It follows the certified log, runs each fleet's governor, and applies the decisions.
 
-While the log cannot be read, or the line says of itself that it stands still, nobody knows how jobs stand: then every
-fleet keeps its size, and that is said.
+While the log cannot be read or the pipeline reports that it is stalled, the state of the jobs is unknown. Every fleet
+then keeps its size, and the service logs that.
 """
 
 from __future__ import annotations
@@ -39,39 +39,39 @@ from finality.site.roles import statuses_of
 __all__ = ["Asked", "ScalingService", "Server", "Workers"]
 
 _LOOK_S = 0.1
-_NEAR = 1_000  # log records; further behind nobody knows how jobs stand now
-_SOON_S = 30.0  # for reading what is behind
+_NEAR = 1_000  # With a lag of more log records than this, the state of the jobs is unknown.
+_SOON_S = 30.0  # the time allowed for catching up
 _STATUS_S = 15.0
 _LAG_S = 5.0
 _CALM_S = 60.0
 
 
 class Workers(Protocol):
-    """Who brings a fleet to its size."""
+    """The backend that brings a fleet to its size."""
 
     def there(self) -> int | None:
-        """How many there are; None: nobody counts them."""
+        """Return the current number of workers, or None if the backend does not count them."""
 
     def keep(self, size: int) -> None:
-        """So many there should be. Called several times a second."""
+        """Set the desired number of workers. This is called several times a second."""
 
     def close(self) -> None:
-        """Free what is open; workers go on."""
+        """Release resources. The workers keep running."""
 
 
 class Server(Protocol):
-    """Tells others how large fleets should be."""
+    """A server that exposes the desired fleet sizes."""
 
     @property
     def lives(self) -> bool:
-        """It answers."""
+        """Whether the server is running."""
 
     def close(self) -> None:
-        """Free the address."""
+        """Stop the server and release its address."""
 
 
 class Asked:
-    """Somebody else asks for the size, such as KEDA. size: that it is told."""
+    """A `Workers` for an external autoscaler such as KEDA, which polls for `size`."""
 
     def __init__(self) -> None:
         self.size = 0
@@ -89,7 +89,10 @@ class Asked:
 
 
 class _Delay(Subscriber):
-    """How late certified entries are read, smoothed. s: in seconds of a site whose time goes on by itself."""
+    """Measures the smoothed delay with which certified entries are read.
+
+    `s` is in seconds, and is valid only for a site whose log time advances by ticks.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -110,9 +113,10 @@ class _Fleet(NamedTuple):
 
 
 class ScalingService:
-    """A `Loop`. fleets: options, and who brings each to its size. file: of the index, None = a temporary one.
+    """The scaler's service `Loop`.
 
-    With `shared` it uses the job index of the host instead of `file`.
+    `fleets` has each fleet's options and backend. `file` is the job index, or None for a temporary one. With `shared`,
+    it uses the job index of the host process instead of `file`.
     """
 
     def __init__(
@@ -139,7 +143,7 @@ class ScalingService:
             for name in {row.service for row, _ in fleets.values()}
         }
         self._looked = 0.0
-        self._known = time.monotonic()  # when it was known last how jobs stand
+        self._known = time.monotonic()  # when the state of the jobs was last known
         self._fleets: dict[str, _Fleet] = {}
         for name, (options, workers) in fleets.items():
             size = memory.size(name)
@@ -152,11 +156,14 @@ class ScalingService:
                 fleet.workers.keep(self._pools.sizes[name])
 
     def answers(self, server: Server) -> None:
-        """From now on this one tells the sizes, and ends with the service."""
+        """Attach the server that exposes the sizes. It is closed with the service."""
         self._server = server
 
     def step(self) -> int:
-        """Read a little, and decide. Raises `DependencyError` while brokers are away: sizes stay."""
+        """Index some records, and decide.
+
+        Raises `DependencyError` while Kafka is unreachable; sizes then stay the same.
+        """
         if self._server is not None and not self._server.lives:
             raise FinalityError("the scaler's server stopped unexpectedly; restart the service")
         self._memory.follow()
@@ -175,7 +182,7 @@ class ScalingService:
         return count
 
     def figures(self) -> list[Figure]:
-        """Numbers for whoever watches."""
+        """Return the scaler's metrics."""
         found = [Figure("finality_streams", 0), *self._index.figures()]
         for name, fleet in self._fleets.items():
             found.append(Figure("finality_fleet_workers", self._pools.sizes[name], (name,)))
@@ -185,7 +192,7 @@ class ScalingService:
         return found
 
     def close(self) -> None:
-        """Free files and connections; workers go on."""
+        """Close files and connections. The workers keep running."""
         if self._server is not None:
             self._server.close()
         self._index.unsubscribe(self._delay)
@@ -196,7 +203,7 @@ class ScalingService:
         self._pool.shutdown(wait=False, cancel_futures=True)
 
     def _backlog(self, context: Context, site: str, service: str) -> Callable[[], int]:
-        """How many records a service of ours has not read."""
+        """Return a function that computes the consumer lag of one of Finality's services."""
         settings, names = KafkaSettings.of(context.site(site).kafka), Names.of(context.namespace)
 
         def unread() -> int:
@@ -206,7 +213,7 @@ class ScalingService:
         return unread
 
     def _trouble(self) -> str | None:
-        """Why nobody knows how jobs stand now, "" where that is known; None while it is being found out."""
+        """Return why the state of the jobs is unknown, "" if it is known, or None while the index is catching up."""
         behind = self._index.behind()
         if not 0 <= behind <= _NEAR:
             return None
@@ -239,7 +246,7 @@ class ScalingService:
         fleet = self._fleets[name]
         try:
             seen = seen_by(fleet.options, self._index.jobs, self._second, self._unread[fleet.options.service])
-        except FinalityError:  # the index is busy
+        except FinalityError:  # The index is busy.
             return None
         there = fleet.workers.there()
         if there is None and self._pools.sizes[name] < fleet.governor.size:
@@ -251,7 +258,7 @@ class ScalingService:
         return self._index.opened().genesis.parameters.log_time != "events"
 
     def _second(self) -> int:
-        """Of log time, that is over."""
+        """Return the second of log time before which all seconds are complete."""
         return self._clock.wall_ns() // 10**9 if self._is_ticking else self._index.jobs.newest_second() + 1
 
     def _say(self, name: str, decision: Decision) -> None:

@@ -1,4 +1,4 @@
-"""What a fleet's governor sees, from the index of jobs: what waits, what runs, and what came to its contract."""
+"""Builds a governor's observations from the job index: waiting jobs, running jobs and met contracts."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _WAITING = ("PENDING", "RETRYING")
 
 
 def limits_of(options: FleetOptions) -> Limits:
-    """In the governor's units."""
+    """Convert a fleet's options to the governor's units."""
 
     def seconds(text: str) -> float:
         return parse_written_duration(text) / 1e9
@@ -42,7 +42,7 @@ def _fits(name: str, patterns: Sequence[str]) -> bool:
 
 
 def takes(options: FleetOptions, kind: JobKind) -> bool:
-    """These jobs are done by the fleet's workers."""
+    """Whether the fleet's workers run jobs of this kind."""
     return (
         _fits(kind.tenant, options.tenants)
         and _fits(kind.source, options.sources)
@@ -51,8 +51,11 @@ def takes(options: FleetOptions, kind: JobKind) -> bool:
 
 
 def seen_by(options: FleetOptions, jobs: IndexReader, second: Callable[[], int], unread: Callable[[], int]) -> Seen:
-    """second: of log time, that is over. unread: records, for a fleet of our own services. Raises `DependencyError`
-    where nobody answers."""
+    """Observe a fleet. Raises `DependencyError` if Kafka or the index does not respond.
+
+    `second` returns the end of the window in seconds of log time. `unread` returns the consumer lag, for a fleet that
+    runs one of Finality's own services.
+    """
     busy = waiting = met = missed = 0
     if options.service:
         busy = -(-unread() // options.records)

@@ -163,7 +163,10 @@ class ScheduleChecker:
 
     @contextmanager
     def _guard(self, ident: str, resolves: bool = False) -> Iterator[None]:
-        """A schedule that fails may have lost a run or a slot. It is dropped, and later rebuilt from its note."""
+        """Contain a schedule's failure.
+
+        It may have lost a run or a slot, so it is dropped and rebuilt from its note.
+        """
         with self._failed.guard(ident, resolves):
             try:
                 yield
@@ -228,7 +231,7 @@ class ScheduleChecker:
         return schedule
 
     def _edit(self, schedule: ContractSchedule) -> None:
-        """The runs since the edit have been read under the earlier version."""
+        """Apply an edit. The runs since the edit have already been read under the earlier version."""
         versions = self._shared.versions.of(schedule.place)
         added = versions[versions.index(schedule.periods.latest) + 1 :]
         since = min(added[0].since, schedule.periods.unsettled_since())
@@ -238,7 +241,7 @@ class ScheduleChecker:
         self._recent.request(schedule.place, since - _MINUTE)
 
     def _report_fault(self, ident: str, contract: Contract) -> None:
-        """The machine that accepted a contract may have had a time zone or holidays that this one lacks."""
+        """Report a schedule that cannot be evaluated here, for example because of a missing time zone or holidays."""
         if contract.expect is None or contract.version in self._invalid:
             return
         field, reason, advice = fault_of(contract.expect)
@@ -322,7 +325,10 @@ class ScheduleChecker:
         return min(read, self._known_until(contract, log_time))
 
     def _send(self, runs: InputRuns) -> None:
-        """A note must not say that a slot was decided before its event has been stored."""
+        """Send the pending events, and then the notes.
+
+        A slot must not be noted as decided before its event is stored.
+        """
         self._events.send(self._shared.unsent)
         self._shared.unsent.clear()
         gap = runs.ticks.gaps[-1] if runs.ticks.gaps else None

@@ -58,9 +58,9 @@ class Surroundings:
 
 
 class ContractSchedule:
-    """Continues from the contract's note, if it has one. Times are ns UTC.
+    """One contract's schedule, which continues from the contract's note if it has one. Times are ns UTC.
 
-    is_changed: the note is outdated. blind_until: input of this contract from before this time may be missing.
+    `is_changed` means that the note is outdated. Input of this contract from before `blind_until` may be missing.
     """
 
     def __init__(self, place: Place, shared: Surroundings, note: Decided | None, now: int) -> None:
@@ -80,7 +80,7 @@ class ContractSchedule:
         return self.periods.all[-1].timetable.contract
 
     def forget_series(self) -> None:
-        """After an edit, the contract may select other runs, so the index is asked again which are scheduled."""
+        """Forget which series have scheduled runs, because the contract may select other runs after an edit."""
         self._scheduled = ScheduledSeries(self._has_scheduled_run)
 
     def update_owners(self, is_new_version: bool) -> None:
@@ -128,7 +128,7 @@ class ContractSchedule:
         return sum(self._decide(period, complete_until, ticks, blind_until) for period in self.periods.open())
 
     def review(self, gap: Gap) -> None:
-        """After a failover, the note can list misses that were decided in the gap, whose jobs were lost with it."""
+        """Review a gap. After a failover, the note can list misses from the gap whose jobs were lost."""
         for slot_ms, job in reversed(self._record.missed):
             timetable = self.periods.of_slot(slot_ms * _MS).timetable
             if gap[0] < timetable.closes_at(slot_ms * _MS) <= gap[1] and not self._shared.has_job(job):
@@ -234,7 +234,10 @@ class ContractSchedule:
         return len(empty)
 
     def _placeholder(self, timetable: Timetable, slot: int, owner: Owner | None) -> dict[str, Any]:
-        """The fold gives a new job the newest version, so that one must select the event."""
+        """Build the placeholder event of a missed slot.
+
+        The newest version must select it, as the fold will use that one.
+        """
         contract = self.periods.latest.contract or timetable.contract
         event = missed_run(timetable, slot, self._selectors, owner)
         others = [run for run in self._unscheduled if owner is None or run.owner.suffix == owner.suffix]

@@ -8,7 +8,7 @@ __all__ = ["example_job", "example_series"]
 
 
 def example_job(contract: Contract) -> tuple[str, str, str, dict[str, str]] | None:
-    """Source, kind, name and labels of a job that a contract selects, None where no name is found that fits."""
+    """Return the source, kind, name and labels of a job that a contract selects, or None if no name fits."""
     name = contract.names.example() if contract.names is not None else ""
     found = (contract.source or "canonical", contract.kind or "run", name, dict(contract.labels))
     return found if contract.selects(*found, example_series(contract), contract.instance or "") else None

@@ -1,6 +1,6 @@
-"""Runs that contracts expect, as people are told of them: what is due next, and what never came.
+"""Lists the upcoming and the missed runs of contracts with a schedule.
 
-The schedule checker keeps in the notes how far it has decided, so any machine can say this.
+The schedule checker stores its progress in the notes, so any machine can compute this.
 """
 
 from __future__ import annotations
@@ -41,11 +41,14 @@ __all__ = [
     "timetable_id",
 ]
 
-TIMETABLE = "timetable"  # kind of note, one for each contract
+TIMETABLE = "timetable"  # The note kind. There is one note for each contract.
 
 
 class Unjudged(NamedTuple):
-    """Slots whose reports could not arrive, or were gone unread. first, last: ms UTC. slots: their number."""
+    """A period of slots whose reports could not arrive, or expired unread.
+
+    `first` and `last` are in ms UTC, and `slots` is their number.
+    """
 
     first: int
     last: int
@@ -61,11 +64,18 @@ class Unjudged(NamedTuple):
 
 
 class Decided(msgspec.Struct, frozen=True):
-    """upto: how far slots were decided. missed: the last ones that stayed empty, newest first, each with the key of its
-    job. unjudged: the last periods that could not be judged, newest first. since: when the current interval began, if
-    the schedule counts from the previous run. owners: what owes runs under `per: series`. lacks_starts: the last run
-    reported no start. gap_slots: the unjudged slots that a late report can fill. gap: the last gap in the reports.
-    earlier: `upto` and `since` of a schedule that was replaced while it had open slots. Times in ms UTC."""
+    """The stored progress of a contract's schedule. Times are in ms UTC.
+
+    - `upto`: how far slots were decided.
+    - `missed`: the latest empty slots, newest first, each with the key of its job.
+    - `unjudged`: the latest periods that could not be judged, newest first.
+    - `since`: when the current interval started, if the schedule counts from the previous run.
+    - `owners`: the series that must each run under `per: series`.
+    - `lacks_starts`: the last run reported no start.
+    - `gap_slots`: the unjudged slots that a late report can fill.
+    - `gap`: the last gap in the reports.
+    - `earlier`: `upto` and `since` of a schedule that was replaced while it had open slots.
+    """
 
     tenant: str
     contract: str
@@ -92,8 +102,11 @@ TIMETABLES = Collection(
 
 
 class Outlook(NamedTuple):
-    """next: the coming slots; missed: the last ones that stayed empty, newest first, with their jobs. Times in ns UTC.
-    is_minded: somebody decides them. unjudged: as in `Decided`."""
+    """The upcoming and missed slots of a contract. Times are in ns UTC.
+
+    `missed` has the latest empty slots, newest first, with their jobs. `is_minded` means that a validator has checked
+    the schedule. `unjudged` is as in `Decided`.
+    """
 
     tenant: str
     contract: str
@@ -125,17 +138,17 @@ def timetable_id(tenant: str, contract: str) -> str:
 
 @lru_cache(16_384)
 def moment(slot: int) -> str:
-    """ns UTC to the minute."""
+    """Format a time in ns UTC to the minute."""
     return datetime.fromtimestamp(slot // 10**9, UTC).strftime("%Y-%m-%dT%H:%MZ")
 
 
 def decided_in(notes: Notes, now: int) -> dict[str, Decided]:
-    """All that the notes say of timetables. now: ns UTC."""
+    """Return the stored progress of all schedules. `now` is in ns UTC."""
     return TIMETABLES.all(notes, now)
 
 
 def missed_runs(context: Context) -> dict[str, Decided]:
-    """The same of all sites. Raises `DependencyError` where none can be read."""
+    """Like `decided_in`, from the notes of all sites. Raises `DependencyError` if none can be read."""
     from finality.kafka.client.connection import KafkaSettings
     from finality.kafka.notes_topic import read_notes
 
@@ -168,7 +181,10 @@ def outlook(
     count: int = 3,
     registry: Registry | None = None,
 ) -> list[Outlook]:
-    """now: ns UTC. count: of coming slots. registry: has the pauses, which apply if a contract names one series."""
+    """Return the next `count` slots and the missed ones of each contract with a schedule. `now` is in ns UTC.
+
+    `registry` has the pauses, which apply if a contract selects exactly one series.
+    """
     found = []
     for contract in contracts:
         if contract.expect is not None:

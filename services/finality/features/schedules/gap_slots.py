@@ -19,14 +19,14 @@ _SKEW = 5 * 10**9  # A short run can seem to end this long before its slot.
 
 
 class GapSlot(NamedTuple):
-    """slot: in ms UTC. owner: the `Owner.suffix` under `per: series`, and otherwise ""."""
+    """An unjudged slot, in ms UTC. `owner` is the `Owner.suffix` under `per: series`, and otherwise ""."""
 
     slot: int
     owner: str = ""
 
 
 class NotJudged(NamedTuple):
-    """A slot that people should hear of. event: the placeholder that a miss would have got."""
+    """An unjudged slot to notify receivers of. `event` is the placeholder that a miss would have got."""
 
     contract: Contract
     event: dict[str, Any]

@@ -1,4 +1,4 @@
-"""Runs as they begin, and log time, from a site's input log."""
+"""Reads the starts of runs, and log time, from a site's input log."""
 
 from __future__ import annotations
 
@@ -20,13 +20,14 @@ _BATCH = 5_000
 
 
 class InputRuns:
-    """reader: of all partitions of the input log. contracts: all that rule, by tenant; may be replaced.
+    """Follows the input log for the runs of scheduled contracts.
 
-    at_head: partitions that are read from their oldest retained record, although earlier input is wanted. blind_until:
-    input from before this time may be missing, ns UTC; 0 = none is. It is final once `log_time` is known.
-
-    contracts_at: replaces `contracts` if they depend on when an event was stored. former: a second selection, by
-    versions that have been replaced. Each step leaves the runs that it finds in `former_runs`.
+    - `reader`: reads all partitions of the input log.
+    - `contracts`: all contracts in force, by tenant. The caller may replace it.
+    - `at_head`: the partitions that are read from their oldest retained record, although earlier input is wanted.
+    - `blind_until`: input from before this time (ns UTC) may be missing, or 0. It is final once `log_time` is known.
+    - `contracts_at`: replaces `contracts` if they depend on when an event was stored.
+    - `former`: a second selection, by replaced versions. Each step leaves the runs that it finds in `former_runs`.
     """
 
     def __init__(self, reader: RecordReader, partitions: int, at_head: Iterable[int] = ()) -> None:
@@ -44,7 +45,7 @@ class InputRuns:
 
     @property
     def log_time(self) -> int:
-        """What came before has been read, in all partitions; ns UTC, 0 = nobody knows yet."""
+        """The time up to which all partitions have been read, in ns UTC, or 0 if it is not known yet."""
         return self.ticks.log_time
 
     def step(self) -> list[Begun]:
@@ -69,7 +70,7 @@ class InputRuns:
         self._reader.close()
 
     def _head(self, record: Record, kind: bytes | None) -> None:
-        """Unless a partition starts with the genesis, its start was deleted or was never copied to this site."""
+        """Note missing input. Unless a partition starts with the genesis, its start was deleted or never replicated."""
         if kind == GENESIS:
             self._at_head.remove(record.partition)
         else:

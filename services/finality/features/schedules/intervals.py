@@ -12,10 +12,10 @@ __all__ = ["Intervals", "timetable_of"]
 
 
 class Intervals(Timetable):
-    """Runs fill no slots here. Each one restarts the interval, and so does each miss.
+    """A timetable with a rolling interval. Runs fill no slots; each run and each miss restarts the interval.
 
-    An interval that has ended by `upto` is no miss. The next one starts at `upto`, because a shorter interval must not
-    apply to the past. With `keeps_rhythm`, it starts where the last one ended.
+    An interval that has ended by `upto` is not a miss. The next one starts at `upto`, because a shorter interval must
+    not apply to the past. With `keeps_rhythm`, it starts where the last one ended.
     """
 
     def __init__(self, contract: Contract, upto: int, since: int = 0, keeps_rhythm: bool = False) -> None:
@@ -32,7 +32,7 @@ class Intervals(Timetable):
             self.series = run.series or self.series
 
     def slot_of(self, run: Run) -> int | None:
-        """A start that restarts the interval stands in for a slot."""
+        """Return the run's start in place of a slot, if it restarts the interval."""
         return None if run.is_unscheduled or self._expect.success_every else run.at
 
     def closes_at(self, slot: int) -> int:

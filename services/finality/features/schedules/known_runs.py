@@ -1,4 +1,4 @@
-"""Finds a contract's stored runs: which series owe its first slot, and which of them have scheduled runs."""
+"""Queries a contract's stored runs for the series that must run in its first slot, and those with scheduled runs."""
 
 from __future__ import annotations
 

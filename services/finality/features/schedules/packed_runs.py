@@ -1,7 +1,7 @@
-"""Keeps what is known of ended runs on compressed pages, because a further event for one is rare.
+"""Stores the state of ended runs in compressed pages, because a further event for one is rare.
 
-As objects, they take 1.2 kB each. They would also keep the memory of an import from being returned to the system,
-because they lie between the objects that are freed.
+As objects, they take 1.2 kB each. They would also fragment the heap, and so keep the memory of an import from being
+returned to the system.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _decode_row = msgspec.json.Decoder(_Row).decode
 
 
 class PackedRuns(Generic[Facts, Shared]):
-    """Each run has facts of its own, which are encoded, and some objects that it shares with others, which are not."""
+    """A compressed store of runs. Each has its own facts, which are encoded, and shared objects, which are not."""
 
     def __init__(self, facts_type: type[Facts]) -> None:
         self._decode_facts = msgspec.json.Decoder(facts_type).decode

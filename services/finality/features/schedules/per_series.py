@@ -1,4 +1,4 @@
-"""The timetable of a contract with `per: series`, in which each series and `splitBy` value owes its own runs."""
+"""The timetable of a contract with `per: series`, in which each series and `splitBy` value must run separately."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _MOST_BYTES = 400_000  # for their names, which share one note
 
 
 class OwnerNote(NamedTuple):
-    """An owner as it is stored. last: the start of its last run. since: as in `Timetable`. Times are in ms UTC."""
+    """An `Owner` as it is stored. `last` is the start of its last run, and `since` is as in `Timetable` (ms UTC)."""
 
     owner: Owner
     last: int
@@ -28,7 +28,7 @@ class OwnerNote(NamedTuple):
 
 
 class _Owed(NamedTuple):
-    """starts: in order, from the last one before the undecided slots."""
+    """One owner's timetable. `starts` is in order, from the last start before the undecided slots."""
 
     owner: Owner
     timetable: Timetable
@@ -36,7 +36,10 @@ class _Owed(NamedTuple):
 
 
 class PerSeries(Timetable):
-    """Until a series has run, the contract as a whole owes the runs. is_full: an owner was left out for the limit."""
+    """One timetable for each series. Until a series has run, the schedule applies to the contract as a whole.
+
+    `is_full` means that an owner was left out because of the limit.
+    """
 
     def __init__(
         self,
@@ -63,7 +66,7 @@ class PerSeries(Timetable):
         )
 
     def enrol(self, run: Run) -> None:
-        """Let a run's series owe runs, unless the run was manual or is too old to show that the series is in use."""
+        """Start expecting runs of a run's series, unless the run was manual or is too old to show that it is in use."""
         if run.is_unscheduled or not run.owner.key[0] or run.owner.key in self._owed:
             return
         if run.at >= self.upto - SILENCE or self._silent_from(run.at) > self.upto:
@@ -180,7 +183,10 @@ class PerSeries(Timetable):
         return max(last + SILENCE, self._nth_slot(last + self.grace, SILENT_SLOTS))
 
     def _has_aged(self, owed: _Owed, slot: int) -> bool:
-        """A label value stops owing runs after a long silence in which its series ran. A whole series never does."""
+        """Whether a label value is no longer expected, after a long silence in which its series ran.
+
+        A whole series never expires in this way.
+        """
         last = owed.starts[bisect_right(owed.starts, slot) - 1]
         if not owed.owner.labels or slot <= last + SILENCE or slot <= (silent := self._silent_from(last)):
             return False

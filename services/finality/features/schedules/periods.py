@@ -167,7 +167,7 @@ def _is_from_before(run: Run, period: Period, previous: Period) -> bool:
 
 
 def _following(contract: Contract, since: int, previous: Period | None) -> Timetable:
-    """The timetable after an edit. It keeps the series that owe runs, and the starts of their intervals."""
+    """Return the timetable after an edit. It keeps the series that must run, and the starts of their intervals."""
     if previous is None or previous.until != since:
         return timetable_for(contract, since)
     before = previous.timetable

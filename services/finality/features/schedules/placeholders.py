@@ -1,4 +1,4 @@
-"""Makes the event of the job that stands for a missed slot."""
+"""Builds the event of the placeholder job that represents a missed slot."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _PHASES = ("FAILED", "SKIPPED")  # A placeholder takes the first that its contra
 
 
 def missed_job(contract: Contract, slot: int, over: int) -> dict[str, Any]:
-    """The event for a run that never began. over: when its grace had passed. Times in ns UTC."""
+    """Return the event for a run that never started. `over` is when its grace period ended. Times are in ns UTC."""
     example = example_job(contract)
     assert example is not None, "admission refuses such a contract"
     source, kind, name, labels = example

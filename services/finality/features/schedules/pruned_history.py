@@ -33,7 +33,10 @@ class Pruned(NamedTuple):
 
 
 class PrunedHistory:
-    """Takes the events of a recording in any order. Only listed states count, because a stream of events is whole."""
+    """Finds pruned periods among a recording's events, which may come in any order.
+
+    Only listed states count, because a stream of events is complete.
+    """
 
     def __init__(self) -> None:
         self._oldest_success: dict[tuple[str, str], int] = {}

@@ -35,7 +35,10 @@ _NEVER = 2**62  # No recorded time counts as too far in the future.
 
 
 class RecordedSchedules:
-    """notes: one line for each schedule that was not checked completely, or that may not mean what it seems to."""
+    """Checks the schedules of a dry run.
+
+    `notes` has one line for each schedule that was not checked completely, or that may not mean what it seems to.
+    """
 
     def __init__(self, contracts: Sequence[Contract]) -> None:
         self._selectors = selectors_of(list(contracts))

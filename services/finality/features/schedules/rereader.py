@@ -16,7 +16,7 @@ __all__ = ["Rereader"]
 
 
 class Rereader:
-    """One pass serves all contracts that are waiting when it starts. Times are ns UTC."""
+    """Reads earlier input again. One pass serves all contracts that are waiting when it starts. Times are ns UTC."""
 
     def __init__(self, site: OpenSite, clock: Clock) -> None:
         self._site = site

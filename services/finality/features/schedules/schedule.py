@@ -66,7 +66,7 @@ def schedule_warnings(contract: Contract) -> list[Fault]:
 
 
 def _is_wide(pattern: str) -> bool:
-    """A single character in brackets only escapes that character."""
+    """Whether a pattern has a wildcard. A single character in brackets only escapes that character."""
     return re.search(r"[*?\[]", re.sub(r"\[.]", "", pattern)) is not None
 
 

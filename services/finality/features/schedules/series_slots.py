@@ -28,7 +28,7 @@ _Runs = Callable[[], Iterable[Run]]
 
 
 class SeriesSlots:
-    """It works only on empty slots, so a run costs nothing. Times are ns UTC."""
+    """Filters and labels empty slots. It never looks at filled ones, so runs cost nothing. Times are ns UTC."""
 
     def __init__(self, jobs: IndexReader, registry: Registry) -> None:
         self._jobs, self._registry = jobs, registry
@@ -70,7 +70,7 @@ class SeriesSlots:
         return event | {"labels": labels} if is_own else event
 
     def _recall_series(self, timetable: Timetable, until: int) -> None:
-        """After a restart, a timetable does not know the series of its last run."""
+        """Look up the series of the last run, which a timetable does not know after a restart."""
         contract = timetable.contract
         if contract.series is None or not contract.series.exact:
             with suppress(Retry):
@@ -87,7 +87,10 @@ class SeriesSlots:
         return period is None
 
     def _any_owes(self, timetable: Timetable, slot: int, owners: Callable[[], list[Owner]]) -> bool:
-        """If any of several series can fill a slot, it is expected while one of them is active, and is its miss."""
+        """Whether a slot that any of several series can fill is expected.
+
+        It is expected while one of them is active, and then counts as that series' miss.
+        """
         contract = timetable.contract
         if contract.series is not None and contract.series.exact:
             return not self._break_over(timetable, slot, contract.series.pattern)
@@ -102,7 +105,10 @@ class SeriesSlots:
         return active is not None
 
     def _break_over(self, timetable: Timetable, slot: int, series: str) -> Break | None:
-        """After a pause, a series whose schedule counts from its last run gets a whole interval."""
+        """Return the pause or retirement that covers a slot.
+
+        After a pause, a rolling schedule gets a whole interval.
+        """
         closes, interval = (
             timetable.closes_at(slot),
             timetable.schedule.interval if timetable.schedule.is_rolling else 0,

@@ -1,4 +1,4 @@
-"""What one contract's empty slots have come to: the latest that were missed, and those that could not be judged."""
+"""Records one contract's latest missed slots, and those that could not be judged."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _SHOWN = 10  # The note lists this many missed slots, and this many unjudged per
 
 
 class SlotRecord:
-    """The attributes are those of `Decided`, in ms UTC. The methods take ns UTC. `name` is for the service's log."""
+    """The slot fields of `Decided`, in ms UTC. The methods take ns UTC. `name` is used in the service's log."""
 
     def __init__(self, name: str, note: Decided | None) -> None:
         self.missed = note.missed if note else ()

@@ -1,11 +1,12 @@
-"""One contract's timetable: which slot each run fills, and which slots stay empty.
+"""One contract's timetable: which slot each run fills, and which slots stay empty. It does no I/O.
 
-A run fills the first free slot whose time has come when it begins, up to `grace` later. It may also begin a little
-early: by `grace`, but no more than half way back to the slot before. A run that names its slot fills no other one, and
-fills that one only if it is on time. A slot is missed when log time has passed its grace,
-so that everything from before has been read; whoever was away finds that out later, never wrongly. Pure.
+A run fills the first free slot whose time has come when it starts, up to `grace` later. It may also start early by up
+to `grace`, but no more than halfway back to the previous slot. A run that specifies its slot fills only that one, and
+only if it is on time. A slot is missed when log time has passed its grace period, so that all earlier input has been
+read. A validator that was down therefore reports a miss later, but never wrongly.
 
 A run that reports no start fills the slot at which it was created, or else the one at which it ended.
+
 Under `reports: end`, an ending without a start fills the slot that it follows, and a slot waits until its run would
 have had to end.
 """
@@ -26,12 +27,12 @@ from finality.features.schedules.schedule import slots
 __all__ = ["AT_ONCE", "Owner", "Run", "Timetable"]
 
 _DAY = 86_400 * 10**9
-_KEPT = 1_000  # runs that are known one by one
+_KEPT = 1_000  # runs that are tracked individually
 AT_ONCE = 1_000  # slots that one call decides
 
 
 class Owner(NamedTuple):
-    """What owes a run under `per: series`: a series with its values of the `splitBy` labels.
+    """What must run in each slot under `per: series`: a series with its values of the `splitBy` labels.
 
     `name` is a job name of that series, which the placeholder of a missed run needs in order to be selected.
     """
@@ -42,7 +43,7 @@ class Owner(NamedTuple):
 
     @property
     def key(self) -> tuple[str, tuple[tuple[str, str], ...]]:
-        """What tells it from other owners."""
+        """The owner's identity."""
         return self.series or self.name, self.labels
 
     @property
@@ -52,13 +53,19 @@ class Owner(NamedTuple):
 
 
 class Run(NamedTuple):
-    """A job that has begun. at: when, ns UTC. slot: that it names itself, 0 = none.
+    """A job that has started.
 
-    is_scheduled: its scheduler started it for that slot. series: its series, if it has one. is_unscheduled: it is a
-    manual run or a backfill. is_repeat: an earlier event already showed that it had begun. is_ending: no start was
-    reported, so `at` is its end. labels: its values of the `splitBy` labels. seen: when its first event was stored.
-    has_other_cause: its trigger names another cause, such as a push; see `triggers.py`. created: for a run without a
-    reported start, the time after which it started, or 0.
+    - `at`: when it started, in ns UTC.
+    - `slot`: the slot that it specifies itself, or 0.
+    - `is_scheduled`: its scheduler started it for that slot.
+    - `series`: its series, if it has one.
+    - `is_unscheduled`: it is a manual run or a backfill.
+    - `is_repeat`: an earlier event already showed that it had started.
+    - `is_ending`: no start was reported, so `at` is its end.
+    - `labels`: its values of the `splitBy` labels.
+    - `seen`: when its first event was stored.
+    - `has_other_cause`: its trigger is another cause, such as a push; see `triggers.py`.
+    - `created`: for a run without a reported start, the time after which it started, or 0.
     """
 
     job: str
@@ -83,11 +90,14 @@ class Run(NamedTuple):
 
 
 class Timetable:
-    """upto: all slots at or before this were decided, ns UTC. unjudged: see `decide`; the owner empties it.
+    """Matches runs to a contract's slots. Raises `ScheduleError` if the schedule cannot be evaluated.
 
-    series: that of the last run that filled a slot. since: when the current interval of `Intervals` began, else 0.
-    lacks_starts: the last run reported no start. is_changed: its note is outdated; the owner resets this.
-    Raises `ScheduleError` if the schedule cannot be evaluated.
+    - `upto`: all slots at or before this time (ns UTC) are decided.
+    - `unjudged`: see `decide`. The caller empties it.
+    - `series`: that of the last run that filled a slot.
+    - `since`: when the current interval of `Intervals` started, or else 0.
+    - `lacks_starts`: the last run reported no start.
+    - `is_changed`: its note is outdated. The caller resets this.
     """
 
     def __init__(self, contract: Contract, upto: int) -> None:
@@ -116,7 +126,7 @@ class Timetable:
         return [slot for slot, _ in zip(slots(self._expect, self.upto), range(count), strict=False)]
 
     def began(self, run: Run) -> int | None:
-        """The slot that a run fills; None where it fills none, or its slot is known."""
+        """Record a run's start, and return the slot that it fills. Return None if it fills none or already has one."""
         if run.is_unscheduled:
             return None
         if run.created and self._expect.reports != "end" and run.job not in self._runs:
@@ -216,10 +226,11 @@ class Timetable:
         return self.closes_at(self._due)
 
     def decide(self, log_time: int, blind_until: int = 0) -> list[int]:
-        """Slots that nobody has filled by now. log_time: everything from before was read, except for input from before
-        `blind_until`. An empty slot whose run may have been in that input goes to `unjudged` instead.
+        """Return the slots that have stayed empty up to `log_time`.
 
-        One call decides a bounded number of slots, and later calls continue.
+        All input before `log_time` has been read, except for input from before `blind_until`. An empty slot whose run
+        may have been in that input goes to `unjudged` instead. One call decides a bounded number of slots, and later
+        calls continue.
         """
         over = log_time - self.grace
         if over <= self.upto:
@@ -277,7 +288,7 @@ class Timetable:
         return next(slots(self._expect, time - 1), None) == time
 
     def _first_free(self, at: int) -> int | None:
-        """Only the slots around the run are computed, however far it is from the decided ones."""
+        """Return the first free slot that a run at this time can fill. Only the slots around it are computed."""
         before: int | None = None
         for slot in slots(self._expect, max(at - self.grace - 1, self.upto - _DAY)):
             early = self.grace if before is None else min(self.grace, (slot - before) // 2)

@@ -28,7 +28,7 @@ class Version:
 
     @cached_property
     def contract(self) -> Contract | None:
-        """None for a removal. A document is compiled only when it is needed, because most are long superseded."""
+        """The compiled contract, or None for a removal. It is compiled lazily, because most are long superseded."""
         try:
             return compile_contract(self.document) if self.document else None
         except ContractError:
@@ -111,7 +111,7 @@ class ContractVersions:
         self._taken[place] = changes
 
     def _append(self, place: Place, since: int, document: bytes) -> None:
-        """A forced failover sends every contract again, which starts no new version."""
+        """Add a version unless it is unchanged, as when a forced failover sends every contract again."""
         versions = self._versions.setdefault(place, [])
         since -= since % 10**6  # The notes keep times in ms.
         if not versions:

@@ -12,9 +12,10 @@ __all__ = ["WakeQueue"]
 
 
 class WakeQueue:
-    """Contracts of one tenant and source share a heap, because a collector that lags delays all of them alike.
+    """A priority queue of timetables.
 
-    known_until: see `ScheduleChecker`. It must depend only on a contract's tenant, source and `held_by`, which
+    Contracts of one tenant and source share a heap, because a collector that lags delays all of them alike. For
+    `known_until`, see `ScheduleChecker`. It must depend only on a contract's tenant, source and `held_by`, which
     separates the contracts that wait for different items of a collector.
     """
 

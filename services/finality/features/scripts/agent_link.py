@@ -14,7 +14,10 @@ _WAIT_S = 2.0
 
 
 class AgentLink:
-    """ident: NAME@ID of the run. FINALITY_AGENT names another socket, or turns the link off with `none`."""
+    """The connection to the node agent for one run, whose `ident` is NAME@ID.
+
+    FINALITY_AGENT can name another socket, or turn the link off with `none`.
+    """
 
     def __init__(self, ident: str, warn: Callable[[str], None]) -> None:
         self._ident, self._warn = ident, warn
@@ -27,7 +30,7 @@ class AgentLink:
             self._warn(f"the node agent does not watch this run: {trouble}")
 
     def end(self) -> tuple[dict[str, str], str]:
-        """The job's metrics as decimal text, and why the watchdog stopped it, or ""."""
+        """Return the job's metrics as decimal text, and the reason why the watchdog stopped it, or ""."""
         reply = self._ask("end") if self.is_present else {}
         metrics = reply.get("metrics", {}).items()
         found = {name: value for name, value in metrics if re.fullmatch(r"usage_\w{1,57}", name, re.ASCII)}

@@ -18,12 +18,16 @@ _MOST_BYTES = 1 << 20
 
 
 def urls_in(text: str) -> list[str]:
-    """The URLs of an installation's sites, which commas or spaces separate."""
+    """Split a list of the URLs of an installation's sites at commas or spaces."""
     return [url.rstrip("/") for url in re.split(r"[,\s]+(?=https?://)", text.strip(", \t\n"))]
 
 
 class Response(NamedTuple):
-    """`status` is 0 if there was no response, and `detail` then says why. Otherwise it is from a problem document."""
+    """The result of a request.
+
+    If there was no response, `status` is 0 and `detail` says why. Otherwise `detail` comes from the response's problem
+    document.
+    """
 
     status: int
     detail: str = ""
@@ -32,7 +36,7 @@ class Response(NamedTuple):
 
 class _NoRedirects(HTTPRedirectHandler):
     def redirect_request(self, *_: Any, **__: Any) -> None:
-        """The token must not reach another server."""
+        """Refuse every redirect, because the token must not reach another server."""
 
 
 class ApiEndpoint:

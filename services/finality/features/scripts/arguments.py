@@ -28,7 +28,7 @@ class Arguments(NamedTuple):
 
 
 def parse(words: Sequence[str]) -> Arguments | None:
-    """The words after `exec`, or None if Typer must show the help or explain a mistake."""
+    """Parse the words after `exec`. Return None if Typer must show the help or explain a mistake."""
     rest, values, no_tail = list(words), {}, False
     labels: tuple[str, ...] = ()
     while rest and rest[0].startswith("-"):
@@ -48,7 +48,7 @@ def parse(words: Sequence[str]) -> Arguments | None:
 
 
 def seconds(option: str, text: str) -> float:
-    """A duration such as 90, 1h30m, 1.5h or PT30M, of at most a year. Raises `UsageError`."""
+    """Parse a duration such as 90, 1h30m, 1.5h or PT30M, of at most a year. Raises `UsageError`."""
     written = f"{text}s" if re.fullmatch("[0-9.]+", text) else text
     with suppress(ValueError):
         parts = re.split("(?<=[a-z])(?=[0-9])", written)  # This command accepts the units in any order.

@@ -1,4 +1,4 @@
-"""Work that must never delay a script, or keep its process alive."""
+"""Runs work on background threads that never delay a script or keep its process alive."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Background:
         self._thread.start()
 
     def wait(self, seconds: float | None = None) -> bool:
-        """Wait for the function to return, and tell whether it did."""
+        """Wait for the function to return, and return whether it did."""
         self._thread.join(seconds)
         return not self._thread.is_alive()
 

@@ -24,8 +24,12 @@ _FROM_TERMINAL = (signal.SIGINT, signal.SIGQUIT, signal.SIGWINCH)
 
 
 class Exit(NamedTuple):
-    """code: negative for a signal. was_interrupted: we were asked to end while the command ran.
-    was_terminated: that was SIGTERM without a terminal, which comes from a supervisor and not from a person."""
+    """How the command ended.
+
+    `code` is negative for a signal. `was_interrupted` means that this process received a signal to end while the
+    command ran. `was_terminated` means that the signal was SIGTERM without a terminal, so it came from a supervisor and
+    not from a person.
+    """
 
     code: int
     cpu_seconds: float
@@ -37,7 +41,7 @@ class Exit(NamedTuple):
 
 
 class Child:
-    """Create it before any thread, because it blocks the signals that `wait` receives."""
+    """The command's process. Create it before any thread, because it blocks the signals that `wait` receives."""
 
     def __init__(self) -> None:
         self._signals = {one for one in _FORWARDED if signal.getsignal(one) != signal.SIG_IGN}
@@ -49,7 +53,7 @@ class Child:
         self._oom_kills = oom_kills()
 
     def start(self, command: Sequence[str], variables: Mapping[str, str], redirections: Mapping[int, int]) -> None:
-        """Raises `OSError` if the command cannot be started."""
+        """Start the command. Raises `OSError` if it cannot be started."""
         options: dict[str, Any] = {"setsigmask": self._mask, "setsigdef": (signal.SIGPIPE, signal.SIGXFSZ)}
         options |= {} if self._has_terminal else {"setpgroup": 0}
         options["file_actions"] = [(os.POSIX_SPAWN_DUP2, source, target) for target, source in redirections.items()]
@@ -68,7 +72,7 @@ class Child:
         variables: Mapping[str, str],
         redirections: Mapping[int, int],
     ) -> None:
-        """Like `start`, but the new process calls `first` before it becomes the command."""
+        """Like `start`, but the new process calls `first` before it executes the command."""
         reader, writer = os.pipe()
         if not (pid := os.fork()):
             try:
@@ -137,7 +141,7 @@ class Child:
         return Exit(code, cpu, peak, bool(kill_at), bool(received & ENDING), was_terminated, was_oom_killed)
 
     def _next_signal(self) -> tuple[int, bool]:
-        """A signal, and whether the terminal sent it. The command has then received it too."""
+        """Wait for a signal. Also return whether the terminal sent it, in which case the command received it too."""
         if hasattr(signal, "sigwaitinfo"):
             found = signal.sigwaitinfo(self._signals)
             return found.si_signo, found.si_code > 0
@@ -163,7 +167,7 @@ def _has_terminal() -> bool:
 
 
 def _living(known: set[int], group: int) -> set[int]:
-    """Those of these processes, of a group and of their descendants that still run. Without /proc there are none."""
+    """Return the running processes among `known`, the process group and their descendants. Without /proc, none."""
     parents, found = {}, set()
     for name in filter(str.isdigit, os.listdir("/proc") if os.path.isdir("/proc") else ()):
         with suppress(OSError, ValueError), open(f"/proc/{name}/stat", "rb") as file:

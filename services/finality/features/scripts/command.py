@@ -28,7 +28,7 @@ _NAMES = 1_000
 
 
 def execute(arguments: Arguments) -> int:
-    """Return the exit code, or die of the command's signal. Raises `UsageError` before the command starts."""
+    """Run the command and return its exit code, or end with its signal. Raises `UsageError` before it starts."""
     timeout_s = seconds("--timeout", arguments.timeout) if arguments.timeout else 0.0
     grace_s = seconds("--kill-after", arguments.kill_after)
     if not arguments.command[0]:
@@ -43,7 +43,7 @@ def execute(arguments: Arguments) -> int:
         variables |= spark.variables
         run.has_application = True
     child, tail, metrics = Child(), None, os.devnull
-    with suppress(OSError):  # The command runs even without these two.
+    with suppress(OSError):  # The command runs even without the error tail and the metrics file.
         os.fstat(2)
         tail = None if arguments.no_tail else ErrorTail(spark.has_errors_in_output)
     with suppress(OSError):
@@ -97,7 +97,7 @@ def flush(tenant: str) -> None:
 
 
 def _variables() -> dict[str, str]:
-    """Our environment as the caller gave it. In the C locale, as under cron, Python has set LC_CTYPE for itself."""
+    """Return the environment as the caller gave it. In the C locale, as under cron, Python sets LC_CTYPE itself."""
     variables = dict(os.environ)
     with suppress(OSError), open("/proc/self/environ", "rb") as file:
         given = [os.fsdecode(entry[9:]) for entry in file.read().split(b"\0") if entry.startswith(b"LC_CTYPE=")]
@@ -145,7 +145,7 @@ def _take_metrics(run: Run, path: str) -> None:
 
 
 def _metrics_in(file: TextIO) -> Iterator[tuple[str, str]]:
-    """A line that is too long has no value."""
+    """Yield the name and the value of each line. A line that is too long gets an empty value."""
     while line := file.readline(_LINE):
         name, _, value = line.partition("=")
         while len(line) == _LINE and not line.endswith("\n"):
@@ -155,7 +155,7 @@ def _metrics_in(file: TextIO) -> Iterator[tuple[str, str]]:
 
 
 def _die_of(number: int) -> int:
-    """A shell stops its loop after Ctrl-C only if the child died of the signal, so an exit code is not enough."""
+    """End this process with a signal. A shell stops its loop after Ctrl-C only if the signal killed the child."""
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     with suppress(OSError):  # SIGKILL has no handler to reset.
         signal.signal(number, signal.SIG_DFL)

@@ -25,10 +25,13 @@ _INVALID = (400, 413)  # Sending the report again cannot help.
 
 
 class Delivery:
-    """trouble: why the last attempt failed. warnings: about reports that are lost.
+    """Stores reports in the spool and sends them to the API.
 
-    A spooled report stays with its installation and tenant. It is sent only with the same token and tenant, or to a
-    list that shares a URL with its own, with the same tenant or else the same token.
+    `trouble` says why the last attempt failed. `warnings` describe the reports that were lost.
+
+    A spooled report must reach only its own installation and tenant. It is therefore sent only by a process that has
+    the same token and tenant, or whose list of URLs shares a URL with the writer's and that has the same tenant or,
+    without a tenant, the same token.
     """
 
     def __init__(self, url: str, token: str, tenant: str) -> None:
@@ -55,7 +58,7 @@ class Delivery:
             self._unstored[self.spool.folder / f"unstored-{report['phase']}"] = body
 
     def flush(self) -> bool:
-        """Send all waiting reports, oldest first, and tell whether none is left."""
+        """Send all waiting reports, oldest first, and return whether none is left."""
         for _ in range(MAX_REPORTS // _BATCH + 2):
             waiting = self.spool.oldest(_BATCH) | self._unstored
             if not waiting:
@@ -79,7 +82,7 @@ class Delivery:
         return True
 
     def _post(self, reports: Sequence[bytes]) -> tuple[int, str]:
-        """Ask the sites in turn. A lost one may never respond, so the next is asked without waiting for that."""
+        """Try the sites in turn. A failed site may never respond, so the next request starts without waiting for it."""
         if len(self._urls) == 1:
             return self._post_to(self._urls[0], reports)
         if len(self._urls) > MAX_URLS:
@@ -105,7 +108,7 @@ class Delivery:
         return 0, "; ".join(dict.fromkeys(detail for _, detail in failures))
 
     def _post_to(self, url: str, reports: Sequence[bytes]) -> tuple[int, str]:
-        """The status, or 0 without a response, and a description that holds no credentials."""
+        """Return the status, or 0 without a response, and a description that contains no credentials."""
         try:
             endpoint = ApiEndpoint(url, self._token, "finality-exec")
             status, detail, _ = endpoint.post(b"[" + b",".join(reports) + b"]", _TIMEOUT_S)

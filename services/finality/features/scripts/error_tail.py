@@ -28,7 +28,10 @@ _LAST_READS = 256  # enough to empty any pipe, even if a background process keep
 
 
 class ErrorTail:
-    """`redirections` maps each of the command's descriptors that is copied to its replacement. Raises `OSError`."""
+    """Copies the command's error output and keeps its end. Raises `OSError`.
+
+    `redirections` maps each copied descriptor of the command to its replacement.
+    """
 
     def __init__(self, has_errors_in_output: bool = False) -> None:
         if _shares_destination():
@@ -51,7 +54,7 @@ class ErrorTail:
             stream.start()
 
     def finish(self, seconds: float) -> bool:
-        """Copy what the ended command has left, and tell whether that is done. It can be called again."""
+        """Copy the remaining output of the ended command, and return whether that is done. It can be called again."""
         results = [stream.finish(seconds) for stream in self._streams]
         return all(results)
 
@@ -123,8 +126,8 @@ class _Stream:
         del self._kept[:-_KEPT]
         try:
             _write(self._destination, chunk)
-        except OSError:  # The report still needs the error output if nobody else reads it.
-            if self._has_standard_output:  # The command must learn that its output is lost, as in `yes 2>&1 | head`.
+        except OSError:  # The report needs the error output even if the destination is closed.
+            if self._has_standard_output:  # The command must get the write error, as in `yes 2>&1 | head`.
                 os.close(self._outlet)
                 return False
         return bool(chunk)

@@ -52,10 +52,11 @@ def check_labels(labels: Mapping[str, str]) -> Mapping[str, str]:
 
 
 class Run:
-    """A run that Finality is told about. Empty arguments default to FINALITY_URL, FINALITY_TOKEN and FINALITY_TENANT.
+    """A run that is reported to Finality.
 
-    warn: receives one line for each problem. Only an invalid name or label raises an exception, `UsageError`.
-    has_application: set it if the run launches a Spark application that is linked to it.
+    Empty arguments default to FINALITY_URL, FINALITY_TOKEN and FINALITY_TENANT. `warn` receives one line for each
+    problem. Only an invalid name or label raises an exception, `UsageError`. Set `has_application` if the run launches
+    a Spark application that is linked to it.
     """
 
     def __init__(self, name: str, warn: Callable[[str], None], tenant: str = "", url: str = "", token: str = ""):
@@ -118,7 +119,7 @@ class Run:
         ending["unreadable"] = [name for name, value in metrics.items() if not value]
         if self.has_application:
             ending["has_application"] = True
-        self._starting.wait(WAIT_S / 6)  # Usually the start is then not sent twice.
+        self._starting.wait(WAIT_S / 6)  # This wait usually prevents the start from being sent twice.
         delivery, results = self._stored(ending), []
         Background(lambda: results.append(delivery.flush())).wait(max(deadline - time.monotonic(), WAIT_S / 2))
         for line in dict.fromkeys(line for one in self._deliveries for line in one.warnings):

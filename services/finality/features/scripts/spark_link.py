@@ -27,9 +27,10 @@ _YARN_WAITS = "spark.yarn.submit.waitAppCompletion"
 
 
 class SparkLink(NamedTuple):
-    """variables: what to add to the environment, which is nothing if the application is not linked.
+    """The result of linking a Spark application to a run.
 
-    has_errors_in_output: the driver's errors go to standard output, as Spark does it for Python.
+    `variables` are added to the environment, and are empty if the application is not linked. `has_errors_in_output`
+    means that the driver writes its errors to standard output, as Spark does for Python.
     """
 
     variables: Mapping[str, str] = {}
@@ -38,7 +39,7 @@ class SparkLink(NamedTuple):
 
 
 def link_spark(command: Sequence[str], variables: Mapping[str, str], name: str, run_id: str) -> SparkLink:
-    """How to run a command as the run with this name and ID."""
+    """Return what a command needs so that its Spark application is linked to the run with this name and ID."""
     submission = submission_in(command, variables)
     if submission is None:
         return SparkLink()

@@ -26,7 +26,11 @@ _MOST_CHARACTERS = 1 << 20  # of a configuration file
 
 
 class Submission(NamedTuple):
-    """application: its file. variables: the environment of `spark-submit`. is_last: its exit code is the command's."""
+    """A call of `spark-submit`.
+
+    `application` is the application's file, and `variables` is the environment of the call. `is_last` means that its
+    exit code is that of the whole command.
+    """
 
     application: str
     settings: Mapping[str, str]
@@ -52,7 +56,7 @@ def submission_in(command: Sequence[str], variables: Mapping[str, str]) -> Submi
 
 
 def read_start(path: str) -> str:
-    """The start of a regular file, or "" if there is none. Reading from a pipe would take the text from Spark."""
+    """Return the start of a regular file, or "". A pipe is not read, because Spark would then miss its text."""
     if os.path.isfile(path):
         with suppress(OSError), open(path, encoding="utf-8", errors="replace") as file:
             return file.read(_MOST_CHARACTERS)
@@ -88,7 +92,7 @@ def _options_in(arguments: Sequence[str]) -> tuple[list[tuple[str, str]], str]:
 
 
 def _settings_of(options: list[tuple[str, str]], program: str, variables: Mapping[str, str]) -> dict[str, str]:
-    """Options take precedence over `--conf`, that over the properties file, and that over the environment."""
+    """Merge the settings. Options override `--conf`, which overrides the properties file, and then the environment."""
     named = dict(options)
     settings = {setting: variables[name] for name, setting in _SETTING_OF_VARIABLE.items() if name in variables}
     if "--properties-file" not in named or "--load-spark-defaults" in named:
@@ -99,7 +103,10 @@ def _settings_of(options: list[tuple[str, str]], program: str, variables: Mappin
 
 
 def _defaults_file(program: str, variables: Mapping[str, str]) -> str:
-    """Without a variable, Spark's home is above the program, or in the Python environment that pip has put it in."""
+    """Return the path of Spark's default properties file.
+
+    Unless a variable sets it, Spark's home is above the program, or in the Python environment where pip installed it.
+    """
     import shutil
     from glob import escape, glob
 

@@ -21,9 +21,9 @@ def default_folder() -> Path:
 
 
 class Spool:
-    """The reports for one installation. Several processes may share the folder, because duplicates have no effect.
+    """The spooled reports for one installation. Processes may share the folder, because duplicates have no effect.
 
-    A report's name lists all keys of its writer, and any reader with one of those keys sends it.
+    A report's file name lists all keys of the process that wrote it. Any process with one of those keys sends it.
     """
 
     def __init__(self, folder: Path, *keys: str) -> None:
@@ -51,7 +51,7 @@ class Spool:
         return len(dropped)
 
     def oldest(self, most: int) -> dict[Path, bytes]:
-        """The reports that have waited longest. An unusable folder has none."""
+        """Return the oldest reports, or nothing if the folder is unusable."""
         found = {}
         with suppress(OSError):
             self._check()
@@ -62,12 +62,12 @@ class Spool:
         return found
 
     def remove(self, path: Path) -> None:
-        """Forget a report."""
+        """Delete a report."""
         with suppress(OSError):
             path.unlink()
 
     def _check(self) -> None:
-        """Whoever can write to the folder could have reports sent with this user's token."""
+        """Reject a folder that other users can write to. They could have reports sent with this user's token."""
         status = self.folder.stat()
         if hasattr(os, "geteuid") and (status.st_uid != os.geteuid() or status.st_mode & 0o022):
             raise PermissionError(0, "other users can write to it")

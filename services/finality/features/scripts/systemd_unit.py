@@ -1,4 +1,4 @@
-"""Finds the systemd unit of a process, and asks systemd why it is stopping the unit of this one."""
+"""Finds the systemd unit of a process, and queries systemd for the reason why it stops this process's unit."""
 
 from __future__ import annotations
 

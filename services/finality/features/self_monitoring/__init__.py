@@ -1,4 +1,4 @@
-"""Finality watches itself: it sends system alerts to receivers, and a heartbeat to an outside monitor.
+"""Monitors Finality itself. It sends system alerts to receivers, and a heartbeat to an external monitor.
 
 Start with `monitor.py`. The manual's page is docs/monitor/SYSTEM-ALERTS.md.
 """

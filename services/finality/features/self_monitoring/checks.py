@@ -27,7 +27,9 @@ _MAX_RECORDS = 50_000  # A partition gets a tick every second, and fewer records
 
 
 def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
-    """Whether every partition of the active site gets ticks, and which sources they name as behind."""
+    """Check that every partition of the active site gets ticks, and report the sources that the ticks mark as
+    behind.
+    """
     if site.genesis.parameters.log_time != "ticks":
         return
     topic, partitions = site.names.topic("input"), range(site.genesis.partitions)
@@ -52,7 +54,7 @@ def check_log_time(site: OpenSite, now: int) -> Iterator[Finding]:
 
 
 def check_collectors(context: Context, notes: Notes, now: int) -> Iterator[Finding]:
-    """A collector whose process is down holds the deadlines of its jobs, and cannot raise its own alert."""
+    """Report stopped collectors. Such a collector holds its jobs' deadlines, and cannot raise its own alert."""
     for name, expected in expected_collectors(context).items():
         position = position_in(notes, name, now * 10**6)
         if position is not None and now - max(position.saved, position.ahead_saved) > expected.max_lag:
@@ -66,7 +68,10 @@ def _first_tick(site: OpenSite, partition: int, start: int, end: int) -> Tick | 
 
 
 def check_processes(site: OpenSite, expects_executor: bool, now: int) -> Iterator[Finding]:
-    """What the other processes report. The API may read these topics, but a validator with its own login may not."""
+    """Yield the problems that other processes report.
+
+    The API may read these topics, but a validator with its own login may not.
+    """
     for told in read_alerts(site.kafka, site.names).values():
         if told.open:
             yield Finding(told.alert.name, told.alert.replica, told.alert.text.removeprefix(f"{told.alert.name}: "))
@@ -79,5 +84,5 @@ def check_processes(site: OpenSite, expects_executor: bool, now: int) -> Iterato
 
 
 def failure_findings(failures: Iterable[Failure]) -> list[Finding]:
-    """Failed parts as findings. What a monitor itself has published is left out, or it would never end."""
+    """Convert component failures to findings. A monitor's own alerts are left out, or they would never clear."""
     return [Finding(row.name, row.subject, row.text) for row in failures if row.name in FAILURE_NAMES]

@@ -1,4 +1,4 @@
-"""What a monitor finds wrong, and how findings are grouped so that one outage opens one alert."""
+"""The problems that a monitor finds, and their grouping, so that one outage opens one alert."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ _LATE_REPORTS = ("SOURCE_BEHIND", "COLLECTOR_BEHIND")
 
 
 class Finding(msgspec.Struct, frozen=True):
-    """`name` is the system alert, `subject` the part that it is about, and `text` says what to do."""
+    """A problem that a monitor found.
+
+    `name` is the name of the system alert, `subject` is the affected part, and `text` says what to do.
+    """
 
     name: str
     subject: str
@@ -46,7 +49,7 @@ class Finding(msgspec.Struct, frozen=True):
 
     @property
     def group(self) -> str:
-        """Findings of one group share an alert."""
+        """The key under which findings share one alert."""
         if self.name in _OUTAGE:
             return "outcomes"
         if self.name in (*_BY_SUBJECT, *_LATE_REPORTS):
@@ -55,7 +58,7 @@ class Finding(msgspec.Struct, frozen=True):
 
 
 def group_findings(findings: Iterable[Finding]) -> dict[str, Finding]:
-    """The finding that best explains each group."""
+    """Group the findings, and return for each group the finding that best explains it."""
     groups: dict[str, Finding] = {}
     counts: Counter[str] = Counter()
     for row in sorted(findings, key=lambda row: (_OUTAGE.index(row.name) if row.name in _OUTAGE else 0, row.subject)):

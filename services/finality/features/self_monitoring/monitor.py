@@ -59,7 +59,11 @@ class _Outbox(NamedTuple):
 
 
 class Monitor:
-    """`component` is "validator" or "api". The lock keeps `close` apart from a step, and is never held during I/O."""
+    """Checks the health of the site, and sends the system alerts and the heartbeat while it is the site's sender.
+
+    `component` is "validator" or "api". The lock keeps `close` from running during a step, and is never held during
+    I/O.
+    """
 
     def __init__(self, shared: Shared, component: str, clock: Clock) -> None:
         self._shared, self._clock, self._ident = shared, clock, token_hex(6)
@@ -70,7 +74,7 @@ class Monitor:
         )
         self._outbox, self._probe = _Outbox(), Probe()
         self._notifier: Notifier | None = None
-        self._is_chosen = False  # Its last check found it to be the sender.
+        self._is_chosen = False  # Whether the last check chose this monitor as the sender.
         self._published: dict[tuple[str, str], Finding] = {}
         self._check_at_s = self._seconds() + _CHECK_S
         self._beat_at, self._beat_fault, self._error = 0, "", ""
@@ -80,7 +84,7 @@ class Monitor:
         self._end = repeat(self.step, _STEP_S, f"monitor {component}")
 
     def observe(self, alerting: Alerting, is_notifying: bool) -> None:
-        """The validator calls this in each of its steps."""
+        """Copy the state of the outbox. The validator calls this in each of its steps."""
         if not is_notifying:
             self._outbox = _Outbox()
         elif self._seconds() - self._outbox.at_s >= _STEP_S:
@@ -88,7 +92,10 @@ class Monitor:
             self._outbox = _Outbox(self._seconds(), alerting.receivers(), cursors)
 
     def step(self) -> None:
-        """An error stops the heartbeat and this monitor's note, so that others notice it."""
+        """Run one round of checks and deliveries.
+
+        An error stops the heartbeat and the updates of this monitor's note, so that other monitors notice it.
+        """
         try:
             found = self._check() if self._seconds() >= self._check_at_s else None
             with self._lock:
@@ -198,7 +205,10 @@ class Monitor:
         self._publish(list(self._notifier.current.values()))
 
     def _is_sender(self) -> bool:
-        """Without Kafka, every monitor would find itself alone. They keep the choice from their last contact."""
+        """Whether this monitor is the site's sender.
+
+        Without Kafka, every monitor would see only itself as alive, so each keeps the choice from its last contact.
+        """
         presences = PRESENCES.all(self._notes.notes, self._clock.wall_ns())
         return sender_of(presences, self._shared.site, self._presence.at) == self._ident
 
@@ -211,7 +221,10 @@ class Monitor:
         PRESENCES.put(notes, self._ident, presence, now)
 
     def _publish(self, findings: Sequence[Finding]) -> None:
-        """The process's report takes these to `finality site status`, which reads the other alerts at their origin."""
+        """Add the monitor's own alerts to the process report, from which `finality site status` reads them.
+
+        That command reads the other alerts from the components that raised them.
+        """
         published = {(row.name, row.subject): row for row in findings if row.name in MONITOR_NAMES}
         for name, subject in self._published.keys() - published.keys():
             FAILURES.resolve(name, subject)
@@ -239,7 +252,10 @@ class Monitor:
             self._probe.send_if_due(self._site(), self._now())
 
     def _can_notify(self) -> bool:
-        """The probe cannot see every problem, such as one paused source. Those must have reached a receiver."""
+        """Whether the receivers work, and each problem that can hide a miss has been delivered to one of them.
+
+        The probe cannot detect every such problem. One paused source is an example.
+        """
         if LOGIN_WATCH.lockout:
             return False
         notifier = self._notifier

@@ -42,7 +42,10 @@ SYSTEM_ALERTS = Collection(
 
 
 class Notifier:
-    """It exists while its monitor is the site's sender. `current` has the findings of the open alerts, by group."""
+    """Opens, ends and delivers the system alerts. It exists while its monitor is the site's sender.
+
+    `current` has the findings of the open alerts, by group.
+    """
 
     def __init__(self, site: str, options: AlertOptions, notes: Notes, clock: Clock, senders: Senders) -> None:
         self._senders = senders
@@ -59,7 +62,7 @@ class Notifier:
         self._log = ServiceLog(SERVICE_LOG.write)
 
     def update(self, findings: Mapping[str, Finding], is_complete: bool) -> None:
-        """Open and end alerts. If some checks could not run, the absence of a finding ends nothing."""
+        """Open and end alerts. If some checks could not run, a missing finding does not end its alert."""
         now = self._clock.wall_ns() // 10**6
         elapsed = self._clock.monotonic_ns() // 10**6
         self._first_seen = {group: self._first_seen.get(group, elapsed) for group in findings}
@@ -98,7 +101,10 @@ class Notifier:
         return any(told.open and told.how == "taken" for told in self._alerts[group].told.values())
 
     def receivers(self) -> list[ReceiverHealth]:
-        """The receivers with something to deliver. Without further requests, an old fault would never clear."""
+        """Return the health of the receivers that have something to deliver.
+
+        The others get no further requests, so an old fault of theirs would never clear.
+        """
         return [
             line.health._replace(is_disabled=line.is_gone)
             for line in self._lines or ()
@@ -113,7 +119,7 @@ class Notifier:
             line.close()
 
     def _alerts_for(self, line: Line) -> dict[str, Standing]:
-        """A receiver would learn of its own outage only when that is over."""
+        """Return the alerts for a receiver, except that of its own outage, which could only arrive after it is over."""
         return {group: row for group, row in self._alerts.items() if group != f"receiver/{line.name}"}
 
     def _connect(self) -> list[Line]:
@@ -131,7 +137,10 @@ class Notifier:
         return lines
 
     def _load(self) -> None:
-        """Every change is saved at once, so a note differs only if another monitor was the sender for a while."""
+        """Reload the alerts from the notes.
+
+        Every change is saved at once, so a note differs only if another monitor was the sender for a while.
+        """
         stored = SYSTEM_ALERTS.all(self._notes, self._clock.wall_ns()).items()
         self._alerts = {key.partition("/")[2]: row.copy() for key, row in stored if key.startswith(f"{self._site}/")}
         self._last_seen = {group: at for group, at in self._last_seen.items() if group in self._alerts}

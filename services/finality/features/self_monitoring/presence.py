@@ -1,4 +1,4 @@
-"""Each monitor keeps a note up to date. From these notes, the monitors choose a sender and notice who has stopped."""
+"""The liveness note of each monitor. From these, the monitors choose a sender and detect stopped components."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _EFFECTS = {
 
 
 class Presence(msgspec.Struct, frozen=True):
-    """Times are ms UTC. `is_notifying` marks the validator that sends the job alerts."""
+    """A monitor's liveness note. Times are ms UTC. `is_notifying` marks the validator that sends the job alerts."""
 
     site: str
     component: str
@@ -68,7 +68,7 @@ def stopped(component: str) -> Finding:
 def missing_parts(
     presences: abc.Collection[Presence], site: str, active: str, sites: abc.Collection[str], now: int
 ) -> Iterator[Finding]:
-    """The sites and components that have stopped. A standby or an API is missed only if it has run before."""
+    """Yield the sites and components that have stopped. A standby or an API counts only if it has run before."""
     for name in sites:
         rows = [row for row in presences if row.site == name]
         alive = [row for row in rows if row.is_alive(now)]

@@ -1,4 +1,4 @@
-"""Sends jobs of Finality's own through ingest and certification, and sees whether the outbox gets past them."""
+"""Sends synthetic jobs through ingest and certification, and checks that the outbox processes their entries."""
 
 from __future__ import annotations
 
@@ -20,12 +20,16 @@ __all__ = ["Place", "Probe"]
 
 Place = tuple[int, int]  # the epoch and index of an entry
 _EVERY_MS = 60_000
-_ROUNDS = 3  # The fold remembers each job, so the partitions take turns over this many probes.
+# The state machine remembers each job, so one probe covers only a share of the partitions. This many cover all.
+_ROUNDS = 3
 _MARKER = f'"job":"{PROBE_PREFIX}'.encode()
 
 
 class Probe(Subscriber):
-    """One probe is under way at a time. `is_lost` is set from a probe that did not come out until one does."""
+    """An end-to-end probe, of which one is in flight at a time.
+
+    `is_lost` is set when a probe does not complete in time, and cleared when one does.
+    """
 
     def __init__(self) -> None:
         self.is_lost = False
@@ -35,7 +39,7 @@ class Probe(Subscriber):
         self._latest: dict[int, Place] = {}
 
     def send_if_due(self, site: OpenSite, now: int) -> None:
-        """A lost probe is repeated on the same partitions. Raises `DependencyError`."""
+        """Send a probe if one is due. A lost probe is repeated on the same partitions. Raises `DependencyError`."""
         if 0 <= now - self._sent_at < _EVERY_MS:
             return
         partitions, has_ticks = site.genesis.partitions, site.genesis.parameters.log_time == "ticks"
@@ -48,7 +52,7 @@ class Probe(Subscriber):
             events.send([{"job": key, "phase": "SUCCEEDED", **times} for key in self._jobs])
 
     def other(self, partition: int, entry: CertifiedEntry) -> None:
-        """See `Subscriber`. An entry's log time proves that the fold has fired every timer up to that time."""
+        """See `Subscriber`. An entry's log time proves that the state machine has fired every timer up to that time."""
         if _MARKER in entry.entry:
             document = entry.decoded()
             if int(str(document.get("time") or -1)) >= self._timer_ns:
@@ -67,7 +71,7 @@ class Probe(Subscriber):
             jobs[key] = certified[key], self._latest.get(certified[key], (0, 0))
 
     def has_come_out(self, cursors: Mapping[int, Place]) -> bool:
-        """True once for each probe, when the outbox has processed everything up to its entries."""
+        """Return True once for each probe, when the outbox has processed everything up to its entries."""
         if not self._jobs or not all(row and cursors.get(row[0], (0, 0)) >= row[1] for row in self._jobs.values()):
             return False
         self._first_partition += len(self._jobs)

@@ -71,7 +71,7 @@ def chosen(notes: Notes, subject: Subject, now: int) -> tuple[str, ...]:
 
 
 def is_destination(name: str) -> bool:
-    """Tell a destination from a configured receiver, whose name can contain neither `#` nor `@`."""
+    """Whether a name is a destination. The name of a configured receiver can contain neither `#` nor `@`."""
     return name.startswith("#") or "@" in name
 
 

@@ -99,12 +99,12 @@ class DestinationTest(msgspec.Struct):
 
 
 def break_document(period: Break) -> SeriesBreak:
-    """A stored break with its times as text."""
+    """Convert a stored pause or retirement to its API document."""
     return SeriesBreak(by=period.by, reason=period.reason, at=_time(period.since), until=_time(period.until))
 
 
 def excuse_document(job: str, excuse: Excuse) -> Excused:
-    """A stored excuse with its time as text."""
+    """Convert a stored excuse to its API document."""
     return Excused(job=job, by=excuse.by, reason=excuse.reason, at=_time(excuse.at))
 
 

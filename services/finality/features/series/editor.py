@@ -60,7 +60,7 @@ _PAUSE_NS = range(60 * 10**9, 366 * 86_400 * 10**9 + 1)
 
 
 class Editor:
-    """Makes changes for one reason, in the name of the current actor. Invalid input raises `UsageError`."""
+    """Changes series on behalf of the current actor, with one audit reason. Invalid input raises `UsageError`."""
 
     def __init__(self, registry: Registry, jobs: IndexReader, reason: str, via: Write | None = None) -> None:
         _check_text("reason", reason, _MAX_REASON)

@@ -1,4 +1,4 @@
-"""Finds the labels of a series, which a missed run has no other way to know."""
+"""Finds the labels of a series. A missed run has no events, so it takes its labels from earlier runs."""
 
 from __future__ import annotations
 
@@ -23,10 +23,11 @@ def recent_labels(
     split_by: Sequence[str],
     own: Mapping[str, str],
 ) -> list[dict[str, str]]:
-    """The labels of the last two runs before a missed one, newest first.
+    """Return the labels of the last two runs before a missed run, newest first.
 
-    Only runs with its `own` values of the `splitBy` labels count. Those labels are left out, so it keeps its member.
-    If its series has never run, as when its name was made up from a pattern, the last run of its contract counts.
+    Only runs whose `splitBy` labels have the values in `own` count. Those labels are left out of the result, so that
+    the missed run keeps its member. If the series has never run, as when its name was derived from a pattern, the last
+    run of its contract is used.
     """
     member = {name: own[name] for name in split_by if name in own}
     keys = jobs.ask(latest_real_runs, tenant, series, until, member, 2)

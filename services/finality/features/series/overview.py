@@ -37,7 +37,7 @@ class Selection(NamedTuple):
 
 
 class Overview:
-    """One object serves one request. `contracts` are given by tenant and name."""
+    """Answers the queries about series for one request. `contracts` are keyed by tenant and name."""
 
     def __init__(self, jobs: IndexReader, registry: Registry, contracts: ContractSet) -> None:
         self.jobs, self.registry, self.contracts = jobs, registry, contracts
@@ -59,7 +59,7 @@ class Overview:
         return list(filter(None, rows)), Counter(head.state for head in heads), retired
 
     def find(self, tenant: str, name: str) -> SeriesRuns | None:
-        """One series, which may be retired."""
+        """Return one series, even if it is retired, or None."""
         rows, _ = self.jobs.series(SeriesQuery(None, tenant, name), 1)
         if rows and rows[0].members > 1 and self.dismissal(rows[0].worst.run):
             return rows[0]._replace(worst=self._worst(tenant, name) or rows[0].worst)
@@ -81,7 +81,7 @@ class Overview:
                     yield name, self.contracts[place]
 
     def dismissal(self, run: Run) -> str:
-        """Why a run does not make its series failing or late although it otherwise would, or ""."""
+        """Return the reason why a failed or late run does not count against its series, or ""."""
         return self.registry.dismissal(run) if run.state in _TROUBLED else ""
 
     def state_of(self, run: Run) -> RunState:
@@ -109,7 +109,7 @@ class Overview:
         }
 
     def settings(self, tenant: str, name: str) -> SeriesSettings:
-        """How a series is managed."""
+        """Return the owner, labels, pause, sharing and other settings of a series."""
         own = [self.contracts[place] for place in self.contracts if place[0] == tenant]
         later = [one.name for one in own if one.terms and any(row.series == name for row in one.terms.after.values())]
         fields = self.managed_fields(tenant, name, self.find(tenant, name))
@@ -134,7 +134,10 @@ class Overview:
         return sorted({owner for tenant, owner in visible if owner and query.tenant in ("", tenant)})
 
     def shared(self, tenants: frozenset[str] | None) -> list[SharedSeries]:
-        """The series that are shared with these tenants. An excuse does not help them, so it is ignored here."""
+        """Return the series that are shared with these tenants.
+
+        Excuses are ignored, because the result is still missing.
+        """
         found = []
         for _, share in sorted(SHARES.all(self.registry.notes, self.registry.now()).items()):
             if tenants is None or tenants.intersection(share.tenants):

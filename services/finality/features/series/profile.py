@@ -30,7 +30,10 @@ _LABEL = re.compile("[!-<>-~]{1,128}")
 
 
 class Profile(msgspec.Struct, frozen=True, omit_defaults=True):
-    """`tags` are its labels; see `tags_of`. `is_mixed` says that it stands for series with different owners."""
+    """The descriptive fields of a series.
+
+    `tags` are its labels; see `tags_of`. `is_mixed` means that it combines series with different owners.
+    """
 
     owner: str = ""
     description: str = ""
@@ -83,7 +86,7 @@ def combined(profiles: Sequence[Profile], lead: Profile | None = None) -> Profil
 
 
 def with_texts_of(other: Profile | None, profile: Profile) -> Profile:
-    """A profile with the owner, description and runbook of another one, if there is one."""
+    """Return `profile` with the owner, description and runbook of `other`, if that is given."""
     if other is None:
         return profile
     return msgspec.structs.replace(profile, owner=other.owner, description=other.description, runbook=other.runbook)

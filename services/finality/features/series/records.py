@@ -18,7 +18,7 @@ _KEPT_MS = 400 * 86_400_000
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """`fields` replace those of the contract, and `labels` those of the runs."""
+    """The stored settings of a series. `fields` override those of the contract, and `labels` those of the runs."""
 
     tenant: str
     name: str

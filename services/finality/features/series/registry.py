@@ -1,4 +1,4 @@
-"""Reads what people have decided about series and runs. It has the one rule for which misses need no attention."""
+"""Reads the stored settings, pauses and excuses. It holds the only rule for which misses need no attention."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Registry:
         return BREAKS.changes(self.notes) + EXCUSES.changes(self.notes)
 
     def settings(self, tenant: str, name: str) -> Settings:
-        """What `series set` has stored."""
+        """Return the settings that `series set` has stored."""
         return SETTINGS.get(self.notes, series_id(tenant, name), self.now()) or Settings(tenant, name)
 
     def describe(
@@ -53,7 +53,7 @@ class Registry:
         return found.periods if found else ()
 
     def current_break(self, tenant: str, name: str, jobs: IndexReader) -> Break | None:
-        """The break in effect. A new run ends a retirement even before the validator has recorded that."""
+        """Return the pause or retirement in effect. A new run ends a retirement before the validator records that."""
         last = next(reversed(self.breaks(tenant, name)), None)
         if last is None or not last.outlasts(self.now() // 10**6):
             return None
@@ -70,7 +70,7 @@ class Registry:
         return found.tenants if found else ()
 
     def excuse(self, job: str, attempts: int | None, began: int = 0) -> Excuse | None:
-        """The excuse of a key. It covers neither a further attempt nor a run that `began` after it was given."""
+        """Return a job's excuse. It covers neither a further attempt nor a run that `began` after it was given."""
         found = EXCUSES.get(self.notes, job, self.now())
         is_covered = found is not None and (attempts or 1) <= found.attempts and began <= found.at + _SKEW_MS
         return found if is_covered else None
@@ -89,7 +89,10 @@ class Registry:
         return self.dismissal_of(run.job, run.group, run.judged_attempts, run.began // 10**6, missed // 10**6)
 
     def dismissal_of(self, job: str, series: str, attempts: int | None, began: int, missed: int) -> str:
-        """Every break covers the slots that were missed before its end. A retirement also covers earlier runs."""
+        """Return the reason why a job's miss needs no attention, or "".
+
+        A pause or a retirement covers the slots that were missed before its end. A retirement also covers earlier runs.
+        """
         if excuse := self.excuse(job, attempts, began or missed):
             return excuse.text
         for period in reversed(self.breaks(parse_job_key(job).tenant, series)):
@@ -106,7 +109,10 @@ def had_begun(run: Run, excused_ms: int) -> bool:
 
 
 def _began_ms(run: Run) -> int:
-    """When the attempt that counts began at the latest. A wrong clock can put its start after its entry."""
+    """Return the latest time at which the relevant attempt can have begun.
+
+    A wrong clock can put the reported start after the time of its entry.
+    """
     if failure := run.standing_failure:
         return min(failure.missed_ns, failure.time_ns) // 10**6
     return min(run.began, run.time_ns or run.began) // 10**6

@@ -20,7 +20,7 @@ _MAX_CANDIDATES = 20
 
 
 def successor_of(jobs: IndexReader, tenant: str, name: str) -> str:
-    """The name of such a series of the same tenant, or "". If several fit, the one with the most similar name."""
+    """Return the name of the tenant's series that replaced this one, or "". Of several, the most similar name wins."""
     runs = _recent_runs(jobs, tenant, name)
     slots = [run.began for run in takewhile(lambda run: run.state == "missed", runs)]
     keys = jobs.ask(latest_real_runs, tenant, name, LATEST, {}, 1) if slots else []

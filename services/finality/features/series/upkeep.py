@@ -1,4 +1,4 @@
-"""The validator's work on the notes of series."""
+"""The validator's periodic maintenance of retirements and excuses."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _SPARE_DAYS = 30
 
 
 def end_retirements(jobs: IndexReader, registry: Registry) -> None:
-    """Record the return of each retired series that has run again."""
+    """End the retirement of each series that has run again."""
     if BREAKS.changes(registry.notes):
         with acting_as("finality validator"):
             for tenant, name in jobs.ask(first_runs_after, registry.retirements()):
@@ -23,7 +23,10 @@ def end_retirements(jobs: IndexReader, registry: Registry) -> None:
 
 
 def expire_excuses(jobs: IndexReader, registry: Registry, retention_days: int) -> None:
-    """Let the excuses expire whose runs no report can show. Another index may reach further back than this one."""
+    """Expire the excuses of runs that no report can show any more.
+
+    Another index may keep more history than this one.
+    """
     now = registry.now()
     oldest = now // 10**6 - (retention_days + _SPARE_DAYS) * 86_400_000
     for job, excuse in EXCUSES.all(registry.notes, now).items():

@@ -44,10 +44,10 @@ def _check_field(line: str, is_cron: bool) -> None:
 
 
 class Schedule:
-    """Raises `ScheduleError` for an `expect` that cannot be evaluated.
+    """A parsed schedule. Raises `ScheduleError` for an `expect` that cannot be evaluated.
 
-    field: the key that holds the schedule. interval: of `every` or `successEvery`, else 0. is_rolling: the interval
-    counts from the previous run, so there are no fixed slots.
+    `field` is the key that holds the schedule. `interval` is that of `every` or `successEvery`, or else 0. `is_rolling`
+    means that the interval counts from the previous run, so there are no fixed slots.
     """
 
     def __init__(self, expect: Expect) -> None:

@@ -34,8 +34,11 @@ _TERM = re.compile(r"(?:[*?]|(\w+)(?:-(\w+))?|(?=/))(?:/([0-9]{1,4}))?")
 
 
 class _Rules(NamedTuple):
-    """fields: in their order, of which the first `fewest` are required. weekdays: the lowest, which is Sunday, and the
-    highest number. is_extended: L, W and # are allowed. wraps: a range such as 22-2 is allowed."""
+    """The syntax of a cron dialect.
+
+    `fields` is in order, and the first `fewest` are required. `weekdays` has the lowest number, which is Sunday, and
+    the highest. `is_extended` allows L, W and #. `wraps` allows a range such as 22-2.
+    """
 
     fields: tuple[str, ...]
     fewest: int

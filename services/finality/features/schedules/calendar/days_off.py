@@ -16,7 +16,7 @@ _DAY = timedelta(days=1)
 
 
 class DaysOff:
-    """Raises `ScheduleError` for an invalid date, an unknown country or an empty pause."""
+    """A schedule's days off. Raises `ScheduleError` for an invalid date, an unknown country or an empty pause."""
 
     def __init__(self, expect: Expect, zone: ZoneInfo) -> None:
         self._zone = zone

@@ -24,7 +24,7 @@ _MULTIPLIER, _INCREMENT, _MODULUS = 0x5DEECE66D, 11, 2**48  # from the specifica
 
 
 class JenkinsHash:
-    """Each `H` takes the next number of one sequence, so resolve the lines of a schedule in their order."""
+    """Resolves `H` for one job. Each takes the next number of one sequence, so resolve the lines in their order."""
 
     def __init__(self, job: str | None) -> None:
         self._job = job

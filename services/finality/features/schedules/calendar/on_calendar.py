@@ -32,7 +32,7 @@ _ADVICE = "write weekdays, a date and a time, as in 'Mon..Fri *-*-* 05:00'"
 
 
 def parse_calendar(line: str) -> Pattern:
-    """One value of OnCalendar, without its time zone. Raises `ScheduleError`."""
+    """Parse one value of OnCalendar, without its time zone. Raises `ScheduleError`."""
     event = _EVENT.fullmatch(_SHORTHANDS.get(line.lower(), line.lower()) + " ")
     if event is None:
         raise ScheduleError(f"has {line[:60]!r}, which is not a calendar event", _ADVICE)

@@ -21,7 +21,7 @@ Repeated = Literal["first", "second", "both"]  # Which occurrence of a time in t
 
 
 class ScheduleError(ValueError):
-    """A schedule that cannot be evaluated. field: the key of `expect` that is wrong."""
+    """A schedule cannot be evaluated. `field` is the key of `expect` that is wrong."""
 
     def __init__(self, reason: str, advice: str = "", field: str = "") -> None:
         super().__init__(reason)
@@ -29,21 +29,32 @@ class ScheduleError(ValueError):
 
 
 class Day(NamedTuple):
-    """number: of the day, or 0 for the last one and -1 for the one before. is_nearest: the nearest Monday to Friday."""
+    """A day of the month in a schedule.
+
+    `number` is the day, or 0 for the last day and -1 for the day before it. `is_nearest` selects the Monday to Friday
+    that is nearest to that day.
+    """
 
     number: int
     is_nearest: bool = False
 
 
 class Weekday(NamedTuple):
-    """number: 0 is Sunday. nth: its occurrence in the month, `LAST`, or 0 for every one."""
+    """A weekday in a schedule.
+
+    `number` is 0 for Sunday. `nth` is its occurrence in the month, `LAST`, or 0 for every occurrence.
+    """
 
     number: int
     nth: int = 0
 
 
 class Pattern(NamedTuple):
-    """times: seconds after local midnight, sorted. years: None for all. is_either: one matching day field is enough."""
+    """One parsed line of a schedule.
+
+    `times` are sorted seconds after local midnight. `years` is None for all years. If `is_either` is set, a date needs
+    to match only one of `days` and `weekdays`.
+    """
 
     times: tuple[int, ...]
     days: frozenset[Day]
@@ -56,7 +67,7 @@ class Pattern(NamedTuple):
 
 
 def times_of(pattern: Pattern, zone: ZoneInfo, after: int) -> Iterator[int]:
-    """The matching times after this one, in seconds since 1970. A clock change can repeat a time."""
+    """Yield the matching times after `after`, in seconds since 1970. A clock change can repeat a time."""
     for day in _dates(pattern, datetime.fromtimestamp(after, zone).date() - _DAY):
         midnight = datetime.combine(day, time(), zone)
         if midnight.utcoffset() == (midnight + _DAY).replace(fold=1).utcoffset():
