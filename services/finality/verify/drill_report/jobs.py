@@ -1,4 +1,4 @@
-"""What the certified log says of jobs, and whether that is the truth."""
+"""Compares the outcomes in a drill's certified log with the expected outcomes of its load."""
 
 from __future__ import annotations
 
@@ -17,9 +17,11 @@ _OPEN = ("", "")
 
 
 class Jobs:
-    """doubled: jobs with more than one outcome. known: rows of the truth. wrong: job, wanted, found; sorted.
+    """Collects the jobs' outcomes and compares them with the expected ones.
 
-    is_known: there is a truth."""
+    `doubled` has the jobs with more than one outcome, and `wrong` has sorted (job, expected, found) rows. `known`
+    counts the expected rows, and `is_known` is true if the report contains any expectations.
+    """
 
     def __init__(self) -> None:
         self.doubled: set[str] = set()
@@ -28,10 +30,10 @@ class Jobs:
         self.wrong: list[tuple[str, str, str]] = []
         self._said: dict[str, tuple[str, str]] = {}  # phase and outcome
         self._ended: set[str] = set()
-        self._words: dict[tuple[str, str], tuple[str, str]] = {}  # few, so each is kept once
+        self._words: dict[tuple[str, str], tuple[str, str]] = {}  # interns the few distinct pairs
 
     def take(self, entry: bytes) -> None:
-        """The next certified entry."""
+        """Process the next certified entry."""
         if b'"job"' not in entry:
             return
         document = json.loads(entry)
@@ -45,7 +47,7 @@ class Jobs:
             (self.doubled if job in self._ended else self._ended).add(job)
 
     def judge(self, folder: Folder) -> None:
-        """Hold everything that was said against the truth."""
+        """Compare every job's latest result with the expected one."""
         if JOBS not in folder.files:
             return
         self.is_known = True
@@ -62,7 +64,7 @@ class Jobs:
 
     @property
     def shown(self) -> list[dict[str, Any]]:
-        """The first of those that are wrong."""
+        """The first jobs with a wrong result, as the report lists them."""
         return [{"job": job, "wanted": wanted, "found": found} for job, wanted, found in self.wrong[:_SHOWN]]
 
 

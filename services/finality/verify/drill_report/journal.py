@@ -1,4 +1,4 @@
-"""The journal of a drill: what it did and saw, as far as figures need it."""
+"""Parses a drill's journal, which records what the drill did and observed."""
 
 from __future__ import annotations
 
@@ -11,17 +11,18 @@ from finality.verify.drill_report.witness import Witnessed
 __all__ = ["JOURNAL", "Journal"]
 
 JOURNAL = "raw/journal.ndjson"
-LONGEST = 31 * 86_400  # seconds of a drill
+LONGEST = 31 * 86_400  # the longest drill, in seconds
 _BREAKS = ("kill", "pause", "resume", "start", "cut", "heal", "flush-redis")
 
 
 class Journal:
-    """began, ended, faults: ms since 1970. events: what was broken and repaired. ids: topic ids by (site, topic).
+    """The contents of a drill's journal. Raises `Failed` if it is missing or has an invalid line.
 
-    real: the real namespace was drilled, where takeovers up to `epoch` had been before. since: by site, rows that say
-    where the records of each partition begin; positions: the input positions among that.
-
-    Raises `Failed` when it is missing, or a line is not what it must be."""
+    - `began`, `ended` and `faults` are in ms since 1970. `events` lists the injected faults and their repairs.
+    - `ids` has the topic IDs by (site, topic).
+    - `real` is true if the drill ran in the real namespace, where the epochs up to `epoch` predate it.
+    - `since` has, by site, the state at which each partition's records start. `positions` has only its input positions.
+    """
 
     def __init__(self, folder: Folder) -> None:
         self.began = self.ended = -1
@@ -78,7 +79,7 @@ class Journal:
 
     @property
     def settings(self) -> list[dict[str, Any]]:
-        """Those that are not the same everywhere."""
+        """The settings that differ between sites."""
         found = []
         for name in sorted({name for values in self._settings.values() for name in values}):
             values = {site: known[name] for site, known in self._settings.items() if name in known}
@@ -88,7 +89,7 @@ class Journal:
 
     @property
     def untouched(self) -> bool:
-        """What there is beside the drill is as it was."""
+        """Whether the resources outside the drill are the same after it as before."""
         return all(
             seen.keys() >= {"before", "after"} and seen["before"] == seen["after"] for seen in self._around.values()
         )

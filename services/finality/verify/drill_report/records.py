@@ -1,4 +1,4 @@
-"""Kafka's records as a report keeps them: one row of JSON each, in the order of partition and offset."""
+"""Reads the Kafka records stored in a drill report: one JSON row each, ordered by partition and offset."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _SOURCE = re.compile(
 
 
 class Record(NamedTuple):
-    """timestamp: ms since 1970."""
+    """One stored Kafka record. `timestamp` is in ms since 1970."""
 
     partition: int
     offset: int
@@ -32,7 +32,7 @@ class Record(NamedTuple):
 
 
 def records(folder: Folder, name: str) -> Iterator[Record]:
-    """The records of a raw file. Raises `Failed` for a row that is none, or stands in the wrong place."""
+    """Yield the records of a raw file. Raises `Failed` for a row that is invalid or out of order."""
     last = (-1, -1)
     for number, row in enumerate(folder.rows(name), 1):
         try:
@@ -56,12 +56,12 @@ def _bytes(text: Any) -> bytes | None:
 
 def _name(text: str) -> str:
     if not text.isascii():
-        text.encode()  # half a character has no bytes, so Kafka never had it
+        text.encode()  # This rejects a lone surrogate, which cannot have come from Kafka.
     return text
 
 
 class Stream:
-    """Records of a raw file, to be taken partition by partition, in rising order; none where there is no such file."""
+    """Reads a raw file's records one partition at a time, in ascending order. A missing file has no records."""
 
     def __init__(self, folder: Folder, name: str) -> None:
         self._name = name
@@ -69,24 +69,24 @@ class Stream:
         self._next = next(self._rows, None)
 
     def of(self, partition: int) -> Iterator[Record]:
-        """Those of one partition."""
+        """Yield the records of one partition."""
         while self._next is not None and self._next.partition == partition:
             record, self._next = self._next, next(self._rows, None)
             yield record
 
     def end(self) -> None:
-        """All partitions were taken. Raises `Failed` when there are others."""
+        """Raise `Failed` if records remain after all known partitions have been read."""
         if self._next is not None:
             raise Failed(f"{self._name}: partition {self._next.partition} is not in the genesis")
 
 
 def header(headers: Headers, name: str) -> bytes | None:
-    """The first content of that name; None when it has none."""
+    """Return the value of the first header with this name, or None."""
     return next((content for title, content in headers if title == name), None)
 
 
 def places_of(value: bytes | None, headers: Headers) -> list[tuple[Place, int]]:
-    """The source partition and offset of each event of an input record; none for one that names none."""
+    """Return the source partition and offset of each event in an input record, if it has source coordinates."""
     marks = [header(headers, "fn-src") or b""]
     if header(headers, "fn-kind") == b"pack":
         marks = [mark for _, mark in events_of(value or b"", headers) or ()]

@@ -1,4 +1,4 @@
-"""Starts the second implementation from the checkpoint that a report keeps."""
+"""Starts the refold, the independent fold implementation, from the checkpoint stored in a drill report."""
 
 from __future__ import annotations
 

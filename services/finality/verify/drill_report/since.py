@@ -1,6 +1,6 @@
-"""Where the records of a partition begin, if not with their first one: what acceptance holds there.
+"""Parses the acceptance state at which a report's records start, if they do not start at the genesis.
 
-The journal says it, and a stranger may have written the journal: so each value is looked at before it is used.
+The state comes from the journal, which is untrusted, so every value is validated before use.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _HASH = re.compile(r"[0-9a-f]{64}")
 
 
 class Since(NamedTuple):
-    """log_records: how many were accepted before, which is the place of a copy."""
+    """The starting state of both logs. `log_records` counts the earlier accepted log records, as copy headers do."""
 
     input: Input
     log: Log
@@ -40,7 +40,7 @@ def _count(value: Any) -> int:
 
 
 def _small(value: Any) -> int:
-    """What is hashed as four bytes, and may still grow; an ordinal begins with -1."""
+    """Validate a number that is hashed as four bytes and may still grow. An ordinal starts at -1."""
     if not -1 <= is_whole(value) < 2**31:
         raise BadJson("is out of range")
     return int(value)
@@ -70,7 +70,7 @@ _LOG = {
 
 
 def since_of(row: Any, genesis: bytes, partition: int) -> Since:
-    """The place of one partition, by its row in the journal. Raises ValueError for what is none."""
+    """Parse one partition's starting state from its journal row. Raises ValueError if it is invalid."""
     try:
         tree = document_of(json.dumps(row).encode())
     except RecursionError:

@@ -1,4 +1,4 @@
-"""All inputs and logs of a drill, and its sources held against them."""
+"""Reads the inputs and logs of all sites in a drill, and checks its source records against them."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def site_names(folder: Folder) -> list[str]:
 
 
 def read_sites(folder: Folder, commands: Commands, journal: Journal, jobs: Jobs) -> dict[Home, Site]:
-    """Every site in every generation. jobs: told what the log of the one that leads says."""
+    """Read every generation of every site, and pass the final active site's certified entries to `jobs`."""
     if not commands.genesis:
         return {}
     matches = filter(None, map(_TOPIC.fullmatch, folder.files))
@@ -59,7 +59,7 @@ def read_sites(folder: Folder, commands: Commands, journal: Journal, jobs: Jobs)
 
 
 def _since(journal: Journal, commands: Commands, site: str) -> list[Since]:
-    """Where the records of a site begin; none where they are whole."""
+    """Return the starting state of each of a site's partitions, or [] if its records are complete."""
     if site not in journal.since:
         return []
     rows = journal.since[site]
@@ -72,8 +72,11 @@ def _since(journal: Journal, commands: Commands, site: str) -> list[Since]:
 
 
 class Sources:
-    """Records of the source topics. count: all. lost: those that the leading site's input lacks. unread: by epoch,
-    those that the old site had not read. None where nobody can say."""
+    """Counts the records of the source topics. A value is None if it cannot be determined.
+
+    `count` is the total, and `lost` counts those missing from the final active site's input. `unread` counts, by epoch,
+    those that the old site had not read.
+    """
 
     def __init__(self, folder: Folder, commands: Commands, journal: Journal, sites: Mapping[Home, Site]) -> None:
         self.count = 0
@@ -88,7 +91,7 @@ class Sources:
                 continue
             topic = journal.ids.get((match[1], match[2]))
             left = [row for row in commands.takeovers if row.old[0] == match[1]]
-            if topic is None:  # nobody can say which records of the input came from here
+            if topic is None:  # Without its ID, input records cannot be traced to this topic.
                 self.lost = None
                 self.unread |= {row.epoch: None for row in left}
             for number, rows in groupby(records(folder, name), itemgetter(0)):
@@ -98,7 +101,7 @@ class Sources:
     def _read(
         self, rows: Iterator[Record], places: Mapping[Home, array[int] | tuple[()]], leads: Home, left: list[Takeover]
     ) -> None:
-        """One source partition. left: takeovers from its site."""
+        """Count the records of one source partition. `left` lists the switchovers and failovers away from its site."""
         known = {home: set(places.get(home, ())) for home in (leads, *[row.old for row in left])}
         for record in rows:
             self.count += 1

@@ -11,7 +11,7 @@ __all__ = ["Witnessed"]
 
 
 class Witnessed:
-    """`read` raises `KeyError` or `TypeError` for a malformed line."""
+    """Tallies a drill's notifications and reruns. `read` raises `KeyError` or `TypeError` for a malformed line."""
 
     def __init__(self) -> None:
         self._is_present = False

@@ -1,10 +1,10 @@
-"""The second implementation of acceptance, fold and chain: simple, and independent of the first.
+"""The refold: a second, deliberately simple implementation of acceptance, the fold and the hash chain.
 
-It shares no module with the fast fold, save the one file that binds the CEL library. Where the fast one tracks which
-items have changed, this one writes out every item at each digest.
-`verify` and the tests hold the two against each other, byte by byte.
+It shares no module with the production fold, except the one that wraps the CEL library. The production fold tracks
+which items have changed, while this one serializes every item at each digest. `verify` and the tests compare the two
+byte for byte.
 
-Leaves out: everything that needs no second opinion (Kafka, Redis, votes, publishing).
+Kafka, Redis, voting and publishing need no independent check, and are not reimplemented.
 """
 
 from finality.verify.refold.checking import check_partition

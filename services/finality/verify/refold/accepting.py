@@ -1,6 +1,7 @@
-"""Which records count: acceptance of the input log and of the certified log, a second time.
+"""The refold's acceptance rules for the input log and the certified log.
 
-Both are functions of (what was accepted before, the next record). A refusal is a word; nothing is ever raised.
+Both are functions of the accepted state and the next record. They return a reason code for an unaccepted record, and
+never raise.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ def copy_position(content: bytes | None) -> int | None:
 
 @dataclass(frozen=True)
 class Input:
-    """The accepted input so far."""
+    """The acceptance state of an input partition."""
 
     position: int = 0
     chain: bytes = ZERO
@@ -56,7 +57,7 @@ class Input:
 def accept_record(
     key: bytes | None, value: bytes | None, headers: Headers, before: Input, home: Home
 ) -> tuple[Input, bytes, Headers] | str:
-    """(what is accepted after it, kind, carried headers), or why the record does not count."""
+    """Return (new state, kind, headers without the copy header), or the reason why the record is not accepted."""
     kinds = [content for name, content in headers if name == "fn-kind"]
     kind = (kinds[-1] if kinds else None) or b""
     if not kind:
@@ -114,7 +115,7 @@ Rule = tuple[str, dict[str, str], int]  # site, its voters with their public key
 
 @dataclass(frozen=True)
 class Log:
-    """The accepted certified log so far."""
+    """The acceptance state of a certified log."""
 
     stream: bytes
     sites: tuple[Rule, ...]
@@ -132,7 +133,7 @@ class Log:
 
     @classmethod
     def begin(cls, genesis: dict[str, Any], stream: bytes) -> Log:
-        """Of an empty log."""
+        """Return the state of an empty log."""
         home = (genesis["site"], genesis["generation"])
         return cls(stream, rules_of(genesis["sites"]), home, chain_start(stream), genesis["fold_version"])
 
@@ -149,7 +150,7 @@ class LogRow:
 
 
 def rules_of(rows: list[dict[str, Any]]) -> tuple[Rule, ...]:
-    """Who votes at each site, by the rows of genesis or of a command."""
+    """Return each site's voters and quorum from the rows of a genesis record or a command."""
     found = []
     for row in rows:
         keys = row.get("keys") or [""] * len(row["voters"])
@@ -188,7 +189,7 @@ _BLOCK: dict[str, Any] = {
 
 
 def accept_log(value: bytes | None, before: Log, home: Home, copied: bool) -> tuple[Log, list[LogRow]] | str:
-    """(what is accepted after it, the entries that it certifies), or why the record does not count."""
+    """Return (new state, certified entries), or the reason why the record is not accepted."""
     try:
         rest, entries = entry_rows(value or b"") or (value or b"", None)
         tree = document_of(rest)
@@ -249,7 +250,7 @@ def _leader(record: dict[str, Any], before: Log, home: Home, copied: bool) -> tu
 
 
 def _names_its_order(proof: dict[str, Any], record: dict[str, Any], stream: bytes) -> bool:
-    """The proof has the epoch entry, and what was attested follows from it."""
+    """Whether the proof contains this epoch's control entry, and the attested chain hash follows from it."""
     entry, previous = proof.get("entry", ""), proof.get("previous", "")
     index, position = proof.get("index", 0), proof["position"]
     ordinal, fold = proof.get("ordinal", 0), proof.get("fold", 0)
@@ -274,7 +275,7 @@ def _is_quorum(votes: list[list[str]], site: Rule) -> bool:
 
 
 def _signed(votes: list[list[str]], site: Rule, stream: bytes, fact: dict[str, Any], place: str) -> bool:
-    """Whoever has a key has signed the fact. place: the name of its index."""
+    """Whether every voter signed the fact, if the voters have keys. `place` is the name of the fact's index field."""
     if not any(site[1].values()):
         return True
     numbers = (fact[place], fact["position"])
@@ -348,7 +349,7 @@ def _control(entry: bytes) -> dict[str, Any]:
 
 
 def _rule(entry: bytes, log: Log) -> Log | str:
-    """A control entry rules from the next index."""
+    """Apply a control entry, with effect from the next index."""
     try:
         found = _control(entry)
     except BadJson:

@@ -1,4 +1,4 @@
-"""The rules that depend on age: milestones, forgetting, stale jobs, and the switch."""
+"""The refold's rules for age: milestones, eviction of finished jobs, stale jobs, and the switch to fold version 3."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ __all__ = ["AHEAD", "Ageing", "date_of_event", "source_of"]
 
 AHEAD = 300 * 10**9
 DAY = 86_400 * 10**9
-MILESTONES = 720  # in one `memory`
-KEPT = 1000  # tombstones of earlier versions that one digest passes over
+MILESTONES = 720  # per `memory` period
+KEPT = 1000  # the most tombstones of earlier versions that one digest skips
 SOURCES = 10_000
 SOURCE_MEMORIES = 12
 
@@ -24,7 +24,7 @@ def source_of(key: str) -> str:
 
 
 def date_of_event(event: dict[str, Any]) -> int | None:
-    """The first time that an event has."""
+    """Return the first of `at`, `end`, `start` and `created` that the event has, or None."""
     return next((int(event[name]) for name in ("at", "end", "start", "created") if event[name]), None)
 
 

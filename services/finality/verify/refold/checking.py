@@ -1,8 +1,9 @@
-"""Judges one partition: is the certified log exactly what its input says, and if not, where first.
+"""Checks that one partition's certified log is exactly what its input produces, and finds the first difference.
 
-Two ways to differ. A block that counts, but says something else than this code computes (`Refold.verdict`). And a block
-in the place of the next one that does not even recompute: damaged bytes, since a leader's mistakes would carry a quorum
-of other values. Records that acceptance ignores for other reasons (deposed or doubled writers) are counted, no more.
+There are two kinds of difference. An accepted block can differ from what the refold computes (`Refold.verdict`). Or the
+next block's hash chain does not recompute, which means damaged bytes, because a leader's mistake would carry a quorum
+of different hashes. Records that are ignored for other reasons, such as those of deposed or duplicate leaders, are only
+counted.
 """
 
 from __future__ import annotations
@@ -24,10 +25,11 @@ def check_partition(
     log: Iterable[tuple[bytes | None, Headers]],
     inputs: Iterable[tuple[bytes | None, bytes | None, Headers]],
 ) -> dict[str, Any]:
-    """The verdict as a document: ok, entries, blocks, ignored, behind, repeats, difference.
+    """Return the result as a document with `ok`, `entries`, `blocks`, `ignored`, `behind`, `repeats` and `difference`.
 
-    behind: entries of the own fold that no block covers yet. repeats: input records that the fold dropped as repeats.
-    difference: None, or index, position, ordinal, class (INPUT, FOLD, LOG), certified and computed entry as text.
+    `behind` counts computed entries that no block covers yet, and `repeats` counts duplicate input records.
+    `difference` is None, or has the index, position, ordinal, class (INPUT, FOLD or LOG), and the certified and
+    computed entries as text.
     """
     for value, headers in log:
         refold.feed_log(value, headers)
@@ -74,7 +76,9 @@ def difference_of(refold: Refold) -> dict[str, Any] | None:
 
 
 def damage_in(value: bytes, log: Log, computed: Callable[[int], bytes | None]) -> dict[str, Any]:
-    """The first entry of a damaged block that is not what the input says; the block's first one if none can be told."""
+    """Describe the first entry of a damaged block that differs from the computed one, or else the block's
+    first entry.
+    """
     index = log.index + 1
     place: dict[str, Any] = {"index": index, "position": log.position, "ordinal": 0, "class": "LOG"}
     for number, (position, ordinal, certified) in enumerate(_entries(value), start=index):
@@ -92,9 +96,9 @@ def damage_in(value: bytes, log: Log, computed: Callable[[int], bytes | None]) -
 
 
 def _entries(value: bytes) -> list[tuple[int, int, bytes]]:
-    """(position, ordinal, entry) of a block that may be damaged anywhere; [] when it is no JSON any more.
+    """Return (position, ordinal, entry) for each row of a possibly damaged block, or [] if it is not valid JSON.
 
-    Entries are written again in canonical form for the comparison: only what is shown to a person depends on it.
+    The entries are re-encoded canonically for the comparison, which only affects the message that users see.
     """
     try:
         rows = json.loads(value)["entries"]

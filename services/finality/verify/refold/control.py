@@ -1,4 +1,4 @@
-"""Commands: the second reading of contracts, voters, fold version, epoch and namespace."""
+"""The refold's handling of commands, which change contracts, voters, the fold version, the epoch or the namespace."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ __all__ = ["LARGEST", "Control", "epoch_command", "has_sound_keys", "voters_row"
 
 LARGEST = 2**53 - 1
 DEEPEST = 64
-LONGEST = 32_768  # of a command that is no contract
+LONGEST = 32_768  # bytes of a command other than a contract
 VERSIONS = (1, 2, 3, 4)  # of the fold
-MARKS = 100  # source marks in one entry
+MARKS = 100  # source positions in one entry
 _KEY = re.compile(r"[0-9a-f]{64}")
 _TENANT = re.compile(r"[ -.0-~]{1,504}")
 _NAMESPACE = re.compile(r"[a-z0-9][a-z0-9.-]{0,62}")
 
 
 def voters_row(value: Any) -> dict[str, Any]:
-    """Who votes at one site."""
+    """Validate and return one site's row of voters."""
     row = shaped(value, {"quorum": is_whole, "site": is_text, "voters": list_of(is_text)}, {"keys": list_of(is_text)})
     return {name: item for name, item in row.items() if name != "keys" or item}
 
 
 def has_sound_keys(row: dict[str, Any]) -> bool:
-    """Each voter has a public key, or none has."""
+    """Whether every voter has a valid public key, or none has one."""
     keys = row.get("keys", [])
     return not keys or (len(keys) == len(row["voters"]) and all(_KEY.fullmatch(key) for key in keys))
 
@@ -68,7 +68,7 @@ _EMPTY: dict[str, Any] = {
 
 
 def epoch_command(value: bytes | None) -> dict[str, Any] | None:
-    """The command that makes another (site, generation) active, None when the value is none."""
+    """Parse a command that activates another (site, generation), or return None if the value is not one."""
     needed = {"epoch": is_whole, "generation": is_whole, "number": is_whole, "op": is_text, "site": is_text}
     if value is None or len(value) > LONGEST:
         return None
@@ -81,7 +81,7 @@ def epoch_command(value: bytes | None) -> dict[str, Any] | None:
 
 
 class Control:
-    """What commands have set. newest: (tenant, name) to contract; versions: all that ever were."""
+    """The configuration that commands have set. `newest` has the latest contracts, and `versions` every version."""
 
     def __init__(self, genesis: dict[str, Any]) -> None:
         self.turn = (1, 0)  # epoch and number of the last command
@@ -96,7 +96,7 @@ class Control:
         self.versions: dict[tuple[str, str, str], Contract] = {}
 
     def fold(self, value: bytes, marks: dict[tuple[str, int], tuple[int, int]]) -> list[dict[str, Any]]:
-        """The entries of a command, none when it is not its turn."""
+        """Apply a command and return its entries, or [] if it is invalid or out of sequence."""
         change = epoch_command(value)
         if change is not None:
             return self._change_epoch(change, marks)
@@ -161,11 +161,11 @@ class Control:
             self.namespace = command["namespace"]
             return {"name": self.namespace}
         if op in ("quarantine", "release"):
-            return {"job": command["job"]} if command["job"] else {}  # the jobs say whether it could be done
+            return {"job": command["job"]} if command["job"] else {}  # The fold adds an error if this fails.
         if op == "gap":
             return _gap(command["topic"], command["partition"], command["since"], command["upto"])
         if op == "close" and self.fold_version >= 3:
-            return {"close": command["job"].split("\n")}  # the fold replaces this by how many it closed
+            return {"close": command["job"].split("\n")}  # The fold replaces this with the count.
         if op == "rerun" and self.fold_version >= 3:
             return {"rerun": (command["job"], command["name"], command["upto"])}  # the fold replaces this too
         if op == "limit" and self.fold_version >= 3:
@@ -225,7 +225,7 @@ class Control:
         return {"upto": command["upto"]}
 
     def header(self) -> list[Any]:
-        """Its part of the header item."""
+        """Return the fields that commands contribute to the header item."""
         sites = [[row[part] for part in ("site", "voters", "quorum", "keys") if part in row] for row in self.sites]
         return [*self.turn, self.epoch, self.active, self.fold_version, sites, self.namespace]
 
@@ -241,7 +241,7 @@ class Control:
 
 
 def _gap(topic: str, partition: int, since: int, upto: int) -> dict[str, Any]:
-    """Records of a source that are lost, and named as such."""
+    """Validate a gap command, which declares source records lost, and return its entry's fields."""
     printable = topic.isascii() and topic.isprintable() and " " not in topic
     if not printable or not 1 <= len(topic) <= 249 or not 0 <= partition <= 999_999_999:
         return {"error": "BAD_GAP"}

@@ -18,8 +18,11 @@ _EXPENDABLE = ("labels", "metrics", "message", "url", "parent", "series", "name"
 
 
 class Description:
-    """texts, labels: the order key and the value under each name. message: order key, text, attempt and time.
-    judged: the values that replace those of labels. gains: the words that it adds to the signature of a delta."""
+    """A job's descriptive fields.
+
+    `texts` and `labels` map each name to (order key, value). `message` is (order key, text, attempt, time). `judged`
+    overrides label values. `gains` lists what the description adds to a delta's signature.
+    """
 
     def __init__(self, seen: Iterable[Observation], evidence: Evidence, judged: dict[str, str] | None = None) -> None:
         self.judged = judged or {}
@@ -33,7 +36,7 @@ class Description:
             self.add(one)
 
     def add(self, one: Observation) -> None:
-        """Take one more observation. The evidence must get it separately."""
+        """Merge one more observation. The caller must also add it to the evidence."""
         says, order, texts, count = one.says, one.order, self.texts, len(self.texts)
         for field in TEXTS:
             if text := says.get(field):

@@ -1,6 +1,6 @@
-"""Events, read by hand into plain dicts; what is no event is refused with a code.
+"""The refold's event parser, which reads events into plain dictionaries and rejects invalid ones with a code.
 
-Missing fields are filled in with what "missing" means. Times become numbers, None = unknown.
+Missing fields get their default values. Times become numbers, and None means unknown.
 """
 
 from __future__ import annotations
@@ -97,11 +97,11 @@ _KEY = re.compile(r"[ -.0-~]+(/[ -.0-~]+){4}")
 
 
 class Refused(ValueError):
-    """The event does not count; the message is the code."""
+    """The event is rejected. The message is the error code."""
 
 
 def is_long(text: str) -> bool:
-    """A whole number of 64 bits in its one decimal form."""
+    """Whether the text is a 64-bit integer in canonical decimal form."""
     return _WHOLE.fullmatch(text) is not None and abs(int(text)) < 2**63
 
 
@@ -159,7 +159,7 @@ def cause_of(headers: list[tuple[str, bytes | None]]) -> str:
 
 
 def contents_of(event: dict[str, Any]) -> str:
-    """The event as canonical text, without what is missing."""
+    """Return the event as canonical JSON, without the fields that have default values."""
     return canonical({name: item for name, item in event.items() if item != _EMPTY[name]}).decode()
 
 
@@ -169,13 +169,15 @@ def time_of(text: str) -> int | None:
 
 
 def step_of(phase: str) -> int:
-    """How late in a life a phase is; all endings are equally late."""
+    """Return the rank of a phase in the job lifecycle. All terminal phases have the same rank."""
     return 9 if phase in ENDED else STEPS.index(phase)
 
 
 def key_of_order(event: dict[str, Any], version: int) -> tuple[int, int, int]:
-    """Where an event stands among all events of its job. From fold version 2 on, within an attempt all open states come
-    first, then the removal of the object, then the endings."""
+    """Return an event's order key among the events of its job.
+
+    From fold version 2 on, the order within an attempt is open states, then the deletion of the object, then endings.
+    """
     at = int(event["at"]) if event["at"] else UNKNOWN_TIME
     if event["phase"] == "UNKNOWN":
         return (-1, event["attempt"], at)

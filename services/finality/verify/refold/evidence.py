@@ -1,7 +1,7 @@
-"""What a job has shown, as a function of the *set* of events that count for it.
+"""Computes a job's evidence in the refold, as a function of the *set* of its events.
 
-Every value is a minimum, a maximum or a union, so order and repetition cannot matter, and an event costs the same
-however many came before it. The tests compare the result with one that is derived from all events at once.
+Every value is a minimum, a maximum or a union, so order and duplicates cannot matter, and each event has a constant
+cost. The tests compare the result with one that is derived from all events at once.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ Claim = tuple[int, str, str, str]  # step, phase, reason, word
 
 
 class Observation:
-    """One event, whether its phase counts (a holder without a lease may not claim one), and the fold version then.
+    """One event as it was observed under a fold version. `phase_counts` is false for a worker without the lease.
 
-    says: the event itself if it counts for the job's description, and otherwise nothing.
+    `says` is the event itself if it contributes to the job's description, and otherwise empty.
     """
 
     def __init__(self, event: dict[str, Any], phase_counts: bool, version: int, slot_counts: bool = True) -> None:
@@ -51,12 +51,14 @@ class Observation:
 
 
 class Evidence:
-    """Everything that follows from a job's observations.
+    """Everything that follows from a job's observations. A *claim* is a reported phase with its reason and status.
 
-    order: the greatest key of a claim. rivals: the different claims there, none when they agree. bounded: something
-    had to be left out. rare: an observation said something that most jobs never say. ended: the job is in an ended
-    phase. conflict: two different endings stand side by side. attempts: the greatest number of an attempt, or how many
-    starts were seen. start: when the last attempt began. earliest: the first of the creation and the starts.
+    - `order` is the highest order key of a claim. `rivals` lists the different claims with that key, and is empty if
+      they agree. `conflict` means that two of them are different endings.
+    - `bounded` means that a size limit was reached. `rare` means that an observation had a rarely used field.
+    - `ended` means that the phase is terminal.
+    - `attempts` is the highest attempt number, or the number of distinct starts.
+    - `start` is the last attempt's start. `earliest` is the earliest of the creation and the starts.
     """
 
     def __init__(self, seen: Iterable[Observation] = ()) -> None:
@@ -81,7 +83,7 @@ class Evidence:
             self.add(one)
 
     def add(self, one: Observation) -> None:
-        """Take one more observation."""
+        """Merge one more observation."""
         if one.created is not None and (self.created is None or one.created < self.created):
             self.created, self.earliest = one.created, _least(self.earliest, one.created)
         if one.at is not None and (self.latest is None or one.at > self.latest):
@@ -150,11 +152,11 @@ class Evidence:
 
     @property
     def begun(self) -> int | None:
-        """From when on a deadline counts."""
+        """The time from which the deadline counts."""
         return self.created if self.slot is None else self.slot
 
     def reached(self, stages: list[str]) -> list[str]:
-        """The stages reached without a hole."""
+        """Return the stages in order, up to the first one that was not reached."""
         found: list[str] = []
         for stage in stages:
             if stage not in self.conditions:
@@ -174,8 +176,7 @@ def _insert(ordered: list[Any], item: Any) -> None:
 
 
 def _loudest(claims: set[Claim]) -> list[Claim]:
-    """At most eight claims in order: the greatest of each phase first, so that no ending is left out for another's
-    many words."""
+    """Keep at most eight claims, sorted. The greatest of each phase is preferred, so that no ending is displaced."""
     first = {max(claim for claim in claims if claim[1] == phase) for phase in {claim[1] for claim in claims}}
     chosen = sorted(first, reverse=True)[:RIVALS]
     chosen += sorted(claims - first, reverse=True)[: RIVALS - len(chosen)]

@@ -1,6 +1,6 @@
-"""The fold of one partition, from accepted records to entries.
+"""The refold's fold of one partition, which turns accepted records into entries.
 
-Timers stand in one heap; whether a row still means something is asked of the job. A digest looks at every item.
+All timers are in one heap, and a row is stale if the job's own timer differs. Each digest examines every item.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ __all__ = ["Folding"]
 
 HOUR = 3600 * 10**9
 KINDS = ("rejected", "control", "delta", "command", "outcome", "amendment", "digest", "beyond-memory")
-TIMERS = ("deadline", "settle", "hold", "lease", "command", "cascade")  # equal times: in this order
+TIMERS = ("deadline", "settle", "hold", "lease", "command", "cascade")  # Timers with equal times fire in this order.
 
 
 class Folding:
@@ -50,7 +50,7 @@ class Folding:
         self.log_time = int(genesis["log_time"])
         self.ahead = 0
         self.open_jobs: dict[str, Job] = {}
-        self.finished: dict[str, Job] = {}  # in order of finality
+        self.finished: dict[str, Job] = {}  # in the order of their outcomes
         self.marks: dict[tuple[str, int], tuple[int, int]] = {}
         self.source_times: dict[str, int] = {}  # from version 3 on: the last use
         self.horizons: dict[str, int] = {}
@@ -68,7 +68,7 @@ class Folding:
         self._defaults: dict[str, Contract] = {}
         self._catalogs: dict[str, Catalog] = {}  # by tenant, since the last command
         self._digests = Digests()
-        self.repeats = 0  # records of a source that were there before
+        self.repeats = 0  # duplicate source records
 
     # -- what the rules see -------------------------------------------------------------------
 
@@ -93,13 +93,13 @@ class Folding:
         return self.fold_version >= 3 and self.ticks and time + HOUR < self.log_time and is_before_gap
 
     def say(self, kind: str, entry: dict[str, Any], job: Job | None) -> None:
-        """One entry of this step."""
+        """Emit one entry in the current step."""
         self._said.append((KINDS.index(kind), entry, job))
         if kind in ("outcome", "amendment") and job is not None:
             self._fresh.append(job)
 
     def start(self, key: str, what: str, length: int) -> int:
-        """Begin a duration: at the next tick, or now where events are the clock."""
+        """Start a timer at the next tick or, in events mode, immediately. Return the timer's value."""
         if self.ticks:
             self._waiting.add(key)
             return -length
@@ -107,7 +107,7 @@ class Folding:
         return self.log_time + length
 
     def alarm(self, key: str, what: str, due: int) -> int:
-        """Run until a moment, which may have passed; no timer is 0 or less."""
+        """Set a timer to an absolute time, which may be in the past but is at least 1. Return that time."""
         heapq.heappush(self._heap, (max(1, due), key, TIMERS.index(what)))
         return max(1, due)
 
@@ -135,7 +135,7 @@ class Folding:
     # -- records ------------------------------------------------------------------------------
 
     def fold(self, position: int, kind: bytes, value: bytes, headers: Headers) -> list[bytes]:
-        """Fold the accepted record at `position`; its entries."""
+        """Fold the accepted record at `position`, and return its entries."""
         self.position = position
         hour = self.log_time // HOUR
         if kind == b"pack" and self.fold_version > 1:

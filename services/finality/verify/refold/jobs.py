@@ -1,9 +1,9 @@
-"""A job with what its events have shown, and its state item.
+"""The refold's representation of a job, and its serialization as a state item.
 
-Its evidence and its description do not depend on the order of records. What else a job holds does, as timers and leases
-must: it stands in plain fields.
+The job's evidence and description do not depend on the order of records. Its other state, such as timers and leases,
+does depend on it and is kept in plain fields.
 
-A timer is 0 (not running), negative (waits for a tick, for that long) or positive (due at that log time).
+A timer is 0 (stopped), negative (a duration that starts at the next tick) or positive (due at that log time).
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ _TIMERS = {"deadline": 0, "settle": 0, "hold": 0, "lease": 0, "command": 0}
 
 
 class Job:
-    """See the module's head. final: index of the outcome entry, 0 = none yet. flags: only those that order decides."""
+    """One job. `final` is its outcome entry's index, or 0. `flags` has only the flags that depend on record order."""
 
     def __init__(self, key: str, contract: Contract) -> None:
         self.key = key
@@ -55,19 +55,19 @@ class Job:
         self.flags: set[int] = set()
         self.signature = ""
         self.timers = _TIMERS.copy()
-        self.rare = False  # it has the rare part of a state item
+        self.rare = False  # Its state item has the part for rarely used fields.
         self.labels: dict[str, str] = {}
         self.name = self.parent = self.root = ""
         self.held: list[tuple[int, str]] = []
         self.revisions = (0, -1)
         self.holder = ""
         self.budgets: dict[str, int] = {}
-        self.command = ""  # id; "-" before the next one, "+" when that wait is over
+        self.command = ""  # the pending request's ID; "-" during a backoff, and "+" after it
         self.breaker = ""
         self.silent_since = 0
         self.evidence_number, self.basis = 0, ""  # of the validator's evidence
         self.findings: dict[str, dict[str, str]] = {}
-        self.has_findings = False  # its state item has a place for these three
+        self.has_findings = False  # Its state item includes these three fields.
         self.requests: list[list[Any]] = []  # the rows of its item `r`
         self.is_v4 = False  # whether it was first seen under fold version 4, which adds the next fields
         self.stored = self.due = self.running = 0
@@ -76,13 +76,13 @@ class Job:
         self.tables: tuple[Table, Table] | None = None  # its metrics and labels
         seen = Evidence()
         self._facts: tuple[Evidence, Description] | None = (seen, Description((), seen))  # None while it is packed
-        self.latest: int | None = None  # greatest occurred time when it was packed
+        self.latest: int | None = None  # the latest event time when it was packed
         self.date: int | None = None  # the same, or else its end, start or creation
         self._stone = b""  # the state item while it is packed
 
     @property
     def evidence(self) -> Evidence:
-        """All that follows from what was observed."""
+        """The evidence derived from the job's observations."""
         return (self._facts or self._unpack())[0]
 
     def _apply_values(self, seen: Evidence, description: Description) -> None:
@@ -148,7 +148,7 @@ class Job:
 
     @property
     def description(self) -> Description:
-        """Which job this is."""
+        """The job's name, series, labels and other descriptive fields."""
         return (self._facts or self._unpack())[1]
 
     def slot_counts(self, event: dict[str, Any], version: int) -> bool:
@@ -159,8 +159,10 @@ class Job:
         return version < 3 or (is_scheduled and RERUN not in self.flags)
 
     def observe(self, event: dict[str, Any], version: int, phase_counts: bool = True) -> bool:
-        """One more event, under the fold version in force. True when it changed where the job stands: the last order
-        key, or what is claimed there."""
+        """Merge an event under a fold version.
+
+        Return True if it changed the highest order key or the claims at that key.
+        """
         seen, description = self._facts or self._unpack()
         before = (seen.order, seen.rivals)
         if self.is_v4:
@@ -190,7 +192,7 @@ class Job:
             self.tables[1].take(event, labels, are_metrics=False)
 
     def move_to(self, contract: Contract, event: dict[str, Any]) -> None:
-        """Take another contract, which decides anew whether the slot counts."""
+        """Switch to another contract, and re-evaluate whether the deadline counts from the slot."""
         known, self.contract = self.description, contract
         self.flags.discard(CANARY)
         labels = event["labels"] | {name: row[1] for name, row in known.labels.items()}
@@ -206,7 +208,7 @@ class Job:
         self.findings = {item: row for item, row in record["items"].items() if item in self.contract.terms}
 
     def pack(self) -> None:
-        """Keep the evidence and the description only in the state item: a finished job is rarely asked again."""
+        """Keep the evidence and the description only in the state item, because a finished job is rarely read again."""
         if self._facts is None:
             return
         seen = self._facts[0]
@@ -232,7 +234,7 @@ class Job:
 
     @property
     def was_closed(self) -> bool:
-        """Whether the job became final because an operator or its silence closed it."""
+        """Whether the job became final because it was closed, either by an operator or as stale."""
         return CLOSED in self.flags or STALE in self.flags
 
     @property
@@ -249,7 +251,7 @@ class Job:
 
     @property
     def marks(self) -> list[str]:
-        """What stands beside an outcome or delta."""
+        """The marks of the job's outcome or delta."""
         seen = self.evidence
         if not (self.flags or self.breaker or self.findings or seen.rivals or seen.bounded):
             return []

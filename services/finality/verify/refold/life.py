@@ -1,6 +1,6 @@
-"""The life of a job: the rules of the fold, in the order in which they are written down.
+"""The refold's job lifecycle rules, in the order of the specification.
 
-Everything here is about one job at a time and its family.
+Each rule concerns one job and its family.
 """
 
 from __future__ import annotations
@@ -36,11 +36,11 @@ from finality.verify.refold.world import World
 
 __all__ = ["FAMILY", "Life"]
 
-FAMILY = 1000  # children that end with their root in one step
+FAMILY = 1000  # the most children that end with their root in one step
 
 
 class Life:
-    """The rules. `observe` and `due` are the two ways in."""
+    """Applies the job lifecycle rules when an event arrives or a timer is due."""
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -51,7 +51,7 @@ class Life:
     # -- evidence -----------------------------------------------------------------------------
 
     def first(self, event: dict[str, Any]) -> str:
-        """A job that nobody knew. Returns a code when something of it is refused."""
+        """Open a job with its first event. Return a rejection code or ""."""
         key = event["job"]
         tenant, version, mark = key.split("/")[0], self.world.fold_version, event["labels"].get("finality.dev/order")
         is_rerun = version >= 3 and mark is not None and (version < 4 or re.fullmatch("[0-9a-f]{32}", mark))
@@ -89,7 +89,7 @@ class Life:
             timing.reschedule(world, job, None)
 
     def next(self, job: Job, event: dict[str, Any]) -> str:
-        """A further event of an open job."""
+        """Merge another event into an open job. Return a rejection code or ""."""
         job.silent_since = 0
         self._select_again(job, event)
         if job.contract.follows:
@@ -97,7 +97,7 @@ class Life:
         return self._take(job, event)
 
     def late(self, job: Job, event: dict[str, Any]) -> None:
-        """An event of a finished job."""
+        """Merge a late event into a finished job, and emit an amendment if its entry changes."""
         before, size = outcome_entry(self.world, job), job.description.size
         if job.is_v4:
             self._select_again(job, event)
@@ -119,7 +119,7 @@ class Life:
             self.world.say("amendment", entry, job)
 
     def evidence(self, value: bytes) -> bool:
-        """An evidence record of the validator. Return False if it is invalid."""
+        """Apply an evidence record from the validator. Return False if it is invalid."""
         record = read_evidence(value)
         if record is None:
             return False
@@ -215,7 +215,7 @@ class Life:
         return moved
 
     def let_go(self, job: Job) -> None:
-        """Nobody waits for the missing revision any longer."""
+        """Stop waiting for the missing revision, and merge all held events."""
         job.flags.add(PASSED_GAP)
         moved = self._release(job, len(job.held))
         job.timers["hold"] = 0
@@ -224,7 +224,7 @@ class Life:
     # -- disputes -----------------------------------------------------------------------------
 
     def set_aside(self, key: str) -> str:
-        """From now on nothing follows from what this job shows. A code when it cannot be done."""
+        """Quarantine an open job, so that no outcome is decided for it. Return an error code or ""."""
         job = self.world.open_jobs.get(key)
         if job is None:
             return self._not_open(key)
@@ -238,7 +238,7 @@ class Life:
         return ""
 
     def take_back(self, key: str) -> str:
-        """Everything counts again, and what should have followed meanwhile follows now."""
+        """Release a job from quarantine, and apply whatever became due meanwhile. Return an error code or ""."""
         job = self.world.open_jobs.get(key)
         if job is None:
             return self._not_open(key)
@@ -256,7 +256,7 @@ class Life:
     # -- decisions ----------------------------------------------------------------------------
 
     def decide(self, job: Job, moved: bool) -> None:
-        """What follows from all that is known of an open job."""
+        """Re-evaluate an open job, and emit its delta or conclude it."""
         contract, seen = job.contract, job.evidence
         outdate(job, moved)
         if job.is_v4:
@@ -288,7 +288,10 @@ class Life:
                 say_delta(self.world, job)
 
     def conclude(self, job: Job, flag: int = 0) -> None:
-        """Final, unless something can still be done about it. Only a deadline brings a job here that has not ended."""
+        """Finalize a job, unless it must wait for evidence or an action.
+
+        Only a deadline concludes a job that has not ended.
+        """
         flag = flag if job.evidence.ended else EXPIRED
         if job.lacks_report:
             self.world.silence.mark(job, self.world.log_time)
@@ -327,7 +330,7 @@ class Life:
         del self.world.open_jobs[job.key]
         self.world.finished[job.key] = job
         self._ended_roots.append(job.key)
-        if len(self._ended_roots) == 1:  # the outermost one goes through all that end because of it
+        if len(self._ended_roots) == 1:  # Only the outermost call cascades, which avoids recursion.
             for root in self._ended_roots:
                 if root in self.families and self._has_ended(root):
                     self.cascade(root)
@@ -355,7 +358,7 @@ class Life:
             self.families.pop(job.root, None)
 
     def cascade(self, root: str) -> None:
-        """A root ended: so do its open children, in the order of their keys."""
+        """Finish the open children of an ended root, in key order."""
         self.world.cascades.pop(root, None)
         open_jobs = self.world.open_jobs
         children = [
@@ -372,7 +375,7 @@ class Life:
     # -- time ---------------------------------------------------------------------------------
 
     def due(self, job: Job, what: str) -> None:
-        """A timer of an open job ran out."""
+        """Handle a due timer of an open job."""
         if self.world.silence.holds(job, what):
             job.timers[what] = self.world.alarm(job.key, what, self.world.log_time + POSTPONEMENT)
             return

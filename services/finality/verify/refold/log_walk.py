@@ -26,8 +26,11 @@ _OUT_OF_PLACE = ("COPY_OUT_OF_TURN", "NOT_ACTIVE")
 
 
 class LogWalk:
-    """log: the acceptance state. records: how many were accepted, None until a copy reveals it. first: the index of
-    the first entry that the walk can see. refused: records that did not count, by reason."""
+    """Applies the acceptance rules to a certified log's records in order.
+
+    `log` is the acceptance state. `records` counts accepted records, and is None until a copy header reveals that
+    number. `first` is the index of the first visible entry. `refused` counts unaccepted records by reason.
+    """
 
     def __init__(self, log: Log, home: Home, records: int | None = 0) -> None:
         self.log = log
@@ -36,12 +39,12 @@ class LogWalk:
         self.first = log.index + 1
         self.blocks = self.leaders = 0
         self.refused: Counter[str] = Counter()
-        self.alternatives: list[tuple[tuple[Rule, ...], Home]] = []  # other voters and active homes that may be true
-        self.damaged: bytes | None = None  # a record in the place of the next block, which keeps the log from going on
+        self.alternatives: list[tuple[tuple[Rule, ...], Home]] = []  # other candidate voter sets and active sites
+        self.damaged: bytes | None = None  # a damaged record where the next block should be
         self._rejected: bytes | None = None
 
     def feed(self, value: bytes | None, headers: Headers) -> list[LogRow] | str:
-        """The entries that the next record certifies, or the reason why it does not count."""
+        """Return the entries that the next record certifies, or the reason why it is not accepted."""
         places = [copy_position(content) for name, content in headers if name == "fn-copy"]
         if self.records is not None and any(place != self.records + 1 for place in places):
             return self._refuse(value, "COPY_OUT_OF_TURN")
@@ -115,7 +118,7 @@ def walk_from_head(
 
 
 def _homes(sites: tuple[Rule, ...], home: Home, block: dict[str, Any], is_copy: bool) -> list[Home]:
-    """Who may have been active when a block was written. No generation is greater than the epoch."""
+    """Return the sites and generations that may have written a block. No generation is greater than the epoch."""
     if not is_copy:
         return [home]
     generations = range(1, min(block["epoch"], 1_000) + 1)
@@ -141,7 +144,7 @@ def _log_before(block: dict[str, Any], stream: bytes, sites: tuple[Rule, ...], a
 
 
 def _is_consistent(value: bytes | None, block: dict[str, Any], stream: bytes) -> bool:
-    """Whether a record is a block whose entries lead from its `previous` to its `chain`, whoever certified it."""
+    """Whether a record is a block whose entries hash from its `previous` to its `chain`, regardless of its voters."""
     try:
         anybody = (("", {row[0]: "" for row in block["voters"]}, 0),)
         return not isinstance(accept_log(value, _log_before(block, stream, anybody, ("", 0)), ("", 0), False), str)

@@ -1,4 +1,4 @@
-"""Compensations: commands that are given before a job may end badly, their answers, and circuit breakers."""
+"""The refold's compensations: action requests for jobs that would miss, their responses, and circuit breakers."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ __all__ = ["Orders", "command_id"]
 
 
 class Orders:
-    """Commands of all jobs."""
+    """Makes and tracks the action requests of all jobs."""
 
     def __init__(self, world: World) -> None:
         self.world = world
 
     def give(self, job: Job, outcome: str) -> bool:
-        """Give a command, or begin the wait before it. False when nothing is left to try."""
+        """Request an action, or start the backoff before one. Return False if no compensation is left to try."""
         seen = job.evidence
         is_dated = seen.ended and seen.reason != "NEVER_BEGAN" and not job.budgets
         is_old = is_dated and seen.end is not None and self.world.is_long_ago(seen.end + job.contract.settle)
@@ -80,7 +80,7 @@ class Orders:
         return job.evidence.phase, job.evidence.attempts
 
     def answered(self, job: Job, answer: dict[str, Any]) -> None:
-        """An executor answered."""
+        """Handle an executor's response."""
         job.rare = True
         if job.command in ("", "-") or answer["command"] != job.command:
             return
@@ -92,7 +92,7 @@ class Orders:
             self.world.breakers[_breaker(job.contract, rule["action"])] = (0, 0)
 
     def _ordered(self, job: Job) -> dict[str, Any] | None:
-        """The rule whose command is waited for, None when a newer contract no longer has it."""
+        """Return the compensation of the pending request, or None if a newer contract version has removed it."""
         for rule in job.contract.compensations:
             given = job.budgets.get(rule["action"], 0)
             if given and command_id(job, rule["action"], given) == job.command:
@@ -100,7 +100,7 @@ class Orders:
         return None
 
     def failed(self, job: Job) -> None:
-        """The command that was waited for did not help."""
+        """Clear the pending request as failed, and count the failure in its circuit breaker."""
         rule = self._ordered(job)
         job.command = ""
         if rule is not None:

@@ -1,4 +1,4 @@
-"""Packs, read with nothing of the writer's code: one record as the single events that it stands for."""
+"""The refold's own parser for packs, which expands one record into its single events."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _STEP = re.compile(rb"([0-9]{1,18})(?:\.([0-9]{1,9}))?")
 
 
 def events_of(value: bytes, headers: Headers) -> list[tuple[bytes, bytes]] | None:
-    """(value, `fn-src`) of each event, as if it had a record of its own; None for a record that is no pack."""
+    """Return (value, `fn-src`) for each event as if it were a single record, or None for a malformed pack."""
     named = {name: next(content for title, content in headers if title == name) or b"" for name, _ in headers}
     mark = named.get("fn-src", b"")
     match = _FIRST.fullmatch(mark)

@@ -1,7 +1,7 @@
-"""One partition refolded: its input log and its certified log, read by code that shares nothing with the fast fold.
+"""Refolds one partition from its input log, and compares the result with its certified log.
 
-Feed both logs in their own order, in any interleaving. `verdict` says whether what a quorum certified is what this
-code computes, and where it is not.
+It shares no code with the production fold. Feed each log in its own order, in any interleaving. `verdict` then reports
+the first difference between the certified and the computed entries.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ Headers = Sequence[tuple[str, bytes | None]]
 
 @dataclass(frozen=True)
 class Verdict:
-    """The first index at which the certified history is not the computed one.
+    """The first index at which the certified history differs from the computed one.
 
-    cause: INPUT, the input that was read differs from what the quorum read; FOLD, it is the same. An entry is b"" where
-    there is none at that index. position, ordinal: of the own entry, else of the certified one.
+    `cause` is INPUT if the input differs from what the quorum read, and otherwise FOLD. An entry is b"" if there is
+    none at that index. `position` and `ordinal` belong to the computed entry, or else to the certified one.
     """
 
     index: int
@@ -41,11 +41,10 @@ class Verdict:
 
 
 class Refold:
-    """See the module's head.
+    """Recomputes and checks one partition. Raises ValueError for an input log that starts with another genesis.
 
-    genesis_value: bytes of the genesis record. site, generation: where the logs that are fed lie.
-    refused: records that did not count, by log and reason. Raises ValueError for a log that begins with
-    another genesis.
+    `genesis_value` is the genesis record's value. `site` and `generation` identify the logs that are fed. `refused`
+    counts unaccepted records by log and reason.
     """
 
     def __init__(self, genesis_value: bytes, partition: int, site: str, generation: int) -> None:
@@ -61,7 +60,7 @@ class Refold:
         self._genesis = genesis_value
         self._fold = Folding(genesis)
         self._own: dict[int, dict[str, Any]] = {}  # rows that no accepted block covers yet
-        # Both lose rows at their beginning, which a plain dict would then search for from its first one on.
+        # Both have rows removed from the front, which makes finding the first row of a plain dict slow.
         self._certified: OrderedDict[int, tuple[LogRow, int, int, str]] = OrderedDict()  # with their block's end
         self._input_chains = OrderedDict({0: self.input.chain.hex()})  # from the last compared position on
         self._verdict: Verdict | None = None
@@ -79,7 +78,7 @@ class Refold:
 
     @property
     def log(self) -> Log:
-        """The accepted certified log so far."""
+        """The acceptance state of the certified log."""
         return self.walk.log
 
     @property
@@ -90,9 +89,10 @@ class Refold:
     # -- input log ----------------------------------------------------------------------------
 
     def feed_input(self, key: bytes | None, value: bytes | None, headers: Headers) -> list[dict[str, Any]]:
-        """Take the next record of the input log; the rows it made.
+        """Process the next input record, and return a row for each entry that it produced.
 
-        A row: index, position, ordinal, entry (bytes), chain and input_chain (hex). None when it was not accepted.
+        A row has `index`, `position`, `ordinal`, `entry` (bytes), and `chain` and `input_chain` (hex). An unaccepted
+        record produces none.
         """
         answer = accept_record(key, value, list(headers), self.input, self.home)
         if isinstance(answer, str):
@@ -134,7 +134,7 @@ class Refold:
     # -- certified log -------------------------------------------------------------------------
 
     def feed_log(self, value: bytes | None, headers: Headers) -> str | None:
-        """Take the next record of the certified log: None when it counts, else the reason why not."""
+        """Process the next record of the certified log. Return None if it is accepted, or else the reason."""
         rows = self.walk.feed(value, headers)
         if isinstance(rows, str):
             return rows
@@ -153,21 +153,21 @@ class Refold:
 
     @property
     def repeats(self) -> int:
-        """Input records that the fold dropped, since the same source record was there before."""
+        """The number of input records that the fold dropped as duplicates."""
         return self._fold.repeats
 
     def computed(self, index: int) -> bytes | None:
-        """The own entry at an index that no accepted block covers, None when there is none."""
+        """Return the computed entry at an index that no accepted block covers yet, or None."""
         row = self._own.get(index)
         return None if row is None else row["entry"]
 
     @property
     def compared(self) -> int:
-        """Up to this index the certified and the computed history were compared and are equal."""
+        """The index up to which the certified and the computed history are known to be equal."""
         return next(iter(self._certified), self.log.index + 1) - 1
 
     def verdict(self) -> Verdict | None:
-        """Where the two histories part, None while they do not (as far as both were read)."""
+        """Return the first difference between the two histories, or None if there is none so far."""
         return self._verdict
 
     def _compare(self) -> None:
@@ -188,7 +188,7 @@ class Refold:
             self._verdict = Verdict(index, place[0], place[1], cause, entry, certified.entry)
 
     def _trim(self, position: int, index: int) -> None:
-        """Input chains before a block that was compared are asked for no more."""
+        """Discard the input hashes before a block that is fully compared."""
         if index + 1 not in self._certified:
             for at in [*takewhile(lambda at: at < position, self._input_chains)]:
                 del self._input_chains[at]

@@ -1,10 +1,10 @@
-"""JSON, read strictly with the standard library, and where each value of a document lies in its bytes.
+"""The refold's strict JSON parser, built on the standard library, which can also return the raw text of each value.
 
-The logs carry JSON as RFC 8259 has it: UTF-8, no NaN, no half characters, nothing behind the document. Of two equal
-keys the last one counts, but both must be what they should be: `shaped` looks at every pair.
+The logs contain JSON as RFC 8259 defines it: UTF-8, without NaN, lone surrogates or trailing data. Of two duplicate
+keys the last one wins, but both values must be valid, so `shaped` checks every pair.
 
-Raw bytes matter in two places, a block's entries (they were hashed as they lie there) and a command's contract document
-(its size is bounded): `spans` gives them without parsing JSON a second time by hand.
+Raw bytes matter for a block's entries, which are hashed as stored, and for a command's contract document, whose size is
+limited. `spans` extracts them without a hand-written parser.
 """
 
 from __future__ import annotations
@@ -34,17 +34,17 @@ __all__ = [
 ]
 
 _SPACE = " \t\n\r"
-_LONGEST = 4000  # digits of a number; longer ones are out of every range here
+_LONGEST = 4000  # the most digits of a number; longer ones are out of every range here
 
-Shape = Callable[[Any], Any]  # the value as it is used; raises BadJson
+Shape = Callable[[Any], Any]  # validates and converts a value; raises BadJson
 
 
 class BadJson(ValueError):
-    """The bytes are not JSON, or not of the shape that is asked for."""
+    """The bytes are not valid JSON, or do not have the expected shape."""
 
 
 class Pairs(list[tuple[str, Any]]):
-    """The pairs of one object, repeats included."""
+    """The key-value pairs of one JSON object, including duplicate keys."""
 
 
 def document_of(value: bytes) -> Any:
@@ -99,7 +99,7 @@ def last_of_equals(tree: Any) -> Any:
 
 
 def depth(tree: Any) -> int:
-    """How many lists and objects stand inside each other at most."""
+    """Return the maximum nesting depth of lists and objects."""
     level, deepest = [tree], 0
     while level := [item for item in level if isinstance(item, list)]:
         deepest += 1
@@ -111,40 +111,40 @@ def depth(tree: Any) -> int:
 
 
 def is_text(value: Any) -> str:
-    """A text."""
+    """Return the value if it is a string, and otherwise raise `BadJson`."""
     if not isinstance(value, str):
         raise BadJson("is no text")
     return value
 
 
 def is_whole(value: Any) -> int:
-    """A whole number written as one: no truth value, no fraction."""
+    """Return the value if it is an integer, and not a boolean or a float. Otherwise raise `BadJson`."""
     if isinstance(value, bool) or not isinstance(value, int):
         raise BadJson("is no whole number")
     return value
 
 
 def is_truth(value: Any) -> bool:
-    """true or false."""
+    """Return the value if it is a boolean, and otherwise raise `BadJson`."""
     if not isinstance(value, bool):
         raise BadJson("is no truth value")
     return value
 
 
 def is_list(value: Any) -> list[Any]:
-    """A list of anything."""
+    """Return the value if it is a list, and otherwise raise `BadJson`."""
     if not isinstance(value, list) or isinstance(value, Pairs):
         raise BadJson("is no list")
     return value
 
 
 def list_of(shape: Shape) -> Shape:
-    """A list whose items have a shape."""
+    """Return a validator for a list whose items match `shape`."""
     return lambda value: [shape(item) for item in is_list(value)]
 
 
 def map_of(shape: Shape) -> Shape:
-    """An object whose values have a shape, under any keys."""
+    """Return a validator for an object with any keys, whose values match `shape`."""
 
     def check(value: Any) -> dict[str, Any]:
         if not isinstance(value, Pairs):
@@ -155,14 +155,14 @@ def map_of(shape: Shape) -> Shape:
 
 
 def maybe(shape: Shape) -> Shape:
-    """null, or a shape."""
+    """Return a validator that accepts null or `shape`."""
     return lambda value: None if value is None else shape(value)
 
 
 def shaped(
     value: Any, needed: Mapping[str, Shape], extra: Mapping[str, Shape] | None, strict: bool = True
 ) -> dict[str, Any]:
-    """An object with all of the `needed` keys and perhaps some of `extra`; strict: and with no others."""
+    """Validate an object that has all `needed` keys and any of the `extra` keys. With `strict`, others are rejected."""
     if not isinstance(value, Pairs):
         raise BadJson("is no object")
     known = {**needed, **extra} if needed and extra else extra or needed
@@ -178,11 +178,11 @@ def shaped(
     return found
 
 
-# -- places --------------------------------------------------------------------------------------
+# -- raw text of values -------------------------------------------------------------------------
 
 
 def spans(text: str) -> list[tuple[str | None, str]]:
-    """The parts of a list or object that `document_of` took: (key or None, the part's own text)."""
+    """Split a list or object that `document_of` has accepted into (key or None, raw text of the value) pairs."""
     at = _skip(text, 0)
     is_object = text[at] == "{"
     parts: list[tuple[str | None, str]] = []
@@ -191,7 +191,7 @@ def spans(text: str) -> list[tuple[str | None, str]]:
         key: str | None = None
         if is_object:
             key, at = _PARTS.raw_decode(text, at)
-            at = _skip(text, _skip(text, at) + 1)  # over the colon
+            at = _skip(text, _skip(text, at) + 1)  # Skip the colon.
         _, end = _PARTS.raw_decode(text, at)
         parts.append((key, text[at:end]))
         at = _skip(text, end)

@@ -1,4 +1,4 @@
-"""What the rules of one job see of the partition around it."""
+"""Defines the interface through which the refold's job rules access their partition."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ __all__ = ["World"]
 
 
 class World(Protocol):
-    """The partition around a job."""
+    """The partition state and operations that the job rules use."""
 
     ticks: bool
     silence: Silence
@@ -47,13 +47,13 @@ class World(Protocol):
         """Whether a run that settled at this time counts as imported."""
 
     def say(self, kind: str, entry: dict[str, Any], job: Job | None) -> None:
-        """One entry of this step."""
+        """Emit one entry in the current step."""
 
     def start(self, key: str, what: str, length: int) -> int:
-        """Begin a duration (ns); the timer's value."""
+        """Start a timer with a duration in ns, and return the timer's value."""
 
     def alarm(self, key: str, what: str, due: int) -> int:
-        """Run until a moment; the timer's value."""
+        """Set a timer to an absolute log time, and return the timer's value."""
 
     def contract_of(self, tenant: str, name: str) -> Contract | None:
         """Newest version of a contract, None when there is none."""

@@ -1,7 +1,7 @@
-"""Canonical bytes and hashes, written down a second time from their description.
+"""The refold's canonical JSON and hashes, reimplemented from the specification.
 
-Canonical JSON: keys in order, no spaces, nothing escaped that need not be. Hashes: SHA-256 over a tag, fixed-width
-big-endian fields, one variable part at the end. The digest over the state adds up SHAKE-128 of every item.
+Canonical JSON has sorted keys, no spaces and no unnecessary escapes. A hash is SHA-256 over a tag, fixed-width
+big-endian fields, and one variable-length part at the end. The state digest sums the SHAKE-128 hashes of all items.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def _number(value: int, width: int) -> bytes:
 
 
 def stream_of(genesis: bytes, partition: int) -> bytes:
-    """Identity of a partition's history."""
+    """Return the ID of a partition's history."""
     return sha256(b"finality/stream/1" + _number(partition, 4) + genesis).digest()
 
 
@@ -71,7 +71,7 @@ def digest_of(items: Iterable[bytes]) -> tuple[str, int]:
 
 
 class Digests:
-    """The digests of successive states. It compares the bytes of all items, and hashes those that came or went."""
+    """Computes the digests of successive states. It compares all items, but hashes only the added and removed ones."""
 
     def __init__(self) -> None:
         self._items: set[bytes] = set()

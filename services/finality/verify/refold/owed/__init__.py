@@ -1,1 +1,1 @@
-"""What jobs owe, read and judged a second time."""
+"""The refold's own parsing and evaluation of contracts and their requirements."""

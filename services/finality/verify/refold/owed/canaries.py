@@ -39,7 +39,7 @@ def try_new_version(world: World, job: Job) -> bool:
 
 
 def review_trial(world: World, job: Job) -> None:
-    """A finished job took an event. If it misses the version on trial now, the newest version takes over."""
+    """After a late event, move a job that now misses the rollout's version back to the latest applied version."""
     if ON_TRIAL in job.flags and outcome_entry(world, job)["outcome"] != "SATISFIED":
         job.flags.remove(ON_TRIAL)
         job.contract = world.contract_of(job.contract.tenant, job.contract.name) or job.contract
