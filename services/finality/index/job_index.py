@@ -1,8 +1,8 @@
 """The job index of one process, shared by every component that needs it.
 
 The index has no thread of its own. Each component calls `step` from its loop. One caller does the work, and callers
-that arrive meanwhile wait for that step and receive its result or its error. Every component therefore notices by its
-own loop when Kafka is unreachable, and the index advances as long as any component runs.
+that arrive meanwhile wait for that step and receive its result or its error. Every component therefore sees in its own
+loop when Kafka is unreachable, and the index advances as long as any component runs.
 
 Queries are answered at any time from what the file holds. If the log does not continue where the index stopped, the
 index is compared with the log again. New topics after a failback are found within a minute.
@@ -10,7 +10,7 @@ index is compared with the log again. New topics after a failback are found with
 If the index itself fails, as on a full disk, it raises a system alert and reopens its file until that works. Its
 callers see an unavailable dependency meanwhile.
 
-With `index.url`, the index is in PostgreSQL. Indexers write it, and a step here only learns what they have written.
+With `index.url`, the index is in PostgreSQL. Indexers write it, and a step here only reads what they have written.
 """
 
 from __future__ import annotations
@@ -55,13 +55,13 @@ class Subscriber:
     """Receives what the index reads. Calls come one at a time, from whichever thread is running the step."""
 
     def started(self, site: OpenSite, numbers: Mapping[int, int], epoch: int) -> None:
-        """Reading starts or restarts after these entry numbers. The index already holds everything before them."""
+        """Called when reading starts or restarts after these entry numbers. The index holds everything before them."""
 
     def written(self, changes: Sequence[Change], numbers: Mapping[int, int], epoch: int) -> None:
-        """These jobs changed, and the index holds them."""
+        """Called after the index has stored these changes of jobs."""
 
     def other(self, partition: int, entry: CertifiedEntry) -> None:
-        """An entry that does not describe the state of a job, such as a command."""
+        """Called for each entry that does not describe the state of a job, such as a command."""
 
 
 class _Progress(NamedTuple):
@@ -138,7 +138,7 @@ class JobIndex:
         self._looked = self._now_s() - _LOOK_S
 
     def opened(self) -> OpenSite:
-        """The site. Raises `Retry` until its Kafka has responded once."""
+        """Return the opened site. Raises `Retry` until its Kafka has responded once."""
         if self._site is None:
             raise Retry(f"Kafka at site {self._name} has not responded yet; retry in a moment")
         return self._site
@@ -204,7 +204,10 @@ class JobIndex:
         return count
 
     def _failed(self, text: str) -> Retry:
-        """The follower has read records that the file lacks, so a new one must resume from the file's position."""
+        """Report a failure of the index, and return the error to raise.
+
+        The follower has read records that the file lacks, so a new follower must resume from the file's position.
+        """
         self._failure, self._reopen_at = text, self._now_s() + _REOPEN_S
         FAILURES.report(COMPONENT_FAILED, _SUBJECT, text)
         self._restart()
@@ -242,7 +245,7 @@ class JobIndex:
         return count
 
     def _publish_progress(self, follower: LogFollower, count: int) -> None:
-        """`count` records were indexed since the last call."""
+        """Update the progress that other threads read. `count` records were indexed since the last call."""
         behind, backlog = follower.behind(), self._backlog
         backlog.update(count, behind, follower.entries_behind())
         is_far_behind = backlog.is_far or follower.is_holding
@@ -266,7 +269,10 @@ class JobIndex:
         return self._follower
 
     def _claim_file(self) -> None:
-        """Two writers would count jobs twice. The lock has its own file, because SQLite locks the index itself."""
+        """Lock the index, because two writers would count jobs twice.
+
+        The lock has a separate file, because SQLite takes its own locks on the index file.
+        """
         if self._claim is not None:
             return
         try:

@@ -1,4 +1,4 @@
-"""What somebody asks of the list of jobs."""
+"""The filters and the cursor of a query for a list of jobs."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from finality.core.jobs.outcome import OUTCOMES
 
 __all__ = ["CURSOR", "DUE", "MISS", "OPEN", "RERUNS", "Cursor", "JobQuery", "decode_cursor", "encode_cursor", "text_of"]
 
-OPEN = "OPEN"  # stands for jobs without an outcome
-RERUNS = "(rerun)"  # takes the place of the contract in the kind of a rerun; no contract can have this name
-DUE, MISS = 1, 2  # The flags of a kind say that its jobs are open with a due delta, and that they are misses.
+OPEN = "OPEN"  # the outcome filter for jobs without an outcome
+RERUNS = "(rerun)"  # replaces the contract in the `Kind` of a rerun; no contract can have this name
+DUE, MISS = 1, 2  # The flags of a `Kind`: its jobs are open with an overdue requirement, or they are misses.
 _ENCODED = re.compile(r"%[0-9A-Fa-f]{2}")
 _IN_KEYS = "-._~:@!$'()*+,;=/"
 CURSOR = "^[0-7][0-9a-f]{15}-[0-9a-f]{1,12}$"
@@ -21,20 +21,29 @@ _CURSOR = re.compile(CURSOR)
 
 
 class Cursor(NamedTuple):
-    """The last job of a page: its place (or its event time, in that order), and its row to break ties."""
+    """The last job of a page.
+
+    `place` is its position in the order of changes, or its event time if the page is sorted by that. `row` breaks ties.
+    """
 
     place: int
     row: int
 
 
 class JobQuery(NamedTuple):
-    """Conditions that a job must meet, all of them; "" and None ask for nothing.
+    """The filters of a job list. A job must match all of them. A filter that is "" or None is not applied.
 
-    tenants: those whose jobs exist for who asks, None = everybody's. outcome: one of the five, or OPEN. owing: it is
-    open and its delta is due. since, until: when it ended, ns UTC, the latter excluded. text: any part of its key.
-    phrase: the same search as `searchable` text, which may instead be part of its name, series or message.
-    series: see `Run.group`. ungrouped: it is in no series. labels: each as `name=value`. parent: a job's key.
-    unmet: it is a miss or overdue. order: by latest change, or by event time (`Run.began`).
+    - `tenants`: the tenants that the caller may see, or None for all.
+    - `outcome`: one of the five outcomes, or `OPEN`.
+    - `owing`: the job is open and has an overdue requirement (its delta is due).
+    - `since`, `until`: bounds on the time when it ended, in ns UTC. `until` is excluded.
+    - `text`: any part of its key.
+    - `phrase`: the same search as `searchable` text, which may instead be part of its name, series or message.
+    - `series`: see `Run.group`. `ungrouped` selects the jobs that are in no series.
+    - `labels`: each as `name=value`.
+    - `parent`: the key of its parent job.
+    - `unmet`: it is a miss or overdue.
+    - `order`: by latest change, or by event time (`Run.began`).
     """
 
     tenants: frozenset[str] | None = None
@@ -56,17 +65,17 @@ class JobQuery(NamedTuple):
 
 
 def text_of(typed: str) -> str:
-    """Text as it stands in keys, which are percent-encoded; so it may be a piece of one already."""
+    """Percent-encode search text as job keys are encoded. Text that already contains an escape keeps its `%`."""
     return quote(typed, safe=_IN_KEYS + "%" if _ENCODED.search(typed) else _IN_KEYS, errors="replace")
 
 
 def encode_cursor(cursor: Cursor) -> str:
-    """As it stands in addresses."""
+    """Encode a cursor for use in a URL."""
     return f"{cursor.place:016x}-{cursor.row:x}"
 
 
 def decode_cursor(text: str) -> Cursor:
-    """Raises `UsageError` for what no page gave."""
+    """Parse a cursor. Raises `UsageError` if it is malformed."""
     if _CURSOR.fullmatch(text) is None:
         raise UsageError("the cursor is not valid; use the value of 'next' from the previous page")
     place, row = text.split("-")

@@ -1,4 +1,4 @@
-"""The first jobs by key or by their end, and the number of all matches, for `finality jobs list`."""
+"""Finds the first jobs in order of key or end time, and counts all matches, for `finality jobs list`."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from finality.index.search_text import searchable
 
 __all__ = ["KeyedJobs", "count_by_origin", "first_jobs", "newest_first"]
 
-_FEW = 20_000  # Up to this many matches are sorted. More are met soon enough in a scan of the keys.
+_FEW = 20_000  # Up to this many matches are sorted. With more, a scan in key order finds enough of them quickly.
 _AT_ONCE = 500
 _SHORTEST = 3  # The search index does not help with a shorter text.
 
 
 class KeyedJobs(NamedTuple):
-    """`total` counts all matches."""
+    """The first matching jobs. `total` counts all matches."""
 
     jobs: list[FoundJob]
     total: int
@@ -39,7 +39,10 @@ def first_jobs(
     ended_only: bool,
     is_newest_first: bool = False,
 ) -> KeyedJobs:
-    """A limit of 0 returns all matches. `tenants` are those that the caller may see, or None for all."""
+    """Return the first jobs that match a filter, or all of them if `limit` is 0.
+
+    `tenants` are those that the caller may see, or None for all.
+    """
     origins = base.execute("select distinct tenant, source from kinds").fetchall()
     kinds = _kinds(wanted, [row for row in origins if tenants is None or row[0] in tenants], ended_only)
     if wanted.since or wanted.has_pattern:
@@ -67,7 +70,7 @@ def newest_first(job: FoundJob) -> tuple[bool, int, str]:
 
 
 def count_by_origin(base: Database, tenants: Collection[str] | None) -> Counter[str]:
-    """The number of jobs for each start of a key, `tenant/source`."""
+    """Count the jobs by the key prefix `tenant/source`."""
     rows = base.execute("select tenant, source, sum(jobs) from kinds where jobs > 0 group by 1, 2")
     seen = [row for row in rows if tenants is None or row[0] in tenants]
     return Counter({job_key(tenant, source, "-", "-", "-").rsplit("/", 3)[0]: jobs for tenant, source, jobs in seen})
@@ -85,7 +88,7 @@ def _ids(base: Database, where: Where, order: str, limit: int) -> list[int]:
 
 
 def _kinds(wanted: JobFilter, origins: list[tuple[str, str]], ended_only: bool) -> Where:
-    """Unlike `kind_where`, this includes reruns."""
+    """Return the filter's condition on the table `kinds`. Unlike `kind_where`, it includes reruns."""
     taken = [row for row in origins if wanted.takes_origin(*row)]
     tenants = sorted({row[0] for row in taken})
     sources = sorted({row[1] for row in taken})
@@ -95,7 +98,7 @@ def _kinds(wanted: JobFilter, origins: list[tuple[str, str]], ended_only: bool) 
 
 
 def _candidates(base: Database, wanted: JobFilter, kinds: Where) -> Iterator[FoundJob]:
-    """At least the matching jobs. Their number depends on the filter, not on the size of the index."""
+    """Yield a superset of the matching jobs. Its size depends on the filter, not on the size of the index."""
     text = searchable(wanted.longest_literal)
     if len(text) >= _SHORTEST:
         some = base.with_text([text])
@@ -114,7 +117,7 @@ def _jobs(base: Database, ids: list[int]) -> Iterator[FoundJob]:
 
 
 def _job_of(row: Row) -> FoundJob:
-    """This reads the entry alone, as the job table does, unless an earlier outcome stands."""
+    """Convert a row. Like the job table, this uses only the entry, unless an earlier outcome still applies."""
     run = decode_run(row.entry)
     if row.inherited and run.kind == "amendment" and row.run.is_repeating:
         run = row.run

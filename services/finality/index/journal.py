@@ -1,4 +1,4 @@
-"""Reads the index in the order of the log: the latest entry of each job, and each miss that a later entry undid."""
+"""Reads the index in log order: the latest entry of each job, and each miss that a later entry has cleared."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _ENTRY_TABLES = ("entries", "undone")
 
 
 class Journal:
-    """All answers come from one state of the index."""
+    """A reader of entries in log order. All results come from one snapshot of the index."""
 
     def __init__(self, base: Database) -> None:
         self._base = base
@@ -44,7 +44,10 @@ class Journal:
         return next((chain.hex() for (chain,) in self._select("chain", "number = ?", partition, index) if chain), "")
 
     def first_after(self, partition: int, epoch: int, certified_ms: int) -> int | None:
-        """The first entry of the final stretch that has a later epoch or, unless that is 0, a later time."""
+        """Return the first entry from which on all entries have a later epoch or a later time, or None.
+
+        The time is ignored if `certified_ms` is 0.
+        """
         place = place_of(certified_ms, 0) if certified_ms else 2**63 - 1
         where = "coalesce(epoch, 0) <= ? and place < ? order by number desc limit 1"
         (before,) = max(self._select("number", where, partition, epoch, place), default=(-1,))

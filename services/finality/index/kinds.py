@@ -1,4 +1,4 @@
-"""A kind is what jobs have in common by which lists are filtered. This module selects kinds and counts their jobs."""
+"""Selects and counts jobs by kind. A kind is one combination of the values by which job lists are filtered."""
 
 from __future__ import annotations
 
@@ -43,9 +43,10 @@ class Where(NamedTuple):
 
 
 def kind_where(query: JobQuery) -> Where:
-    """The condition on the kinds whose jobs can match. This is where a caller is limited to its tenants.
+    """Return the condition on the kinds whose jobs can match. It also limits the caller to its tenants.
 
-    Reruns appear only in searches by text, label or parent, so that other lists and counts have each chain once.
+    Reruns appear only in searches by text, label or parent, so that other lists and counts show a job and its reruns
+    once.
     """
     equal = {name: value for name in ("tenant", "source", "contract") if (value := getattr(query, name))}
     if query.outcome:
@@ -64,7 +65,7 @@ def kind_where(query: JobQuery) -> Where:
 
 
 def is_of_kind(kinds: Where) -> Where:
-    """The same condition for one job. It looks up that job's kind only, however many kinds there are."""
+    """Convert a condition on kinds to one on a job. It looks up only that job's kind, however many there are."""
     return Where(f"(select 1 from kinds where kinds.id = jobs.kind and {kinds.sql}) is not null", kinds.values)
 
 

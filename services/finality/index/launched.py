@@ -14,5 +14,5 @@ def is_launched(run: Run) -> bool:
 
 
 def is_left_to_launcher(run: Run) -> bool:
-    """Whether that parent alerts in its place. A run with a contract of its own alerts as the contract says."""
+    """Whether only the parent run alerts. A run with a contract of its own alerts as that contract says."""
     return not run.contract[1] and is_launched(run)

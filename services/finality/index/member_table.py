@@ -40,10 +40,11 @@ _LATEST_SUCCESS = f"select at {_RUNS} and (at, place) > (?, ?) and state = 'succ
 
 
 class MemberRow(NamedTuple):
-    """`at` and `place` are those of the member's latest run. `job` and `state` are of the run that gives its status.
+    """A row of the table `members`.
 
-    `started` is its latest start, or 0 if it has only missed slots. `until` is the result of `counts_until`. Either
-    `missed` is the time of a miss from which it has not recovered, or `met` is the start of its latest success.
+    `at` and `place` are those of the member's latest run. `job` and `state` belong to the run that determines its
+    status. `started` is its latest start, or 0 if it has only missed slots. `until` is the result of `counts_until`.
+    Either `missed` is the time of a miss from which it has not recovered, or `met` is the start of its latest success.
     """
 
     at: int
@@ -63,20 +64,23 @@ class MemberRow(NamedTuple):
 
 
 class Health(NamedTuple):
-    """The keys of the members that have not recovered from a miss: those that count, and those that have aged."""
+    """The keys of the members that have not recovered from a miss.
+
+    Those in `failing` still count. Those in `aged` have been inactive for so long that they no longer do.
+    """
 
     failing: frozenset[str] = frozenset()
     aged: frozenset[str] = frozenset()
 
 
 def bounded_time(run: Run, time: int, place: int) -> int:
-    """A time of a run as the index orders it. If it is well after the run's outcome, it counts as the arrival."""
+    """Return a time of a run for ordering. A time well after the run's outcome is replaced by the arrival time."""
     arrived = max(changed_ms(place) * 10**6, run.time_ns) if run.outcome and run.time else time
     return order_time(arrived if time > arrived + _SKEW else time, place)
 
 
 def miss_time(run: Run, at: int, place: int) -> int:
-    """A run must start after this time to be a miss's recovery. `at` is the time by which the miss is ordered."""
+    """Return the time after which a run must start to recover from this miss. The miss is ordered by `at`."""
     if failure := run.standing_failure:
         return bounded_time(run, failure.missed_ns, place)
     has_end = run.outcome and run.end and run.reason != "NEVER_BEGAN"
@@ -103,7 +107,7 @@ def refresh_members(base: Database, members: Sequence[tuple[int, str]]) -> None:
 
 
 def _row_of(key: str, latest: Sequence[Any], miss: Any, met: int | None) -> MemberRow:
-    """The arguments are the results of `_LATEST_RUNS`, `_LATEST_MISS` and `_LATEST_SUCCESS`."""
+    """Build a member's row from the results of `_LATEST_RUNS`, `_LATEST_MISS` and `_LATEST_SUCCESS`."""
     at, place, job, state = latest[0]
     starts = [run[0] for run in latest if run[3] != "missed"]
     missed = miss[0] if miss and met is None else None
@@ -173,7 +177,10 @@ def _members_of_each(base: Database, series: Sequence[int]) -> list[list[MemberR
 
 
 def _aged(base: Database, series: int, rows: Sequence[MemberRow]) -> set[str]:
-    """The slots that a member missed age with it, once the others have run on a later day."""
+    """Return the keys of the members that have been inactive for too long to count.
+
+    A member's missed slots stop counting together with it, once the other members have run on a later day.
+    """
     if not rows or rows[0].at - min(row.started or row.at for row in rows) < SILENCE:
         return set()
     activity = Activity.of(partial(_latest_start, base, series), rows[0].at)

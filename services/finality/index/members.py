@@ -1,7 +1,8 @@
-"""The one definition of a series and its members.
+"""Defines a series and its members for all features.
 
-A series is a tenant and a name. A member is the part of it that runs in one instance with one value of each `splitBy`
-label. Members fail, recover and age separately, so a success in staging says nothing about production.
+A series is identified by a tenant and a name. A member is the part of it that runs in one instance with one value of
+each `splitBy` label. Members fail, recover and age out separately, so a success in staging says nothing about
+production.
 """
 
 from __future__ import annotations
@@ -39,13 +40,16 @@ PACE_RUNS = 6  # The intervals between this many runs give a member's usual pace
 
 
 class Member(NamedTuple):
-    """A missed slot has no instance or label of its own unless its contract gives it one, and then stands for all."""
+    """One instance of a series, with one value of each `splitBy` label.
+
+    A missed slot has an instance or a label only if its contract sets one. Without one, it applies to all members.
+    """
 
     instance: str = ""
     labels: tuple[tuple[str, str], ...] = ()
 
     def overlaps(self, other: Member) -> bool:
-        """Whether the two agree in everything that both state, so that a run of one answers for the other."""
+        """Whether the two agree in every value that both have, so that a run of one also counts for the other."""
         if self.instance and other.instance and self.instance != other.instance:
             return False
         theirs = dict(other.labels)
@@ -53,12 +57,12 @@ class Member(NamedTuple):
 
     @property
     def has_lost_label(self) -> bool:
-        """Whether it stands for a single miss; see `member_of`."""
+        """Whether this member represents a single miss whose label may have been dropped; see `member_of`."""
         return any(value.startswith(_LOST) for _, value in self.labels)
 
     @property
     def title(self) -> str:
-        """How people refer to it, such as `prod, host=db1`."""
+        """The display name, such as `prod, host=db1`."""
         return ", ".join(filter(None, (self.instance, *map("=".join, self.labels))))
 
     @property
@@ -74,7 +78,10 @@ class Member(NamedTuple):
 
 
 def is_placeholder_key(job: str) -> bool:
-    """Whether a job stands for a missed slot. Under `selector.instance`, its ID says so instead of its instance."""
+    """Whether a job is the placeholder of a missed slot.
+
+    The marker is in the key's instance or, if the contract has `selector.instance`, in its ID.
+    """
     return EXPECTED in job and ((parts := job.split("/"))[2] == EXPECTED or parts[4].startswith(f"{EXPECTED}:"))
 
 
@@ -93,14 +100,15 @@ def member_of(job: str, labels: Mapping[str, str], split_by: Sequence[str], is_m
 
 
 def _may_be_lost(name: str, labels: Mapping[str, str]) -> bool:
-    """Entries keep the trigger, and the labels whose names sort first."""
+    """Whether the limit on labels may have dropped this one. Entries keep the trigger and the names that sort first."""
     return len(labels) >= MAX_LABELS and all(kept < name for kept in labels if kept != TRIGGER)
 
 
 def counts_until(starts: Sequence[int]) -> int:
-    """Until when a member counts without another run, given its latest starts, newest first.
+    """Return until when a member counts without another run, given its latest starts, newest first.
 
-    Its own pace stands in for its slots, so a monthly production run does not age beside an hourly one in staging.
+    The member's usual interval is used in place of its schedule, so that a monthly run in production does not age out
+    beside an hourly one in staging.
     """
     pace = median_high([later - earlier for later, earlier in pairwise(starts[:PACE_RUNS])] or [0])
     return min(starts[0] + max(SILENCE, SILENT_SLOTS * pace), 2**63 - 1)
@@ -114,7 +122,10 @@ class Activity(NamedTuple):
 
     @classmethod
     def of(cls, latest_start: Callable[[int], int], until: int) -> Activity:
-        """`latest_start` returns the series' latest start at or before a time, or 0."""
+        """Compute a series' activity up to `until`.
+
+        `latest_start` returns its latest start at or before a time, or 0.
+        """
         newest = start = latest_start(until)
         for _ in range(SILENT_SLOTS - 1):
             start = latest_start(start - start % DAY - 1) if start >= DAY else 0

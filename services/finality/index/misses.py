@@ -1,4 +1,4 @@
-"""The one definition of a miss, for status, alerts, objectives, rollouts and dry runs."""
+"""Defines what a miss is, for status, alerts, objectives, rollouts and dry runs alike."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Compresses the entries in the index, which would otherwise be more than half of it.
 
-A packed entry is a zstd frame without its magic number. It never starts with `{`, so it can be told from the plain
+A packed entry is a zstd frame without its magic number. It never starts with `{`, which distinguishes it from the plain
 entries of an older index. A frame that names a dictionary needs that row of the table `facts`; see
 `site_dictionary.py`. The others use the built-in one.
 """
@@ -53,7 +53,7 @@ class Packer:
         self._compressor = zstd and zstd.ZstdCompressor(_LEVEL, zstd_dict=dictionary)
 
     def pack(self, entry: bytes) -> bytes:
-        """The form in which an entry is stored."""
+        """Compress an entry for storage."""
         if self._compressor is None:
             return entry
         packed: bytes = self._compressor.compress(entry, zstd.ZstdCompressor.FLUSH_FRAME)
@@ -61,7 +61,7 @@ class Packer:
 
 
 def unpack(base: Database, stored: bytes) -> bytes:
-    """The exact entry."""
+    """Restore the exact bytes of a stored entry."""
     if stored.startswith(b"{"):
         return stored
     if zstd is None:

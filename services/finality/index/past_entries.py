@@ -35,9 +35,9 @@ _STATEMENTS = (
 
 
 def period_time(run: Run) -> int:
-    """The time that assigns a run to a period according to one entry: its slot, or else its ending.
+    """Return the time that assigns a run to a report period according to one entry: its slot, or else its ending.
 
-    A time well after the entry itself is not believed, because it would hide the run from the current period.
+    A time well after the entry itself is ignored, because it would hide the run from the current period.
     """
     time = run.ended or run.late_since or run.began
     if run.time and time > run.time_ns + _SKEW:
@@ -67,7 +67,7 @@ def write_past(base: Database, rows: Sequence[Sequence[object]]) -> None:
 
 
 def keep_entry(base: Database, run: Run, entry: bytes, number: int, place: int, packer: Packer) -> None:
-    """Take an older entry of an indexed job while the log is read backwards."""
+    """Store what reports need from an older entry of an indexed job, while the log is read backwards."""
     if not (run.outcome or run.miss or run.slot or run.labels):
         return
     found = base.execute("select id, number from jobs join entries using (id) where key = ?", (run.job,)).fetchone()

@@ -31,10 +31,11 @@ class Batch(NamedTuple):
 
 
 class _Kept(msgspec.Struct, gc=False):
-    """An entry, and the time in ms at which it was certified. `has_result` says that a later attempt would inherit one.
+    """An unwritten entry, and the time in ms at which it was certified.
 
-    `packed` holds the entry, and the earlier entries of its run that have fields which it lacks, newest first.
-    `own_fields` and `all_fields` are the `EntryHead.given_fields` without and with those.
+    `has_result` means that a later attempt would inherit a result from it. `packed` holds the entry, and the earlier
+    entries of its run that have fields which it lacks, newest first. `own_fields` and `all_fields` are the
+    `EntryHead.given_fields` without and with those earlier entries.
     """
 
     number: int
@@ -118,7 +119,7 @@ class PendingPartition:
             self._replaceable[head.job] = kept
 
     def _remove(self, kept: _Kept, later_fields: int) -> tuple[bytes, ...]:
-        """Returns those of its entries that a later one with these fields still inherits from."""
+        """Remove a kept change. Return those of its entries from which a later one with these fields still inherits."""
         del self._entries[kept.number]
         self.size -= len(kept.packed)
         if not kept.all_fields & ~later_fields:

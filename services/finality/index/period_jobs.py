@@ -1,7 +1,7 @@
-"""The queries behind a compliance report. They all see one state of the index.
+"""The queries behind a compliance report. They all read one snapshot of the index.
 
-A job is *plain* if its outcome alone says how it counts. Whole days of those come from the table `days`, and only the
-others are decoded.
+A job is *plain* if its outcome alone determines how it counts. For whole days, the counts of plain jobs come from the
+table `days`. Only the other jobs are decoded.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from finality.index.tables import changed_ms, place_of
 __all__ = ["JobEntries", "PeriodJobs", "Place", "Span"]
 
 Place = tuple[str, str]  # the tenant and the name of a contract
-Span = tuple[int, int]  # from a time until before another, in ns
+Span = tuple[int, int]  # start (inclusive) and end (exclusive), in ns
 _NEWEST = 100
 _IN_TRANSIT_NS = 30 * 10**9
 _OWN = "from kinds cross join jobs indexed by jobs_by_period on kind = kinds.id where tenant = ? and contract = ?"
@@ -88,7 +88,7 @@ class PeriodJobs:
         return self._base.execute(sql, (*contract, *span)).fetchone() is not None
 
     def count_plain(self, contract: Place, span: Span, without: Collection[int]) -> list[tuple[int, str, int]]:
-        """A time on the day, the outcome and the number of the plain jobs of each day and outcome."""
+        """Count the plain jobs by day and outcome. Each result has a time on that day, the outcome and the count."""
         base, (days, edges) = self._base, _split(span)
         counts: Counter[tuple[int, str]] = Counter()
         by_day = f"select counted / {DAY}, outcome,"
@@ -115,7 +115,7 @@ class PeriodJobs:
         return map(self._entries, chain(current, self._moved[contract]))
 
     def placeholders(self, contract: Place, span: Span) -> Iterator[JobEntries]:
-        """The jobs that stand for the missed slots in a span."""
+        """Yield the placeholder jobs of the missed slots in a span."""
         is_placeholder = "(key glob '*/*/expected/*/*' or key glob '*/*/*/*/expected:*')"
         sql = f"select id from ({_unusual('key')}) as unusual where {is_placeholder} order by key"
         return (self._entries(job) for (job,) in self._base.execute(sql, (*contract, *span) * 2))
@@ -159,10 +159,11 @@ class PeriodJobs:
         return JobEntries(job, [*(_with_timer(row, False) for row in earlier), self._by_log_time(last)])
 
     def _by_log_time(self, row: Row) -> Row:
-        """A report must follow from the log and its own time, so it ignores the timers that the index has fired.
+        """Decide from the log whether a row's open attempt is overdue.
 
-        A failed run counts as missed while its rerun is open. A further attempt does once the log shows it overdue,
-        or, at a quiet site, a little after its limit.
+        A report must depend only on the log and its own time, so it ignores the timers that the index has fired. A
+        failed run counts as missed while its rerun is open. A further attempt counts as missed once the log shows it
+        overdue or, at an idle site, shortly after its limit.
         """
         if not _has_timer(row):
             return row

@@ -1,4 +1,4 @@
-"""Answers from the index: pages of jobs, one job, counts. Any number of threads may ask at once.
+"""Answers queries from the index: pages of jobs, single jobs and counts. Any number of threads may use it.
 
 `find_jobs.py` holds the queries for lists of jobs, and `find_series.py` those for series.
 """
@@ -47,11 +47,11 @@ class RemoteIndex(Protocol):
     """An index on a database server."""
 
     def connect(self) -> Database:
-        """A connection for queries. It reaches the server when it is used."""
+        """Return a connection for queries. It connects to the server on first use."""
 
 
 class JobKind(NamedTuple):
-    """What jobs have in common by which shares of met contracts are told."""
+    """The key by which the metrics on open jobs and met contracts are grouped."""
 
     tenant: str
     source: str
@@ -79,16 +79,17 @@ class EndedRuns:
         self._base, self.span = base, span
 
     def rows(self, contract: tuple[str, str], group: Group, limit: int = -1) -> Iterator[list[Row]]:
-        """A group of the runs in parts, newest first."""
+        """Yield a group of the runs in batches, newest first."""
         numbers = find_ended(self._base, contract, self.span, group, limit)
         while part := numbers.fetchmany(500):
             yield rows_by_id(self._base, [number for (number,) in part])
 
 
 class IndexReader:
-    """See the module's head. connections: how many ask at once; others wait. most_s: for one answer.
+    """A thread-safe reader of the index, with a pool of connections.
 
-    catching_up: why the index may lack jobs that the log has, or "". Whoever writes the index sets it.
+    `connections` limits the number of concurrent queries; further ones wait. `most_s` is the time limit of one query.
+    `catching_up` says why the index may lack jobs that the log has, or is "". The index's writer sets it.
     """
 
     def __init__(self, path: Path | RemoteIndex, connections: int = 8, most_s: float = 5.0) -> None:
@@ -102,12 +103,12 @@ class IndexReader:
 
     @property
     def path(self) -> Path | RemoteIndex:
-        """Where another process can read the index too."""
+        """The location of the index, from which another process can read it too."""
         return self._path
 
     @contextmanager
     def _asking(self, most_s: float | None = None) -> Iterator[Database]:
-        """A connection that sees one state of the index. Raises `Retry` when the time is over."""
+        """Borrow a connection that reads one snapshot of the index. Raises `Retry` at the time limit."""
         limit = self._most_s if most_s is None else most_s
         try:
             base = self._free.get(timeout=limit)
@@ -127,19 +128,19 @@ class IndexReader:
         return self._asking(max_s)
 
     def ask(self, query: Callable[Concatenate[Database, _P], _T], *args: _P.args, **named: _P.kwargs) -> _T:
-        """RecentRun one of the queries in `series_facts.py`."""
+        """Run a query function, such as those in `series_facts.py`, on a snapshot of the index."""
         with self._asking() as base:
             return query(base, *args, **named)
 
     def page(self, query: JobQuery, limit: int, after: Cursor | None = None) -> tuple[list[Row], Cursor | None]:
-        """Jobs in the query's order, newest first, and where the next page begins; None on the last one."""
+        """Return a page of jobs, newest first, and the cursor of the next page, or None if this is the last."""
         with self._asking() as base:
             found = find_jobs(base, query, limit + 1, after)
             rows = rows_by_id(base, [row.id for row in found[:limit]])
         return rows, Cursor(found[limit - 1].place, found[limit - 1].id) if len(found) > limit else None
 
     def every(self, query: JobQuery, most_s: float, each: int = 500) -> Iterator[list[Row]]:
-        """All jobs of a query as they stand now, in parts, whatever changes meanwhile."""
+        """Yield all jobs of a query in batches, from one snapshot of the index."""
         with self._asking(most_s) as base:
             after: Cursor | None = None
             while True:
@@ -156,7 +157,7 @@ class IndexReader:
             return rows_by_id(base, [number for number, _ in find_runs(base, query)])
 
     def run_keys(self, query: RunQuery) -> list[str]:
-        """The same, as keys."""
+        """Like `runs`, but return only the keys."""
         with self._asking() as base:
             return [key for _, key in find_runs(base, query)]
 
@@ -172,7 +173,7 @@ class IndexReader:
             yield EndedRuns(base, span)
 
     def durations(self, tenant: str, series: str, limit: int) -> list[int | None]:
-        """The run times of the latest runs of a series that ended. None stands for one that expired instead."""
+        """Return the run times of the latest ended runs of a series, with None for each run that expired instead."""
         sql = (
             "select took from jobs indexed by jobs_by_series where series = (select id from series where tenant = ? "
             "and name = ?) and (took is not null or state = 'expired') order by at desc limit ?"
@@ -208,14 +209,14 @@ class IndexReader:
             return {(tenant, name): at for tenant, name, at in base.execute(sql) if at}
 
     def job(self, key: str) -> Row | None:
-        """The latest word on a job."""
+        """Return a job's latest entry, or None if the index does not have the job."""
         with self._asking() as base:
             return rows_by_key(base, [key])[0]
 
     def series(self, query: SeriesQuery, limit: int, offset: int = 0) -> tuple[list[SeriesRuns], Counter[RunState]]:
-        """Some series, most urgent first, and the number of series by the state of their latest run.
+        """Return a page of series, most urgent first, and the number of series by the state of their latest run.
 
-        The numbers ignore the query's status, so that they describe every choice of status.
+        The numbers ignore the query's status filter, so that they can be shown for every status.
         """
         with self._asking() as base:
             return _series(base, find_series(base, query, limit, offset)), count_series(base, query)
@@ -226,7 +227,7 @@ class IndexReader:
             return periods_of(base, tenant, series, bounds)
 
     def since(self, numbers: dict[int, int], limit: int) -> list[Row]:
-        """Jobs whose latest entry has a greater index than the one named for its partition, in order of these."""
+        """Return the jobs whose latest entry follows the given index of its partition, by partition and index."""
         found: list[Row] = []
         with self._asking() as base:
             for partition, number in sorted(numbers.items()):
@@ -236,12 +237,12 @@ class IndexReader:
 
     @contextmanager
     def journal(self) -> Iterator[Journal]:
-        """The entries in the order of the log."""
+        """Open a reader of the entries in log order."""
         with self._asking() as base:
             yield Journal(base)
 
     def newest(self) -> dict[int, tuple[int, int]]:
-        """By partition: index and epoch of the newest entry that is the latest word on a job."""
+        """Return the index and the epoch of the newest stored entry in each partition."""
         sql = "select number, coalesce(epoch, 0) from entries where partition = ? order by number desc limit 1"
         found: dict[int, tuple[int, int]] = {}
         with self._asking() as base:
@@ -251,13 +252,13 @@ class IndexReader:
         return found
 
     def rewind(self, epoch: int, numbers: dict[int, int]) -> dict[int, int]:
-        """The same places, or before all entries of a later epoch: their indices may have been given before."""
+        """Move each position back before the entries of any later epoch, because that epoch may have reused indices."""
         with self.journal() as journal:
             firsts = {partition: journal.first_after(partition, epoch, 0) for partition in numbers}
         return {key: numbers[key] if first is None else min(numbers[key], first - 1) for key, first in firsts.items()}
 
     def counts(self, query: JobQuery) -> Counter[str]:
-        """Jobs by outcome, "" = open."""
+        """Count the matching jobs by outcome, where "" means open."""
         return self.ask(count_by_outcome, query)
 
     def contracts(self, query: JobQuery, outcomes: Collection[str]) -> Counter[tuple[str, str]]:
@@ -273,7 +274,7 @@ class IndexReader:
         return ((JobKind(*kind), phase, jobs) for *kind, phase, jobs in rows if kind[2] != RERUNS)
 
     def achieved(self, since: int, until: int) -> dict[JobKind, Achieved]:
-        """What jobs came to that ended in these seconds of log time, the last one excluded."""
+        """Count the met and missed contracts of the jobs that ended in these seconds of log time, excluding `until`."""
         with self._asking() as base:
             rows = base.execute(
                 "select tenant, source, contract, sum(met), sum(missed) from seconds where second >= ? and second < ? "
@@ -283,12 +284,12 @@ class IndexReader:
         return {JobKind(*kind): Achieved(met, missed) for *kind, met, missed in rows}
 
     def newest_second(self) -> int:
-        """Of log time, in which a job ended; 0 = none did."""
+        """Return the latest second of log time in which a job ended, or 0 if none has."""
         with self._asking() as base:
             return int(base.execute("select coalesce(max(second), 0) from seconds").fetchone()[0])
 
     def marks(self) -> dict[int, tuple[int, int]]:
-        """By partition: the newest entry that is known, and the time of the newest record, ms."""
+        """Return for each partition the newest indexed entry, and the time of the newest record in ms."""
         with self._asking() as base:
             return {row[0]: (row[1], row[2]) for row in base.execute("select partition, number, at from marks")}
 
@@ -304,7 +305,7 @@ class IndexReader:
             self._free.put(None)
 
     def close(self) -> None:
-        """Free the file."""
+        """Close the idle connections."""
         while not self._free.empty():
             base = self._free.get_nowait()
             if base is not None:

@@ -1,4 +1,4 @@
-"""The job index as people may see it. Services that judge jobs keep using the plain reader."""
+"""Reads the job index with redactions applied, for display. Services that judge jobs use the plain reader."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ class RedactingReader(IndexReader):
         return getattr(self._reader, name)
 
     def page(self, query: JobQuery, limit: int, after: Cursor | None = None) -> tuple[list[Row], Cursor | None]:
-        """A page is filled up, because even an empty page with a cursor would confirm a guess at hidden text."""
+        """Return a full page of visible jobs.
+
+        A short or empty page with a cursor would confirm a guess at hidden text.
+        """
         rows, after = super().page(query, limit, after)
         rows = self._visible(rows, query)
         while after is not None and len(rows) < limit:
@@ -37,7 +40,7 @@ class RedactingReader(IndexReader):
                 yield visible
 
     def _visible(self, rows: list[Row], query: JobQuery) -> list[Row]:
-        """Without the jobs that match only through their hidden text."""
+        """Remove the jobs that match only through their hidden text."""
         hidden = self.redacted() if query.phrase or query.labels else ()
         return [row for row in rows if not hidden or row.run.job not in hidden or _matches(row, query)]
 

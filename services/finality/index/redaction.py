@@ -18,7 +18,7 @@ _TEXTS = ("message", "earlier_message", "word", "error")  # Documents derive `er
 
 
 class _Head(msgspec.Struct, gc=False):
-    """`redacted` is the hash of the original entry, if this is a copy without its text."""
+    """The fields that redaction reads. In a copy without its text, `redacted` is the hash of the original entry."""
 
     job: str = ""
     redacted: str = ""
@@ -39,7 +39,7 @@ def hide_fields(fields: dict[str, Any], kept: Collection[str] = ()) -> dict[str,
 
 
 def hide_history(entries: Iterable[CertifiedEntry]) -> list[CertifiedEntry]:
-    """The entries of a redacted job."""
+    """Return the entries of a redacted job without their free text."""
     return [msgspec.structs.replace(one, entry=_hidden(one.entry)) for one in entries]
 
 

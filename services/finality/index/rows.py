@@ -40,12 +40,12 @@ class Row(NamedTuple):
 
     @property
     def said(self) -> Run:
-        """The released name of `run`."""
+        """An alias of `run`, which is kept because this name has been released."""
         return self.run
 
 
 def read_rows(base: Database, found: Iterable[Sequence[Any]]) -> list[Row]:
-    """The result of a query for `COLUMNS`."""
+    """Convert the result of a query for `COLUMNS` to rows, decompressed and redacted."""
     rows = []
     for values in found:
         entry, inherited = unpack(base, values[4]), values[12]

@@ -1,4 +1,4 @@
-"""The record of a run that everything above the job index uses, and the interface through which rules find runs."""
+"""The `Run` record that all users of the job index share, and the interface through which rules find runs."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ class Run(msgspec.Struct, gc=False):
     earlier: EarlierResult | None = None
     earlier_message: str = ""
     overdue_ns: int = 0
-    is_overdue: bool = False  # That time has passed.
+    is_overdue: bool = False  # Whether `overdue_ns` has passed.
     carried_miss: str | None = None  # It replaces the entry's own miss, unless it is None.
     is_repeating: bool = False  # A further attempt is open, although the run has an outcome.
 
@@ -97,7 +97,7 @@ class Run(msgspec.Struct, gc=False):
 
     @property
     def standing_failure(self) -> EarlierResult | None:
-        """The earlier result that makes it a miss, if its latest attempt has not undone that."""
+        """The earlier result that makes this run a miss, unless its latest attempt has cleared that."""
         return self.earlier if self.carried_miss and self.earlier is not None and self.earlier.cause else None
 
     @property
@@ -184,8 +184,10 @@ class Run(msgspec.Struct, gc=False):
 
     @property
     def group(self) -> str:
-        """The series under which the index lists it: its own, else its name. Empty for a job that has neither, and
-        for a rerun."""
+        """The series under which the index lists the run, which is its name if it has no series.
+
+        It is empty for a job that has neither, and for a rerun.
+        """
         return "" if self.is_rerun else self.series or self.name
 
     @property
@@ -208,7 +210,7 @@ class Run(msgspec.Struct, gc=False):
 
     @property
     def state(self) -> RunState:
-        """One word for the run. One that ended and neither met nor missed its contract counts as cancelled."""
+        """The run's state for display. A run that ended and neither met nor missed its contract counts as cancelled."""
         if miss := self.miss:
             return "overdue" if not self.outcome else "missed" if self.reason == "NEVER_BEGAN" else _STATES[miss]
         if self.outcome:
@@ -246,7 +248,7 @@ class Run(msgspec.Struct, gc=False):
         return bool(earlier.outcome) and self.kind in ("delta", "outcome")
 
     def inherit(self, earlier: Run) -> bool:
-        """Take what this entry omits from an earlier one. Returns whether there was anything."""
+        """Copy the fields that this entry omits from an earlier one. Returns whether anything was copied."""
         kept = _DESCRIPTIVE if self.reuses_key_of(earlier) else (*_DESCRIPTIVE, *_OF_ONE_RUN)
         if self.kind == "amendment":
             kept = (*kept, "time")  # The time is that of the amended outcome.
@@ -257,7 +259,7 @@ class Run(msgspec.Struct, gc=False):
         return inherit_result(self, earlier) or bool(names)
 
     def await_action(self, request: Run) -> bool:
-        """Note a request unless the run has an outcome or a later entry. Returns whether it waits for the action."""
+        """Record an action request, unless the run has an outcome or a later entry. Returns whether it was recorded."""
         is_waiting = not self.outcome and self.time_ns <= request.time_ns
         if is_waiting:
             self.action = request.action
@@ -273,7 +275,7 @@ class Run(msgspec.Struct, gc=False):
 
 
 class History(Protocol):
-    """All runs that are known."""
+    """The interface through which rules look up earlier runs."""
 
     def runs(
         self, tenant: str, series: str, span: tuple[int, int], limit: int, labels: Mapping[str, str] = {}

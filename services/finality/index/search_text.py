@@ -13,12 +13,12 @@ SHARED_TEXTS = "shared texts"
 
 
 def shares_texts(base: Database) -> bool:
-    """Whether the column `text` of a job leaves out the name of its series. Only a new SQLite file gets this fact."""
+    """Whether the column `text` of a job omits the name of its series. Only new SQLite files have this setting."""
     return base.execute("select 1 from facts where name = ?", (SHARED_TEXTS,)).fetchone() is not None
 
 
 def searchable(text: str) -> str:
-    """Text without case, and without the characters that SQLite cannot search for."""
+    """Normalize text for searching: remove its case, and the characters that SQLite cannot search for."""
     text = text.casefold().replace("\0", " ")
     return text if text.isascii() else text.encode(errors="replace").decode()
 

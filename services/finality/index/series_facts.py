@@ -1,4 +1,4 @@
-"""Small queries about series for `IndexReader.ask`. A real run is one that does not stand for a missed slot."""
+"""Small queries about series for `IndexReader.ask`. A real run is one that is not a missed slot's placeholder."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keeps the table of series: one row for each, with the run that gives its worst member its status."""
+"""Maintains the table `series`. Each row names the run that determines the status of the series' worst member."""
 
 from __future__ import annotations
 
@@ -54,7 +54,10 @@ def rank_of(row: MemberRow) -> int:
 
 
 def rank_of_state(state: RunState) -> int:
-    """Lower is more urgent. Within a status, certain failures come before unproven runs, and successes come last."""
+    """Return a state's rank, where lower is more urgent.
+
+    Within a status, definite failures come before unproven runs, and successes come last.
+    """
     return 2 * STATUSES.index(STATUS_OF[state]) + (state in ("succeeded", "unproven"))
 
 

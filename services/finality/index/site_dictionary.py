@@ -22,10 +22,11 @@ from finality.index.tables import FORM
 
 __all__ = ["SiteDictionary"]
 
-_LATEST = "latest dictionary"  # This fact has its ID, and the number of jobs at which it was learned.
+# This row of `facts` has the dictionary's ID, and the number of jobs at which it was learned.
+_LATEST = "latest dictionary"
 _FIRST_JOBS = 1_000
 _GROWTH = 4
-_CHECK_ENTRIES = 250  # between two looks at the number of jobs
+_CHECK_ENTRIES = 250  # between two checks of the number of jobs
 _SAMPLES = 500  # from the table, and as many from the batch
 _CONTENT_BYTES = 12_000
 _COMMON_RUNS = 5  # A label's value is kept if this many of the sampled runs have it.
@@ -82,7 +83,7 @@ class SiteDictionary:
 
 
 def _content(samples: Sequence[bytes]) -> bytes:
-    """Evenly chosen entries without their runs' own texts."""
+    """Return evenly spaced sample entries, without the texts that belong to a single run."""
     documents: list[dict[str, Any]] = [msgspec.json.decode(sample) for sample in samples]
     labels = Counter(label for document in documents for label in document.get("labels", {}).items())
     step = sum(map(len, samples)) // _CONTENT_BYTES + 1

@@ -16,7 +16,7 @@ _PAUSE_NS = 60 * 10**9  # A standby site may get a contract later than its jobs,
 
 
 class SplitLabels:
-    """Reads the new commands whenever it is asked about a version that it does not know."""
+    """A cache of contract versions. It reads the new commands whenever a version is unknown."""
 
     def __init__(self, site: OpenSite) -> None:
         self._site, self._tail, self._clock = site, ControlTail(), SystemClock()

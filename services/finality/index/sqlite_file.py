@@ -18,7 +18,7 @@ _STEPS = 100_000  # SQLite's virtual machine takes this many steps between two c
 
 
 class SqliteFile(sqlite3.Connection):
-    """A `Database`."""
+    """The SQLite implementation of `Database`."""
 
     hidden: Collection[str] = ()
 

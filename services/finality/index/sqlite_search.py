@@ -1,7 +1,7 @@
 """The search for texts and tags in a SQLite file.
 
-In a file that shares texts, the table `words` has only what is a job's own: its ID, and its column `text`. The search
-finds the start of a key in the table `prefixes`, whose jobs carry a tag for it, and a series' name in `series`.
+If `shares_texts` is true, the table `words` has only a job's ID and its column `text`. The search then finds the start
+of a key in the table `prefixes`, whose jobs carry a tag for it, and the name of a series in the table `series`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _Changes = Sequence[tuple[int, Texts | None, Texts | None]]
 
 
 def index_texts(base: Database, jobs: _Changes) -> None:
-    """FTS5 flushes its buffer whenever a row ID is not greater than the last, so the rows are written in order."""
+    """Update the search tables in order of row ID, because FTS5 flushes its buffer whenever an ID does not increase."""
     if not jobs:
         return
     is_shared = shares_texts(base)

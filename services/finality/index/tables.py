@@ -4,22 +4,22 @@
 | --- | --- |
 | `facts` | a name and its text, such as `form`, `history` of the log, `backfill N`, `attempt ID`, `dictionary ID` |
 | `marks` | a partition: how far its log was read, and the time of the newest entry there |
-| `kinds` | what jobs have in common by which lists are filtered, and how many there are |
-| `jobs` | a job. place: its latest change, greater is newer; ended: ns, null = open or unknown; the rest: see `Run` |
-| `entries` | the latest entry on it, with what proves it, and the fields that it inherits from earlier entries |
+| `kinds` | a combination of the values by which lists are filtered, and the number of its jobs |
+| `jobs` | a job. `place` orders jobs by latest change; `ended` is in ns, or null if open or unknown; see also `Run` |
+| `entries` | a job's latest entry, with its proof and the fields that it inherits from earlier entries |
 | `past` | an earlier outcome or miss of a job, or an amendment; see `past_entries.py` |
-| `series` | a recurring job of a tenant, with the run that gives it its status. rank: lower is more urgent |
+| `series` | a recurring job of a tenant, with the run that determines its status. A lower `rank` is more urgent |
 | `members` | an instance of a series with one value of each `splitBy` label; see `MemberRow` |
 | `reruns` | the key of a job, or an operator's request, that counts as an attempt of the job in the row `original` |
-| `tags` | the token of a label or a parent, to the jobs that have it |
-| `seconds` | a second of log time: how many jobs ended in it that met their contract, and that missed it |
+| `tags` | the token of a label or a parent, mapped to the jobs that have it |
+| `seconds` | a second of log time, and how many jobs that ended in it met or missed their contract |
 | `hours` | the number of a tenant's jobs that ended in one hour with one outcome |
 | `days` | the number of jobs of a kind and a series that reports count on one day |
-| `words` | three consecutive characters of keys, names and messages, to the jobs; `threes`: which there are |
+| `words` | a trigram of keys, names and messages, mapped to its jobs. `threes` lists the trigrams |
 | `prefixes` | the first four parts of some keys, and their token in `tags`; see `sqlite_search.py` |
 
-Any filter but time and text is a set of kinds. Each kind has its jobs in order of change, so the cost of a page does
-not depend on the number of jobs.
+Every filter except time and text selects a set of kinds. The jobs of each kind are indexed in order of change, so the
+cost of a page does not depend on the number of jobs. The schema's version is called its form.
 """
 
 from __future__ import annotations
@@ -55,8 +55,8 @@ __all__ = [
 
 FORM = "6"
 READABLE_FORMS = ("5", FORM)  # Form 5 has the same tables, and becomes form 6 with its first dictionary.
-UNCLASSIFIED = "unclassified"  # This fact asks the writer to finish a migration.
-PLACE_BITS = 21  # below the milliseconds of a place: tells jobs apart that changed in the same one
+UNCLASSIFIED = "unclassified"  # While this row of `facts` exists, the writer must finish a migration.
+PLACE_BITS = 21  # The low bits of a place distinguish the jobs that changed in the same millisecond.
 _TABLES = """
 create table facts (name text primary key, text text not null) without rowid;
 create table marks (partition integer primary key, mark blob not null, at integer not null, number integer not null);
@@ -123,7 +123,7 @@ create table members (
   primary key (series, member)
 ) without rowid;
 """
-# These are the misses that a later entry of their job has undone, so that alerting still finds them.
+# These are the misses that a later entry of their job has cleared. They are kept so that alerting still finds them.
 _UNDONE = """
 create table if not exists undone as select entries.*, 0 as place from entries where 0;
 create unique index if not exists undone_by_number on undone (partition, number);
@@ -153,7 +153,10 @@ _MIGRATED_AT_ONCE = 10_000
 
 
 def place_of(changed: int, number: int) -> int:
-    """Where a job stands in the order of changes. changed: ms UTC. number: index of its latest entry."""
+    """Return a job's place, the key that sorts jobs by their latest change.
+
+    `changed` is in ms UTC, and `number` is the index of the job's latest entry.
+    """
     return max(0, min(changed, 2**42 - 1)) << PLACE_BITS | number % (1 << PLACE_BITS)
 
 
@@ -164,12 +167,12 @@ def order_time(began: int, place: int) -> int:
 
 
 def changed_ms(place: int) -> int:
-    """The time in a place."""
+    """Return the time of the change that a place encodes, in ms UTC."""
     return place >> PLACE_BITS
 
 
 def connect(path: Path, is_reader: bool = False) -> SqliteFile:
-    """A connection for whichever thread has it. A reader makes no file. Raises `DependencyError`."""
+    """Open a connection that any thread may use. A reader does not create the file. Raises `DependencyError`."""
     try:
         address = f"file:{quote(str(path.absolute()))}?mode={'rw' if is_reader else 'rwc'}"
         connection = sqlite3.connect(
@@ -188,12 +191,12 @@ def connect(path: Path, is_reader: bool = False) -> SqliteFile:
 
 
 def open_tables(path: Path, history: str) -> SqliteFile:
-    """The writer's connection to the tables of a history; what the file says of another one is dropped.
+    """Open the writer's connection, and create or migrate the tables. The data of any other history is dropped.
 
-    Raises `UsageError` for a file that is no index, `DependencyError` where it cannot be written.
+    Raises `UsageError` if the file is not an index, and `DependencyError` if it cannot be written.
     """
     try:
-        path.touch(0o600)  # it holds the jobs of all tenants
+        path.touch(0o600)  # The file is private, because it holds the jobs of all tenants.
     except OSError as error:
         raise IndexUnusable(f"--index {path} cannot be written: {error.strerror}; choose another file") from None
     connection = connect(path)
@@ -225,7 +228,7 @@ def open_tables(path: Path, history: str) -> SqliteFile:
 
 
 def _begin(connection: sqlite3.Connection, history: str) -> None:
-    """Empty tables, in one transaction: readers see the old ones until the new ones are there."""
+    """Create empty tables in one transaction, so that readers see the old ones until the new ones exist."""
     connection.execute("begin immediate")
     made = connection.execute(
         "select type, name from sqlite_master where type in ('table', 'index') and sql is not null "
@@ -244,7 +247,7 @@ def _begin(connection: sqlite3.Connection, history: str) -> None:
 
 
 def _migrate(connection: sqlite3.Connection) -> bool:
-    """Convert form 2 in one transaction, because the file may hold jobs whose log entries have expired.
+    """Migrate from schema version 2 in one transaction. The file may hold jobs whose log entries have expired.
 
     Returns False and changes nothing if an earlier release indexed entries with names, which need a rebuild.
     """
@@ -267,7 +270,7 @@ def _migrate(connection: sqlite3.Connection) -> bool:
 
 
 def _add_members(connection: sqlite3.Connection) -> None:
-    """Convert form 3. This is right for ordinary jobs, and the writer then classifies the others from their entries."""
+    """Migrate from schema version 3. This is right for ordinary jobs; the writer then reclassifies the others."""
     connection.create_function("member_of", 1, lambda key: member_of(key, {}, ()).key)
     connection.execute("begin immediate")
     _run(connection, _COLUMNS_4)
@@ -280,7 +283,7 @@ def _add_members(connection: sqlite3.Connection) -> None:
 
 
 def _add_counts(connection: sqlite3.Connection) -> None:
-    """Convert form 4."""
+    """Migrate from schema version 4."""
     connection.execute("begin immediate")
     _run(connection, _UNDONE)
     add_past_table(connection)
@@ -290,7 +293,7 @@ def _add_counts(connection: sqlite3.Connection) -> None:
 
 
 def _run(connection: sqlite3.Connection, script: str) -> None:
-    """Unlike `executescript`, this stays within the open transaction."""
+    """Run an SQL script. Unlike `executescript`, this stays within the open transaction."""
     for statement in script.split(";"):
         if statement.strip():
             connection.execute(statement)

@@ -27,7 +27,7 @@ class Tallied(msgspec.Struct, gc=False):
 
 
 class Tallies:
-    """The changes of one transaction."""
+    """The changes that one transaction makes to the counts."""
 
     def __init__(self) -> None:
         self._kinds: dict[int, int] = defaultdict(int)

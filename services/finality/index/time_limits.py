@@ -49,7 +49,8 @@ def _expiry(run: Run) -> int:
     except (KeyError, ValueError):
         return 0
     is_first_attempt = (run.attempts or 1) == 1 and not run.reruns
-    return min(expired, run.created_ns + limit) if run.created and is_first_attempt else expired  # for a late timer
+    # The timer may have fired late.
+    return min(expired, run.created_ns + limit) if run.created and is_first_attempt else expired
 
 
 def _limit_of(run: Run, item: str) -> int:

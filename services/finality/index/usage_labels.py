@@ -28,7 +28,10 @@ def amount(metrics: Mapping[str, str], name: str) -> float:
 
 
 def usage_labels(metrics: Mapping[str, str], took: int | None) -> dict[str, str]:
-    """A label with the value `true` for each fault, and for each wait of a quarter of the run time. took: in ns."""
+    """Return a label with the value `true` for each fault, and for each wait of at least a quarter of the run time.
+
+    `took` is the run time in ns.
+    """
     found = [label for name, label in _COUNTS.items() if amount(metrics, name)]
     found += [label for name, label in _WAITS.items() if took and amount(metrics, name) >= _NOTABLE * took / 1e9]
     return dict.fromkeys(found, "true")

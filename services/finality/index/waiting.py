@@ -14,7 +14,10 @@ __all__ = ["advice_on", "waits_for", "with_pending_miss"]
 
 
 def with_pending_miss(run: Run) -> Run:
-    """An ended run that lacks nothing can get an action only for its deadline, which its entry does not list yet."""
+    """Add the missed deadline to a run that waits for an action although its entry lists no unmet requirement.
+
+    Such an ended run can have received the action only for its deadline, which its entry does not list yet.
+    """
     if not run.action or run.delta or run.phase not in ENDED:
         return run
     expected = run.expected | {"deadline": "in time"}

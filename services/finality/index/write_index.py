@@ -1,4 +1,4 @@
-"""Writes what the certified log says into the index. Each batch is one transaction with its position in the log."""
+"""Writes certified entries to the index. Each batch is one transaction, together with its position in the log."""
 
 from __future__ import annotations
 
@@ -68,7 +68,10 @@ def backfills_in(base: Database) -> dict[int, bytes]:
 
 
 class IndexWriter:
-    """The only writer of its partitions. connection: from `open_tables`. split_of: a contract version's `splitBy`."""
+    """The only writer of its partitions of the index.
+
+    `connection` comes from `open_tables`. `split_of` returns the `splitBy` labels of a contract version.
+    """
 
     def __init__(self, connection: Database, split_of: SplitOf = lambda version: ()) -> None:
         self._base, self._split_of = connection, split_of
@@ -84,7 +87,7 @@ class IndexWriter:
         return dict(self._base.execute("select partition, mark from marks").fetchall())
 
     def forget(self, partition: int) -> None:
-        """Drop what is known of a partition. Its position goes first, so that an interrupted call is repeated."""
+        """Delete a partition's data. Its position is deleted first, so that an interrupted call is repeated."""
         base, sql = self._base, "select key from entries cross join jobs using (id) where partition = ? order by number"
         while True:
             with base.writing():
@@ -105,11 +108,13 @@ class IndexWriter:
         earlier: Iterable[Run] = (),
         past: Iterable[Change] = (),
     ) -> None:
-        """Write all of it or nothing. changes: in the order of the log. ended: what jobs came to, by second.
+        """Write a batch in one transaction.
 
-        backfills: the position from which each partition is still to be read backwards; empty when that is finished.
-        earlier: older entries of indexed jobs, which only supply the fields that those still lack.
-        past: all entries that a backfill has read, newest first.
+        - `changes` are in log order.
+        - `ended` counts the met and missed contracts by second.
+        - `backfills` has the position from which each partition is still to be read backwards, or b"" when it is done.
+        - `earlier` are older entries of indexed jobs, which only supply the fields that those jobs still lack.
+        - `past` are all entries that a backfill has read, newest first.
         """
         base = self._base
         changes = list(changes)
@@ -144,7 +149,7 @@ class IndexWriter:
         self.rows += len(entries)
 
     def mark_overdue(self, partitions: Collection[int], now_ns: int) -> None:
-        """Make a miss of each open attempt in these partitions whose time is over."""
+        """Mark as a miss each open attempt in these partitions whose time limit has passed."""
         base = self._base
         if not due_timers(base, partitions, now_ns):
             return
@@ -202,11 +207,11 @@ class IndexWriter:
             note_loss(self._base, until_ms)
 
     def close(self) -> None:
-        """Free the connection."""
+        """Close the connection."""
         self._base.close()
 
     def _finish_migration(self) -> None:
-        """The entries of a migrated file are not packed yet, so SQL can search them."""
+        """Reclassify the unusual jobs and recount. A migrated file's entries are not packed, so SQL can search them."""
         base = self._base
         unusual = " or ".join(f"instr(entry, '\"{word}\"')" for word in ("SKIPPED", "NEVER_BEGAN", "marks", "reruns"))
         with base.writing():
@@ -233,7 +238,7 @@ class IndexWriter:
         self._base.executemany(f"delete from seconds where {_SECOND} and met + missed <= 0", list(ended))
 
     def _pruned_until(self) -> int:
-        """The counts before this second are final, because a rebuild could not take the pruned jobs out of them."""
+        """Return the second before which the counts are final. A rebuild could not subtract pruned jobs from them."""
         row = self._base.execute("select text from facts where name = ?", (_PRUNED,)).fetchone()
         return int(row[0]) if row else 0
 
@@ -286,9 +291,9 @@ class _Classifier:
             set_waiting(self._base, job.id, True)
 
     def note_request(self, change: Change) -> None:
-        """A job lists an operator's rerun only when that has ended. Until then, the request identifies it.
+        """Record an operator's rerun request, which identifies the rerun until it has ended and the job lists it.
 
-        The rerun of a run that is no miss stays a run of its own, so that it alerts if it exceeds a limit.
+        The rerun of a run that is not a miss stays a run of its own, so that it alerts if it exceeds a limit.
         """
         key = _request_key(change.run.tenant, change.request)
         original = self.batch.get(change.run.job)
@@ -333,7 +338,10 @@ class _Classifier:
         return self.batch.put(run, place, entry)
 
     def _is_uncounted(self, run: Run) -> bool:
-        """The children of a rerun are never attempts themselves, and a saved state does not list attempts."""
+        """Whether a run is a rerun that no job lists among its attempts.
+
+        The children of a rerun are never attempts themselves, and a saved state does not list attempts.
+        """
         if "RERUN" not in run.marks or run.parent or run.kind == "remembered":
             return False
         request = _request_key(run.tenant, run.labels.get(ORDER_LABEL, ""))
@@ -352,7 +360,7 @@ class _Classifier:
 
 
 def _request_key(tenant: str, request: str) -> str:
-    """Stands in for the key of a rerun in the table `reruns`. It has too few parts to be the key of a job."""
+    """Return the key of a request in the table `reruns`. It has too few parts to collide with the key of a job."""
     return f"{tenant}/{request}"
 
 

@@ -1,4 +1,4 @@
-"""Decides when the entries that the index has read are written. Only a backlog or a burst of open runs ever waits."""
+"""Decides when the entries that the index has read are written. Only a backlog or a burst of open runs is delayed."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ class WriteSchedule:
         other: Callable[[int, CertifiedEntry], None],
         now_s: float,
     ) -> None:
-        """Take the next record of a partition. Nothing may be due."""
+        """Add the next record of a partition. Call it only while no partition is due."""
         if partition not in self._pending:
             self._pending[partition] = PendingPartition(partition, now_s, self._open_misses)
         self._pending[partition].add(entries, mark, other)
@@ -80,7 +80,7 @@ class WriteSchedule:
                 self._due.append(self._pending.pop(pending.partition))
 
     def next_batch(self) -> Batch:
-        """Remove some of the due partitions, the smallest first."""
+        """Remove some of the due partitions, the smallest first, and return them as a batch."""
         taken = self._due[:1]
         for pending in self._due[1:]:
             if sum(map(len, taken)) + len(pending) > _PARTITION_ENTRIES:

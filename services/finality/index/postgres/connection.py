@@ -159,7 +159,11 @@ class Connection:
         self._session = None
 
     def _analyse(self, table: str, added: int) -> None:
-        """Plans for a nearly empty table can scan it for each row of a batch, and autovacuum comes too late."""
+        """Update a table's statistics after a large insert.
+
+        A plan for a nearly empty table can scan it for each row of a batch, and autovacuum runs too late to prevent
+        that.
+        """
         (known,) = self.execute("select reltuples from pg_class where oid = to_regclass(?)", (table,)).fetchone()
         if added > known:
             self.execute(f"analyze {table}")
@@ -212,7 +216,7 @@ class Connection:
         return session
 
     def _set(self, scope: str) -> bytes:
-        """The statements that make all settings, each after a semicolon."""
+        """Return the SET statements for all settings, each preceded by a semicolon."""
         # A pooler would leave a name that was given at the login on the server's connection.
         name = {} if "application_name" in conninfo_to_dict(self._url) else {"application_name": "finality"}
         values = {key: Literal(value) for key, value in (self._settings | name).items()}

@@ -29,7 +29,7 @@ def translate(sql: str) -> str:
 
 
 def escape(text: str) -> str:
-    """PostgreSQL cannot store NUL. The escaped texts sort like the originals."""
+    """Escape NUL, which PostgreSQL cannot store. The escaped texts sort like the originals."""
     return text.replace("\1", "\1\2").replace("\0", "\1\1")
 
 

@@ -30,10 +30,10 @@ _IDLE_S = 0.25
 
 
 class Indexer:
-    """A `Loop`. After any failure of the database, it continues from the positions that are stored there."""
+    """The indexer's `Loop`. After any failure of the database, it resumes from the positions stored there."""
 
     def __init__(self, context: Context, site: str) -> None:
-        """Raises `DependencyError` while Kafka is unreachable."""
+        """Open the site. Raises `DependencyError` while Kafka is unreachable."""
         index = SharedIndex.of(context, site)
         assert index is not None
         self._site = open_site(context, site)
@@ -73,7 +73,7 @@ class Indexer:
         ]
 
     def close(self) -> None:
-        """Hand its partitions over."""
+        """Release the leases, so that other indexers take over, and close the connection."""
         self._stop_reading()
         with suppress(DependencyError):  # The leases then expire.
             if self._is_prepared:
@@ -116,7 +116,10 @@ class Indexer:
             SERVICE_LOG.event("index_partitions", text)
 
     def _follow(self) -> LogFollower:
-        """The readers wait until every partition has a position, so an empty one gets its first here."""
+        """Start following the owned partitions.
+
+        Readers wait until every partition has a position, so this stores an initial one for each empty partition.
+        """
         site, owned, writer = self._site, self._leases.owned, IndexWriter(self._base, self._split_of)
         follower = follow_partitions(site, writer, owned, lambda changes, numbers: None, lambda *_: None)
         self._follower = follower
@@ -129,7 +132,7 @@ class Indexer:
         self._backlog.update(count, self._behind, follower.entries_behind())
 
     def _stop_reading(self) -> None:
-        """This also closes the connection, which opens again when it is used."""
+        """Stop the follower. This also closes the connection, which reopens on its next use."""
         if self._follower is not None:
             self._follower.close()
         self._follower, self._backlog, self._behind = None, Backlog(), -1

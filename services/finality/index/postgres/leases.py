@@ -33,7 +33,7 @@ class Leases:
         self.owned: tuple[int, ...] = ()
 
     def resume(self) -> None:
-        """Learn which partitions are still this indexer's after a failure."""
+        """Reload which partitions this indexer still owns, after a failure."""
         self.owned = self._stored()
 
     def fence(self) -> None:
@@ -57,7 +57,7 @@ class Leases:
         self.owned = owned
 
     def release(self) -> None:
-        """Let the others take over at once."""
+        """Release all leases, so that other indexers can take over at once."""
         with self._base.writing():
             self._base.execute("delete from indexers where name = ?", (self._name,))
         self.owned = ()

@@ -1,4 +1,4 @@
-"""Says where a site's shared index is. This is the only module here that works without psycopg."""
+"""Locates a site's shared index. This is the only module here that works without psycopg."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ UNAVAILABLE = "the job index in PostgreSQL is unavailable, but events are still 
 
 
 class SharedIndex(NamedTuple):
-    """A schema in a database."""
+    """The location of a shared index: a database URL and a schema."""
 
     url: str
     schema: str

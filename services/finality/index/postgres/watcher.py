@@ -1,4 +1,4 @@
-"""Tells a process that only reads the shared index what the indexers have written.
+"""Notifies a process that only reads the shared index of the changes that the indexers have written.
 
 The process reads the certified log from the indexers' positions on, and passes each batch to its subscribers once the
 database holds it. Its start therefore does not depend on the size of the index.
@@ -29,7 +29,10 @@ _STALLED_S = 60.0
 
 
 def watch_site(site: OpenSite, base: Database, tell: Tell, other: Other) -> LogFollower:
-    """See the module's head. Raises `IndexPending` until indexers have begun, and `DependencyError`."""
+    """Create a follower that reports the changes that the indexers write from now on.
+
+    Raises `IndexPending` until the indexers have started, and `DependencyError`.
+    """
     try:
         history = log_identity(site)
         is_begun = follows(base, history) and not backfills_in(base)
@@ -49,7 +52,10 @@ def watch_site(site: OpenSite, base: Database, tell: Tell, other: Other) -> LogF
 
 
 class _Written:
-    """A `Destination` that waits for the indexers instead of writing. numbers: the entries that it is known to hold."""
+    """A `Destination` that waits for the indexers instead of writing.
+
+    `numbers` has the newest entry of each partition that the database is known to hold.
+    """
 
     def __init__(self, base: Database, history: str, numbers: dict[int, int]) -> None:
         self._base, self._history, self._numbers = base, history, numbers
@@ -78,18 +84,18 @@ class _Written:
         ]
 
     def open_misses(self) -> list[str]:
-        """None are needed, because only the latest entry of each job is passed on."""
+        """Return no keys. None are needed, because only the latest entry of each job is passed on."""
         return []
 
     def mark_overdue(self, partitions: Collection[int], now_ns: int) -> None:
-        """The indexers do this."""
+        """Do nothing, because the indexers mark overdue attempts."""
 
     def prune(self, retention_ms: int, now_ms: int, limit: int) -> int:
-        """The indexers do this."""
+        """Do nothing, because the indexers prune old jobs."""
         return 0
 
     def close(self) -> None:
-        """Free the connection."""
+        """Close the connection."""
         self._base.close()
 
     def _read_positions(self) -> None:
