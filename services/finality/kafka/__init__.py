@@ -1,4 +1,4 @@
-"""Finality's topics in Kafka: where to begin reading, what lies where, commands and alerts.
+"""Reads and writes Finality's Kafka topics: start positions, saved state, commands, notes and alerts.
 
-`client/` is the only room that speaks to librdkafka; `setup/` founds a site's topics.
+`client/` wraps librdkafka, and `setup/` creates a site's topics.
 """

@@ -1,11 +1,11 @@
-"""Alerts as records of a compacted topic, one key for each condition, and as lines in the service's own output.
+"""Publishes system alerts to a compacted topic, with one key for each condition, and to the service's log.
 
-A pager is a plain consumer of that topic: `open` true raises (the record's key is what it deduplicates by), else it is
-over.
+A pager can be an ordinary consumer of that topic. A record with `open` true raises an alert, deduplicated by the
+record's key, and any other record resolves it.
 
-The service says what is open, again and again; here it is compared with what the topic was told last. So an alert that
-a broker did not take is told again, and one that an earlier process of the same replica left open is closed by the next
-process, as soon as that one knows better.
+The service repeatedly passes all of its open alerts, and this module compares them with what it last published. An
+alert that a broker did not accept is therefore sent again. One that an earlier process of the same replica left open is
+resolved by the next process, once that has caught up.
 """
 
 from __future__ import annotations
@@ -28,7 +28,10 @@ _CALM_S = 60.0
 
 
 def read_alerts(settings: KafkaSettings, names: Names) -> dict[str, Told]:
-    """The latest word on every alert of a site, by key. Raises `DependencyError`, `UsageError` (no such topic)."""
+    """Return the latest record of every alert of a site, by key.
+
+    Raises `DependencyError`, or `UsageError` if the topic is missing.
+    """
     found: dict[str, Told] = {}
     for record in read_to_end(settings, names.alerts, 0):
         told = decode_alert(record.value)
@@ -38,12 +41,12 @@ def read_alerts(settings: KafkaSettings, names: Names) -> dict[str, Told]:
 
 
 class KafkaAlerts:
-    """An `Alerts` for one replica at one site."""
+    """The Kafka implementation of `Alerts`, for one replica at one site."""
 
     def __init__(self, settings: KafkaSettings, names: Names, replica: str, log: Log | Callable[[str], None]) -> None:
         self._appender = KafkaAppender(settings, names.alerts)
         self._log = log_of(log)
-        self._said: dict[str, Alert] = {}  # what the topic was told to be open
+        self._said: dict[str, Alert] = {}  # the alerts that were published as open
         self._on_way: dict[int, tuple[Alert, bool]] = {}
         for key, told in read_alerts(settings, names).items():
             if told.open and told.alert.replica == replica:
@@ -69,7 +72,7 @@ class KafkaAlerts:
                 del self._said[key]
 
     def close(self) -> None:
-        """See `Alerts.close`. A voter that was replaced has no next process to end what it told."""
+        """See `Alerts.close`. A voter that was replaced has no next process that could resolve its alerts."""
         for alert in self._said.values():
             if alert.name in PASSING:
                 self._tell(alert, False)
@@ -77,8 +80,10 @@ class KafkaAlerts:
         self._appender.close()
 
     def _look_after_lost_ones(self) -> None:
-        """Tell again what no broker took. After an error the producer may be beyond use, so a fresh one does it, and
-        repeats what was on its way."""
+        """Resend the alerts whose delivery failed.
+
+        The producer may be unusable after an error, so a new one resends them together with those that were in flight.
+        """
         lost: list[tuple[Alert, bool]] = []
         for report in self._appender.poll():
             told = self._on_way.pop(report.ticket)

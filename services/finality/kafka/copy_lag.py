@@ -1,8 +1,8 @@
-"""How far a copy is behind, asked of both clusters and not of the copier.
+"""Measures the replication lag by querying both clusters, independently of the copier.
 
-A copied record says where it lay at its source; the source says where it ends. What lies between is not copied yet. Log
-time ticks every second, so the time between the last record there and the last copied one is the age of the copy, also
-when nothing happens. A foreign mirror's records do not say where they lay; then the age is all that is known.
+A copied record carries its source offset, so everything between that and the source's end offset is not yet replicated.
+There is a tick every second, so the time between the source's last record and the last copied one gives the lag even
+when no jobs run. Records of a third-party mirror carry no source offset, so only the time lag is known for them.
 """
 
 from __future__ import annotations
@@ -15,12 +15,15 @@ from finality.kafka.client.read_to_end import last_records
 
 __all__ = ["Lag", "copy_lag"]
 
-_SAMPLE = 100  # records whose mean size stands for those that are missing
+_SAMPLE = 100  # the number of records from which the mean size is estimated
 
 
 class Lag(NamedTuple):
-    """What is not copied yet; None where it cannot be told. size: in bytes, by the mean of the source's last records.
-    age_ms: between the last record of the source and the last copied one. place: of the last copied record, 0 none."""
+    """The replication lag of one partition. A field is None if it cannot be determined.
+
+    `place` is the position of the last copied record, or 0. `size` is in bytes, estimated from the source's last
+    records. `age_ms` is the time between the source's last record and the last copied one.
+    """
 
     place: int | None
     records: int | None
@@ -29,7 +32,7 @@ class Lag(NamedTuple):
 
 
 def copy_lag(source: KafkaSettings, target: KafkaSettings, names: tuple[str, str], partition: int) -> Lag:
-    """The lag of one partition. names: of the topic at source and target."""
+    """Return the lag of one partition. `names` has the topic's name at the source and at the target."""
     there = last_records(target, names[1], partition, _SAMPLE, "read_committed")
     copied = [(record, mark) for record in there if (mark := _mark(record))]
     last = last_records(source, names[0], partition, _SAMPLE)

@@ -1,14 +1,15 @@
-"""Where a copy goes on: behind what counts at the target.
+"""Finds the offsets at which replication resumes: after the last record that is accepted at the target.
 
-Nothing is stored about it. The target is read on from its own flushed state, acceptance says what counts there, and the
-copy header of its last record says where that lay at the source. The source must still hold this very record there: a
-topic that was made anew, or lost its end, is named before anything is written.
+No progress is stored. The target is read from its own saved state with the acceptance rules, and the copy header of its
+last accepted record gives the source offset. The source must still have exactly this record there, so a recreated or
+truncated topic is reported before anything is written.
 
-A target that led since then ends in a record of its own, of which the source has a copy. The copy goes on behind that
-one, and not behind the last that went this way: what a site writes behind its end counts for nobody, and stands there.
+A target that has been active since then ends with a record of its own, of which the source has a copy. Replication
+resumes after that copy, and not after the last record that was replicated in this direction, because the source may
+contain unaccepted records that it wrote after it was deposed.
 
 The offset in a copy header belongs to the topic from which the record was copied. The source may since have got a new
-generation, or be another site, and only places are the same there. An offset is therefore checked before it is used.
+generation, or be another site, where only the positions are the same. An offset is therefore checked before it is used.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ __all__ = ["Resume", "resume_copy"]
 
 
 class Resume(NamedTuple):
-    """The first offsets that were not taken, at the source and at the target."""
+    """The next offsets to read at the source and at the target."""
 
     source: int
     target: int
@@ -34,10 +35,10 @@ class Resume(NamedTuple):
 def resume_copy(
     source: KafkaSettings, target: KafkaSettings, names: tuple[str, str], partition: int, tail: Tail, first: int
 ) -> Resume:
-    """Lead `tail`, which has taken the records before offset `first`, to the end of the target.
+    """Advance `tail` from offset `first` to the end of the target, and return where replication resumes.
 
-    names: of the topic at source and target. Raises `IntegrityFault` (SOURCE_DIFFERS) when the source holds another
-    record where the last copied one lay.
+    `names` has the topic's name at the source and at the target. Raises `IntegrityFault` (SOURCE_DIFFERS) if the source
+    has a different record at the last copied offset.
     """
     end = end_offsets(target, names[1], (partition,))[partition]
     last = copied = _record_at(target, names[1], partition, first - 1)
@@ -67,8 +68,11 @@ def resume_copy(
 
 
 def _behind_copy_of(source: KafkaSettings, topic: str, partition: int, tail: Tail, since: CopyMark | None) -> int:
-    """The offset behind the first record that was copied to the source as the tail's place. since: a place before it,
-    and where that lies at the source; each place in between takes one record or more."""
+    """Return the source offset after the first record that was copied to the source with the tail's position.
+
+    `since` is an earlier position and its source offset. It bounds the search, because each position takes at least one
+    record.
+    """
     first, place = start_offsets(source, topic, (partition,))[partition], tail.place
     since = since or _first_place(source, topic, partition, first)
     is_gone = first > 0  # until an earlier copy shows that the source reaches back far enough
@@ -91,10 +95,10 @@ def _behind_copy_of(source: KafkaSettings, topic: str, partition: int, tail: Tai
 
 
 def _moved(source: KafkaSettings, topic: str, partition: int, copied: Record) -> Record | None:
-    """Where the source has a record that the target got from a third site.
+    """Find the source's instance of a record that the target got from a third site.
 
-    The source either has a copy of its own, or wrote the record itself. An original states no place, so it counts only
-    if no other record before the source's next copy has the same content and time.
+    The source either has a copy of its own, or wrote the record itself. An original carries no position, so it matches
+    only if no other record before the source's next copy has the same content and time.
     """
     first = start_offsets(source, topic, (partition,))[partition]
     wanted = _mark_of(copied)
@@ -116,7 +120,10 @@ def _moved(source: KafkaSettings, topic: str, partition: int, copied: Record) ->
 
 
 def _first_place(source: KafkaSettings, topic: str, partition: int, first: int) -> CopyMark | None:
-    """The place and offset of the source's first record, if they are known. A seeded site starts at a later place."""
+    """Return the position and offset of the source's first record, if known.
+
+    A seeded site starts at a later position.
+    """
     for record in read_to_end(source, topic, partition, first):
         if (KIND, SEED) not in record.headers:
             mark = _mark_of(record)
@@ -131,7 +138,7 @@ def _mark_of(record: Record | None) -> CopyMark | None:
 
 
 def _record_at(settings: KafkaSettings, topic: str, partition: int, offset: int) -> Record | None:
-    """The record at an offset; None when it is gone, which the reader that goes on behind it will name."""
+    """Return the record at an offset, or None if it is gone. The reader that resumes after it reports that loss."""
     first = start_offsets(settings, topic, (partition,))[partition]
     end = end_offsets(settings, topic, (partition,))[partition]
     if not first <= offset < end:
@@ -140,7 +147,7 @@ def _record_at(settings: KafkaSettings, topic: str, partition: int, offset: int)
 
 
 def _is_same(there: Record, copied: Record) -> bool:
-    """Equal records can follow each other, so a record that states its place must also have the same one."""
+    """Whether two records are the same. Consecutive records can be equal, so any stated positions must match too."""
     places = {mark.position for mark in map(_mark_of, (there, copied)) if mark is not None}
     return len(places) == 1 and _content(there) == _content(copied)
 

@@ -1,7 +1,7 @@
-"""The API's heartbeat, and the watch that finds the gaps in it.
+"""Writes the API's heartbeat, and detects gaps in it.
 
-The API writes to the topic `processes`, so a beat shows that both the API and Kafka were there to take a report.
-The validator beats under another key while it sends evidence about other runs and schedules.
+The API writes to the topic `processes`, so a beat shows that both the API and Kafka were able to accept a report. The
+validator beats under another key while it sends evidence about other runs and schedules.
 """
 
 from __future__ import annotations
@@ -32,11 +32,11 @@ _PATIENCE = 30 * _SECOND
 _LOOK_BACK = 60 * _SECOND
 _REMOVED = 86_400 * _SECOND  # An API that is silent for this long counts as removed. Kafka keeps beats no longer.
 _CALL_S = 5.0
-_ABSENT_S = 30.0  # between two looks for a missing topic
+_ABSENT_S = 30.0  # the interval between checks for a missing topic
 
 
 class IntakeBeat:
-    """Call `beat` at least every `BEAT_S` seconds while the service does its work."""
+    """Writes heartbeats. Call `beat` at least every `BEAT_S` seconds while the service is working."""
 
     def __init__(self, settings: KafkaSettings, topic: str, key: bytes = _API) -> None:
         self._settings, self._topic, self._key = settings, topic, key
@@ -111,7 +111,7 @@ class IntakeWatch:
         self._has_failed = self._lacks_topic = False
 
     def gaps(self, log_time: int, down_since: int) -> IntakeGaps | None:
-        """What is known now, or None for a moment while that is outdated. down_since: as the log has it."""
+        """Return the known gaps, or None briefly while they are out of date. `down_since` is the value from the log."""
         now = self._clock.wall_ns()
         if self._since is None:
             self._since = log_time - _LOOK_BACK

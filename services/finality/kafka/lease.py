@@ -44,7 +44,7 @@ class _Entry(msgspec.Struct, frozen=True):
 
 
 class Lease:
-    """Any thread may use it. The holder must call `is_held` at least every few seconds, which answers challenges."""
+    """A thread-safe lease. The holder must call `is_held` at least every few seconds, which responds to challenges."""
 
     def __init__(self, key: bytes, open_reader: Callable[[], RecordReader], appender: Appender, clock: Clock) -> None:
         self._key, self._open_reader, self._appender, self._clock = key, open_reader, appender, clock
@@ -99,7 +99,7 @@ class Lease:
             if end is not None and reader.position(0) >= end.offset:
                 self._act(end.fetched_at / 1e9)
         except DependencyError:
-            return  # The lease runs out by itself.
+            return  # The lease expires on its own.
         except FinalityError:  # The topic was replaced or truncated, so its offsets no longer mean the same.
             if self._reader is None:
                 raise
@@ -125,7 +125,7 @@ class Lease:
         self._last, self._offset, self._read_at = entry, record.offset, self._now()
 
     def _act(self, complete_at: float) -> None:
-        """Every record that was written before `complete_at` has been read."""
+        """Claim, confirm or challenge the lease. Every record that was written before `complete_at` has been read."""
         last, now = self._last, self._now()
         self.is_waiting = not (self.is_owner or self._is_free)
         if self.is_owner and last is not None and (last.op, last.process) == ("claim", self._process):

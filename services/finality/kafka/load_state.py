@@ -1,16 +1,15 @@
-"""Where a replica begins: at the state that was flushed, or at the beginning of input and log.
+"""Recovers a replica at startup, either from its saved state or from the start of the input and the log.
 
-Reads a partition of `state` to its last stable offset, asks where that is now, and reads on until it stands still:
-while one reads, a later flush may come, and the log cleaner may take what it replaced. What was read is then checked
-(`core/quorum/check_state.py`); if a check fails, and the end has moved again, what came is read before anything is
-concluded.
+It reads a `state` partition up to the last stable offset, and repeats that until the offset stops moving, because a
+later flush may arrive meanwhile and the log cleaner may remove what that replaced. The result is then verified
+(`core/quorum/check_state.py`). If a check fails and the end has moved again, the new records are read before giving up.
 
-What cannot be gone on from is named. Then the whole input is folded again, if it is still there with the whole log;
-if not, the service ends with the reason. Where only input is missing, it continues once an operator has accepted that
-loss (`core/quorum/lost_input.py`).
+If the state is unusable, the reason is reported and the whole input is folded again, provided that it and the whole log
+are still retained. Otherwise the service exits with that reason. If only input is missing, it continues once an
+operator has accepted the loss (`core/quorum/lost_input.py`).
 
-A log that ends before what a flush or a plain topic has seen of it has lost what was certified (L7); nothing is written
-then, even where folding the input again would give the same.
+A log that ends before an entry known to a saved state or an output topic has lost certified data (L7). Nothing is
+written in that case, even if refolding the input would give the same entries.
 """
 
 from __future__ import annotations
@@ -60,16 +59,16 @@ __all__ = [
     "verified_state",
 ]
 
-_TRIES = 5  # how often a state that does not add up is read on
+_TRIES = 5  # the most attempts to read further after a failed check
 _READ_AHEAD_RECORDS = 50_000  # A smaller state is read too quickly for a thread to help.
 _RESTORE = "fail over to another site, or restore this one from an archive"
 
 
 class LoadedReplica(NamedTuple):
-    """A replica, and the first offsets that it has not taken.
+    """A recovered replica, with the next offsets to read in the input and the log.
 
-    position: of the state that it goes on from, 1 = genesis; reason: why there is no later one, "" where there is.
-    records: how many were read from `state`.
+    `position` is the input position of its state, where 1 is the genesis. `reason` explains why no saved state was
+    used, or is "". `records` counts the records read from `state`.
     """
 
     replica: Replica
@@ -83,10 +82,11 @@ class LoadedReplica(NamedTuple):
 def recover(
     settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partitions: Iterable[int]
 ) -> dict[int, LoadedReplica]:
-    """A replica for each partition.
+    """Recover a replica for each partition.
 
-    Raises `IntegrityFault`: LOG_SHRUNK when the log lost what a flush or a plain topic had seen, RETENTION_OVERTOOK
-    when neither the state nor the beginning of input and log are there; `DependencyError` while a seed is under way.
+    Raises `IntegrityFault` with LOG_SHRUNK if the log has lost an entry known to a saved state or an output topic, and
+    with RETENTION_OVERTOOK if neither the state nor the start of the input and log exists. Raises `DependencyError`
+    while the site is being seeded.
     """
     wanted = list(partitions)
     site = _Site(settings, names, genesis, home, wanted)
@@ -143,8 +143,10 @@ def _after_loss(stranded: Stranded) -> Start:
 
 
 class Accepted(NamedTuple):
-    """What acceptance holds where a state was flushed, and the first offsets behind that. log_records: accepted before
-    it."""
+    """The acceptance state of both logs at a saved state, and the next offsets to read.
+
+    `log_records` counts the accepted log records before that point.
+    """
 
     input: InputTip
     input_offset: int
@@ -156,9 +158,9 @@ class Accepted(NamedTuple):
 def accepted_of(
     settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partitions: Iterable[int]
 ) -> dict[int, Accepted]:
-    """Where to read on who folds nothing: a copier. Its site's replicas check the items, each time that they begin.
+    """Return each partition's starting point for a reader that does not fold, such as the copier.
 
-    Raises as `recover` does.
+    The state's items are not checked, because the site's replicas do that at every start. Raises as `recover` does.
     """
     wanted = list(partitions)
     site = _Site(settings, names, genesis, home, wanted)
@@ -179,8 +181,7 @@ def accepted_of(
 
 
 class Verified(NamedTuple):
-    """A flushed state that adds up: its commit record, the block that certified it, what lies in the topic, what it
-    makes."""
+    """A verified saved state, with its commit record, its certifying block, its raw records and the rebuilt `State`."""
 
     marker: CommitRecord
     block: AcceptedBlock
@@ -189,7 +190,7 @@ class Verified(NamedTuple):
 
 
 def verified_state(settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partition: int) -> Verified | str:
-    """The last state that a site flushed, checked as if to go on from it, or the reason why it is not to be used.
+    """Verify a site's last saved state as for a restart, and return it or the reason why it is unusable.
 
     Raises `IntegrityFault` (LOG_SHRUNK) as `recover` does.
     """
@@ -210,13 +211,13 @@ def certified_state(
 
 
 def begins_with_seed(settings: KafkaSettings, names: Names, partition: int) -> bool:
-    """The site was, or is being, begun with a verified state (`kafka/setup/seed_site.py`)."""
+    """Whether the partition was, or is being, seeded from a verified state (`kafka/setup/seed_site.py`)."""
     first = first_record(settings, names.topic("input"), partition)
     return first is not None and (KIND, SEED) in first.headers
 
 
 def is_being_seeded(settings: KafkaSettings, names: Names, partition: int) -> bool:
-    """A seed has begun, and no flush was ever committed. The last record of every flush is its commit record."""
+    """Whether seeding has started but no flush is committed yet. Every flush ends with its commit record."""
     if not begins_with_seed(settings, names, partition):
         return False
     state = last_records(settings, names.topic("state"), partition, 1, "read_committed")
@@ -226,7 +227,7 @@ def is_being_seeded(settings: KafkaSettings, names: Names, partition: int) -> bo
 def plain_tails(
     settings: KafkaSettings, names: Names, partitions: Iterable[int], kinds: Iterable[str] = PLAIN_TOPICS
 ) -> dict[int, dict[str, int]]:
-    """The greatest index in each plain topic, by partition and kind; 0 where nothing lies."""
+    """Return the highest index in each output topic, by partition and kind, or 0 if it is empty."""
     tails: dict[int, dict[str, int]] = {partition: {} for partition in partitions}
     for kind in kinds:
         topic = names.topic(kind)
@@ -237,8 +238,10 @@ def plain_tails(
 
 
 class _Site:
-    """Topics of a site, with what its history is. Offsets are asked for all partitions at once, where that is possible:
-    there may be many."""
+    """Reads the topics of one site.
+
+    There may be many partitions, so it fetches their offsets in bulk where possible.
+    """
 
     def __init__(
         self, settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partitions: Sequence[int]
@@ -276,7 +279,10 @@ class _Site:
         return partition, contents, self._read(partition, contents, -1)
 
     def start(self, partition: int, contents: Contents, read: int = -1) -> tuple[CommitRecord, Start] | str:
-        """Where to go on, or why the state does not say. `read` is up to where `contents` have already been read."""
+        """Return the starting point, or the reason why the state is unusable.
+
+        `contents` is already read up to `read`.
+        """
         checked = -1
         reason = "NO_FLUSH"
         for _ in range(_TRIES):
@@ -291,7 +297,7 @@ class _Site:
         return reason
 
     def _read(self, partition: int, contents: Contents, read: int) -> int:
-        """Read until the last stable offset stands still; `read`: up to where it was read, -1 nothing yet."""
+        """Read until the last stable offset stops moving. `read` is the offset reached so far, or -1."""
         topic = self._names.topic("state")
         end = self._stable[partition] if read < 0 else self._state_ends((partition,))[partition]
         while end > max(read, 0):
@@ -303,7 +309,7 @@ class _Site:
         return read
 
     def place(self, partition: int, contents: Contents) -> tuple[CommitRecord, AcceptedBlock] | str:
-        """The last commit record, when log and input still hold what it names, or why not."""
+        """Return the last commit record and its block if the log and the input still match it, or else the reason."""
         marker = commit_of(contents, self._genesis, partition)
         if isinstance(marker, str):
             return marker
@@ -345,8 +351,11 @@ class _Site:
         return marker, Start(state, marker.chain, marker.after, block)
 
     def _block(self, partition: int, marker: CommitRecord) -> AcceptedBlock | str:
-        """The certified block of the commit record; looked for in the whole log when it is not at its place: a log that
-        was put there anew, whole, has other offsets."""
+        """Find the block that certified a commit record.
+
+        If it is not at its recorded offset, the whole log is searched, because a log that was copied again has
+        different offsets.
+        """
         assert marker.tip is not None
         record = self._record("log", partition, marker.block_offset)
         if record is not None:
@@ -372,7 +381,7 @@ class _Site:
         """The record at an offset, None when it is not there."""
         topic, ends = self._names.topic(kind), self._ends[kind]
         if offset >= ends[partition]:
-            ends |= end_offsets(self._settings, topic, (partition,))  # it may have grown
+            ends |= end_offsets(self._settings, topic, (partition,))  # The topic may have grown.
         if not self._firsts[kind][partition] <= offset < ends[partition]:
             return None
         return next(iter(read_to_end(self._settings, topic, partition, offset, upto=offset + 1)), None)
@@ -394,7 +403,7 @@ class _Site:
                 )
 
     def require_what_is_plain(self) -> None:
-        """Raise LOG_SHRUNK when a plain topic holds an entry behind the last block of the log."""
+        """Raise LOG_SHRUNK if an output topic has an entry beyond the last block of the log."""
         for partition, tails in plain_tails(self._settings, self._names, self._partitions).items():
             index, kind = max((index, kind) for kind, index in tails.items())
             if index and self._last_index(partition, index) < index:
@@ -406,7 +415,7 @@ class _Site:
                 )
 
     def _last_index(self, partition: int, wanted: int) -> int:
-        """The greatest index in a block near the end of the log, looked for further back until it is `wanted`."""
+        """Return the highest index among the log's last blocks, searching further back until it reaches `wanted`."""
         count = 10
         while True:
             records = last_records(self._settings, self._names.topic("log"), partition, count)

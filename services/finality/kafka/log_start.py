@@ -1,9 +1,9 @@
-"""Where a reader of the certified log begins, who has taken some of it before.
+"""Finds where a reader of the certified log should resume.
 
-At its first record, while that is there and wanted. Else at the last flushed state, which names a place in the log and
-the tip there, and proves both (`core/quorum/check_state.py`). What the reader lacks before that place is found by the
-hash chain (`kafka/read_backwards.py`). So a start costs what was missed, not the whole history, and needs nothing that
-retention took.
+A reader starts at the first record if it needs everything and that record still exists. Otherwise it starts at the last
+saved state, which gives a verified offset and tip (`core/quorum/check_state.py`). Earlier entries that the reader needs
+are found by following the hash chain backwards (`kafka/read_backwards.py`). The cost of a start therefore depends on
+what was missed and not on the whole history, and no deleted records are needed.
 """
 
 from __future__ import annotations
@@ -32,10 +32,10 @@ def last_commit(settings: KafkaSettings, names: Names, partition: int) -> Commit
 def last_state(
     settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partition: int, *, needed: bool
 ) -> Verified | None:
-    """The flushed state of a partition; None where there is none and it is not `needed`.
+    """Return a partition's verified saved state, or None if there is none and it is not `needed`.
 
-    Raises `IntegrityFault`: RETENTION_OVERTOOK for a needed one that is not there, LOG_SHRUNK as `recover` does;
-    `DependencyError` while the site is being begun with a state.
+    Raises `IntegrityFault` with RETENTION_OVERTOOK if a needed state is missing, and with LOG_SHRUNK as `recover` does.
+    Raises `DependencyError` while the site is being seeded.
     """
     found = certified_state(settings, names, genesis, home, partition)
     if not isinstance(found, str):
@@ -55,10 +55,10 @@ def last_state(
 def resume_log(
     settings: KafkaSettings, names: Names, genesis: bytes, home: Home, partition: int, held: Collection[int]
 ) -> LogStart | None:
-    """Where to begin for targets that hold everything up to these indices (0 = nothing); None: at the first record.
+    """Return the starting point for targets that are complete up to the indexes in `held` (0 = empty).
 
-    Where the first record is gone, a target that holds nothing gets what comes from the flushed state on. Raises as
-    `last_state` does, and RETENTION_OVERTOOK when the log lost what a target lacks.
+    None means the first record. If that is gone, an empty target gets the entries from the saved state on. Raises as
+    `last_state` does, and RETENTION_OVERTOOK if the log has lost entries that a target needs.
     """
     topic = names.topic("log")
     is_whole = not start_offsets(settings, topic, (partition,))[partition]

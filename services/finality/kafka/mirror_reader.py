@@ -1,6 +1,6 @@
-"""Reads the topics of a site that a foreign mirror fills: in transactions, with holes where their marks lie.
+"""Reads the topics of a site that a third-party mirror fills, which may use transactions and so have offset gaps.
 
-Always from the first record on, since places are counted from there. Aborted copies are never seen.
+It always starts at the first record, because positions are counted from there. Aborted records are never returned.
 """
 
 from __future__ import annotations
@@ -17,7 +17,10 @@ __all__ = ["MirrorReader"]
 
 
 class MirrorReader(KafkaReader):
-    """A `RecordReader` whose records look as if a copier had written them. open_place: a partition's first place."""
+    """A `RecordReader` whose records look as if a copier had written them.
+
+    `open_place` creates a partition's converter.
+    """
 
     def __init__(
         self,
@@ -38,7 +41,7 @@ class MirrorReader(KafkaReader):
         return [record for record in records if record.offset >= self._wanted[record.partition]]
 
     def seek(self, partition: int, offset: int) -> None:
-        """See `RecordReader`. Reads all of it again, and hands out what lies behind."""
+        """See `RecordReader`. It rereads the whole partition, and returns only the records from `offset` on."""
         self._wanted[partition] = offset
         self._places[partition] = self._open_place(partition)
         super().seek(partition, 0)

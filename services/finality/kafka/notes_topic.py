@@ -1,7 +1,7 @@
-"""Notes in Kafka: read at all sites, and written where they are lacking. What they mean says `core/notes.py`.
+"""Reads the notes topics of all sites, and writes each note to the sites that are missing it. See `core/notes.py`.
 
-A command reads every site that answers and brings all of them up to date. A service follows all sites, and keeps its
-own one up to date, so that its site has everything on the day when the others are gone.
+A command reads every reachable site and brings all of them up to date. A service follows all sites but updates only its
+own, so that its site has every note if the others are lost.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ __all__ = ["FollowedNotes", "NotesAbsent", "NotesLink", "SharedNotes", "read_not
 
 _TIMEOUT_S = 15.0
 _GREETING_S = 4.0
-_CALM_S = 5.0  # after an error, before the next attempt to write
-_LOOK_S = 60.0  # between two looks for what has ended meanwhile, while nobody says anything
-_DROP_S = 3_600.0  # between two removals of ended notes from memory
+_CALM_S = 5.0  # the backoff after a failed write
+_LOOK_S = 60.0  # the interval between checks for expired notes while nothing is written
+_DROP_S = 3_600.0  # the interval between removals of expired notes from memory
 _BATCH = 1_000
 
 
@@ -40,7 +40,7 @@ class NotesAbsent(UsageError):
 
 
 def read_notes(sites: Mapping[str, KafkaSettings], names: Names) -> tuple[Notes, dict[str, FinalityError]]:
-    """The notes of all sites, and why some could not be read. Raises the first such error where none could be."""
+    """Return the notes of all sites, and the error of each unreadable site. Raises the first error if all fail."""
     notes = Notes()
     away: dict[str, FinalityError] = {}
     for site, settings in sites.items():
@@ -55,7 +55,7 @@ def read_notes(sites: Mapping[str, KafkaSettings], names: Names) -> tuple[Notes,
 
 
 def write_notes(sites: Mapping[str, KafkaSettings], names: Names, notes: Notes) -> None:
-    """Bring these sites up to date, and read back that they are. Raises `DependencyError`."""
+    """Write the missing notes to these sites, and confirm them by reading back. Raises `DependencyError`."""
     for site, settings in sites.items():
         deadline = monotonic() + _TIMEOUT_S
         appender = KafkaAppender(settings, names.notes, message_timeout_s=_TIMEOUT_S)
@@ -76,7 +76,7 @@ def write_notes(sites: Mapping[str, KafkaSettings], names: Names, notes: Notes) 
 
 
 def _read_all(notes: Notes, site: str, settings: KafkaSettings, names: Names) -> int:
-    """Read a site's topic; where it ended."""
+    """Read a site's whole topic into `notes`, and return its end offset."""
     try:
         end = end_offsets(settings, names.notes, (0,))[0]
         for record in read_to_end(settings, names.notes, 0, upto=end):
@@ -88,17 +88,20 @@ def _read_all(notes: Notes, site: str, settings: KafkaSettings, names: Names) ->
 
 
 class SharedNotes:
-    """The notes of all sites, for a command. away: why some could not be read; they get what is said here from the
-    others, once a service that follows notes runs there and reaches one of them."""
+    """The notes of all sites, for use by a command.
+
+    `away` has the error of each unreadable site. Such a site gets this command's writes later, once a service there
+    that follows notes can reach one of the other sites.
+    """
 
     def __init__(self, sites: Mapping[str, KafkaSettings], names: Names) -> None:
-        """Raises `UsageError` or `DependencyError` where no site can be read."""
+        """Raises `UsageError` or `DependencyError` if no site can be read."""
         self.notes, self.away = read_notes(sites, names)
         self._names = names
         self._reached = {name: row for name, row in sites.items() if name not in self.away}
 
     def write(self) -> None:
-        """Have every site that answers keep what was said. Raises `DependencyError`."""
+        """Store the pending writes at every reachable site. Raises `DependencyError`."""
         write_notes(self._reached, self._names, self.notes)
 
 
@@ -144,8 +147,10 @@ class _KafkaLink:
 
 
 class FollowedNotes:
-    """The notes of all sites, as they change. home: the site that is kept up to date. trouble: why that does not work
-    at present, "" while it does."""
+    """Follows the notes of all sites, and keeps the site `home` up to date.
+
+    `trouble` is the current write error, or "".
+    """
 
     def __init__(
         self,
@@ -157,9 +162,9 @@ class FollowedNotes:
         clock: Clock | None = None,
         link: NotesLink | None = None,
     ) -> None:
-        """Reads the own site's topic to its end. Raises `UsageError` where it is missing, `DependencyError`.
+        """Read this site's topic to its end. Raises `UsageError` if it is missing, or `DependencyError`.
 
-        A `link` replaces the connections to `sites`, and nothing is read before the first `follow`.
+        A `link` replaces the connections to `sites`, and nothing is then read before the first `follow`.
         """
         self._clock = clock or SystemClock()
         self.notes = notes if notes is not None else Notes()
@@ -171,7 +176,7 @@ class FollowedNotes:
         self._on_way: dict[int, bytes] = {}
         self._calm_until = 0.0
         self._drop_at = self._seconds() + _DROP_S
-        self._looked = (-1, 0.0)  # at how many changes, and when, it was seen what the own site lacks
+        self._looked = (-1, 0.0)  # the change count and the time at the last check for missing notes
 
     @property
     def position(self) -> int:
@@ -179,7 +184,7 @@ class FollowedNotes:
         return self._link.position
 
     def follow(self) -> None:
-        """Take in what has come, and write what the own site lacks. Never waits."""
+        """Apply the records that have arrived, and write the notes that this site is missing. Never blocks."""
         for site, key, value in self._link.poll():
             self.notes.read(site, key, value)
         self._look_after_lost_ones()
@@ -188,7 +193,7 @@ class FollowedNotes:
             self._write()
 
     def settle(self, timeout_s: float) -> None:
-        """Wait until the own site has all that was said here. Raises `DependencyError`."""
+        """Block until this site has stored all of this process's writes. Raises `DependencyError`."""
         self._calm_until, self.trouble, self._looked = 0.0, "", (-1, 0.0)
         self.follow()
         self._appender.flush(timeout_s)
@@ -197,7 +202,7 @@ class FollowedNotes:
             raise DependencyError(f"cannot write to topic {self._topic} ({self.trouble or 'no response'}); try again")
 
     def close(self) -> None:
-        """Free the connections. Never raises."""
+        """Close the connections. Never raises."""
         self._link.close()
 
     def _seconds(self) -> float:
@@ -217,7 +222,7 @@ class FollowedNotes:
             self.notes.read(self._home, key, value)
 
     def _look_after_lost_ones(self) -> None:
-        """What no broker took is lacking again. After an error the producer may be beyond use: a fresh one goes on."""
+        """Mark the notes whose delivery failed as missing again, and replace the producer, which may be unusable."""
         errors = []
         for report in self._appender.poll():
             self.trouble = ""

@@ -1,7 +1,7 @@
-"""The control topics of the other sites, followed from the side: who leads, as far as they know.
+"""Follows the other sites' control topics, to learn which site they consider active.
 
-A site that lost its place must end its leaders and its ingest as soon as it can hear of it, however its own control
-stands. A site that is away says nothing, and hinders nobody: no question here waits, and no error ends a service.
+A deposed site must stop its leaders and its ingest as soon as it can learn of that, whatever its own control topic
+says. An unreachable site is ignored: no call here blocks, and no error stops a service.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class _Followed(NamedTuple):
 
 
 class KafkaOtherSites:
-    """An `OtherSites` over the clusters given by site."""
+    """The Kafka implementation of `OtherSites`, for the clusters in `sites`."""
 
     def __init__(self, sites: Mapping[str, KafkaSettings], names: Names, clock: Clock) -> None:
         self._clock = clock
@@ -67,11 +67,11 @@ class KafkaOtherSites:
         try:
             messages = row.consumer.consume(_BATCH, 0)
         except KafkaException:
-            return  # it is away; librdkafka goes on trying
+            return  # The site is unreachable, and librdkafka keeps trying.
         for message in messages:
             if message.error() is not None:
                 continue
             try:
                 row.log.read(record_of(message, 0, message.offset() or 0))
             except FinalityError:
-                continue  # what stands there is no genesis; the services of that site say so
+                continue  # Its genesis record is invalid, which that site's own services report.

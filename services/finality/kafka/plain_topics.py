@@ -1,10 +1,10 @@
-"""Where a projector continues in an output topic.
+"""Finds the index at which a projector resumes in an output topic.
 
-The tail of a plain topic is its last committed record: its index says where the projector goes on. A partition that
-lost all its records to retention has no tail any more, and starting again from nothing would publish everything twice;
-so the projector's own report is used (`retention/`). Without one, a person has to say how far the topic's
-readers came: `resume_plain` writes that down as a mark. While a projector runs, digest marks reach every partition at
-least hourly, so no partition is emptied.
+That is normally the index of the partition's last committed record (its *tail*). If retention has deleted all of its
+records, starting from nothing would publish everything twice, so the projector's own progress report is used
+(`retention/`). Without a report, an operator must specify how far the topic's consumers have read, and `resume_plain`
+writes that as a mark. A running projector writes digest marks to every partition at least hourly, so no partition
+becomes empty.
 """
 
 from __future__ import annotations
@@ -73,10 +73,10 @@ def emptied_outputs(
 
 
 def plain_tail(settings: KafkaSettings, topic: str, partition: int, names: Names | None = None) -> int:
-    """The greatest index that a plain topic's partition holds, 0 when nothing was ever written. With `names`, an
-    emptied partition continues from the projector's last report.
+    """Return the highest index in an output partition, or 0 if nothing was ever written.
 
-    Raises `IntegrityFault` (TAIL_GONE, FOREIGN_RECORD).
+    With `names`, an emptied partition continues from the projector's last report. Raises `IntegrityFault` (TAIL_GONE or
+    FOREIGN_RECORD).
     """
     found = last_records(settings, topic, partition, 1, "read_committed")
     if not found:
@@ -99,10 +99,10 @@ def plain_tail(settings: KafkaSettings, topic: str, partition: int, names: Names
 def resume_plain(
     settings: KafkaSettings, topic: str, partition: int, transactional_id: str, mark: Out, timeout_s: float = 60.0
 ) -> None:
-    """Give an empty partition a tail: a mark at an index behind which the projector goes on.
+    """Write a mark to an empty output partition, so that the projector resumes after the mark's index.
 
-    Fences whoever writes there. Raises `UsageError` when the partition is not empty, `DependencyError` when the mark
-    was not written in time; then run it again.
+    This fences any current writer. Raises `UsageError` if the partition is not empty, and `DependencyError` if the mark
+    was not written in time, in which case it can be run again.
     """
 
     def emptied() -> int:
@@ -113,7 +113,7 @@ def resume_plain(
                 return 0
             raise
         if not held:
-            return 0  # nothing was ever written: its readers come from another site
+            return 0  # Nothing was ever written, so its consumers come from another site.
         raise UsageError(
             f"topic {topic}, partition {partition} is not empty (it contains index {held}); the projector resumes "
             "automatically"

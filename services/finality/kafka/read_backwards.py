@@ -1,8 +1,7 @@
-"""Reads a certified log backwards, from a place where its chain value is certified.
+"""Reads a certified log backwards from an offset whose chain hash is certified.
 
-Entries are chained by hash, so each block proves the one before it. That needs no acceptance, and neither the beginning
-of the log nor the voters of its time: whoever knows one certified place reaches back from there as far as he needs, or
-as far as retention has left something.
+Entries are chained by hash, so each block proves the one before it. This needs neither the acceptance rules, nor the
+start of the log, nor the voters of that time. A reader can go back as far as retention allows.
 """
 
 from __future__ import annotations
@@ -23,7 +22,10 @@ _MOST = 10_000
 def blocks_before(
     settings: KafkaSettings, topic: str, partition: int, offset: int, tip: LogTip
 ) -> Iterator[list[CertifiedEntry]]:
-    """The entries of each certified block that lies before an offset, the newest block first. tip: acceptance there."""
+    """Yield the entries of each certified block before an offset, newest block first.
+
+    `tip` is the tip at that offset.
+    """
     first = start_offsets(settings, topic, (partition,))[partition]
     index, chain, count = tip.index, tip.chain, 100
     while index and offset > first:

@@ -1,8 +1,9 @@
-"""Sends dead letters again: the bytes of the source record, to the topic that they came from or another one.
+"""Replays dead letters by sending their source records again, to the original topic or to another one.
 
-The source record itself is taken while its topic still has it, since only it has all headers and the key; else the
-letter's bytes. A record that was sent again says from where (`REPLAY`), and the target is read for such words before
-anything is sent: so a repeat sends nothing twice, whoever did the first.
+The source record itself is used while its topic still has it, because only it has the key and all headers. Otherwise
+the dead letter's bytes are used. A replayed record carries its original offset in the `REPLAY` header, and the target
+is searched for those headers before anything is sent. Repeating a replay therefore sends nothing twice, even from
+another process.
 """
 
 from __future__ import annotations
@@ -30,7 +31,10 @@ _Convert = Callable[[SourceOffset, Record | None], Sequence[Record]]
 
 
 class Sent(NamedTuple):
-    """What became of one source record. letters: their places. why: "" when it was sent, else why not."""
+    """The result of replaying one source record.
+
+    `letters` has its dead letters' IDs, and `why` is "" if it was sent.
+    """
 
     letters: tuple[str, ...]
     topic: str
@@ -39,7 +43,7 @@ class Sent(NamedTuple):
 
 
 def source_topics(settings: KafkaSettings, prefix: str) -> dict[str, str]:
-    """Names of the source topics, by Kafka's id and by name: records say the name where the cluster had no ids."""
+    """Map both topic IDs and names to the source topics' names. Records use the name if the cluster had no IDs."""
     client = open_admin(settings, "letters")
     try:
         there = [topic for topic in sorted(client.list_topics(timeout=_TIMEOUT_S).topics) if topic.startswith(prefix)]
@@ -59,10 +63,12 @@ def reoffer(
     more: Headers = (),
     convert: _Convert | None = None,
 ) -> list[Sent]:
-    """Send the source records of some letters, each once. to: another topic than their own. again: also those that were
-    sent before. more: headers that each gets. convert: gives the records to send in place of one, or raises `Rejected`.
+    """Replay the source records of these dead letters, once each.
 
-    Raises `DependencyError` when one was not acknowledged; then run it again."""
+    `to` overrides the target topic, `again` includes records that were already replayed, and `more` adds headers.
+    `convert` returns the records to send in place of one, or raises `Rejected`. Raises `DependencyError` if a record
+    was not acknowledged, in which case it can be run again.
+    """
     groups: dict[SourceOffset, list[Letter]] = defaultdict(list)
     done: list[Sent] = []
     for letter in letters:
@@ -145,7 +151,7 @@ def _append(appender: KafkaAppender, target: int, record: Record, headers: Heade
 def _sent_before(
     settings: KafkaSettings, topic: str, topic_id: str, partitions: int, origins: Sequence[SourceOffset]
 ) -> set[bytes]:
-    """`REPLAY` words in the target, behind the first of the records that they may speak of."""
+    """Return the `REPLAY` headers in the target, reading only the part that can refer to these records."""
     known: set[bytes] = set()
     starts = start_offsets(settings, topic)
     for partition in {origin.partition % partitions for origin in origins}:
@@ -158,7 +164,7 @@ def _sent_before(
 
 
 class SourceRecords:
-    """Records of source topics, while they are there; one connection for each partition."""
+    """Fetches single records from source topics, with one connection for each partition."""
 
     def __init__(self, settings: KafkaSettings, topics: dict[str, str]) -> None:
         self._settings = settings
@@ -167,7 +173,7 @@ class SourceRecords:
         self._pickers: dict[tuple[str, int], RecordPicker] = {}
 
     def find(self, origin: SourceOffset) -> Record | None:
-        """The record at its old place, None when it is there no more."""
+        """Return the record at its original offset, or None if it no longer exists."""
         topic = self._topics.get(origin.topic_id)
         if topic is None:
             return None
@@ -182,11 +188,11 @@ class SourceRecords:
         try:
             found = self._pickers[place].read(origin.offset)
         except (FinalityError, StopIteration):
-            return None  # compaction or retention took it meanwhile
+            return None  # Compaction or retention has deleted it meanwhile.
         return found if found.offset == origin.offset else None
 
     def close(self) -> None:
-        """Free the connections."""
+        """Close the connections."""
         for picker in self._pickers.values():
             picker.close()
 
@@ -197,7 +203,7 @@ def _from_events(group: Sequence[Letter]) -> list[Record]:
 
 
 def _from_letters(group: Sequence[Letter]) -> Record | None:
-    """The source record as its letters kept it. Its key is lost; its partition is not."""
+    """Rebuild a source record from its dead letters. Its key is lost, but its partition is known."""
     first = group[0]
     if first.code == "RATE_LIMITED":  # Ingest writes the whole record to each input partition that it was meant for.
         return Record(first.partition, -1, None, first.value, raw_headers(first.headers))

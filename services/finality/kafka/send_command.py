@@ -1,7 +1,7 @@
 """Appends commands to a site's control topic, each with the next number.
 
-Level, not edge: the topic is read to its end, the command gets the next number, is appended, and read back. If another
-writer's command took that number first (its record lies before ours), the command is numbered and appended again.
+It reads the topic to its end, gives the command the next number, appends it, and reads it back. If another writer's
+command took that number first, the command is renumbered and appended again.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _TIMEOUT_S = 15.0
 
 
 def read_control(settings: KafkaSettings, names: Names) -> ControlLog:
-    """All commands of a site that count. Only the records that this process has not read yet are fetched."""
+    """Return all accepted commands of a site. Only the records that this process has not read yet are fetched."""
     return follow_control(settings, names.control).log.copy()
 
 
@@ -58,10 +58,10 @@ def copy_control(
 def append_command(
     settings: KafkaSettings, names: Names, build: Build, timeout_s: float = _TIMEOUT_S, headers: Headers = ()
 ) -> Numbered:
-    """Append the command that `build(epoch, number)` makes and return it as it was read back. headers: for people.
+    """Append the command that `build(epoch, number)` returns, and return it as read back. `headers` are informational.
 
-    Raises `DependencyError` when the broker does not take it in time; then it may have been appended or not: running
-    the same command again is safe.
+    Raises `DependencyError` if the broker does not accept it in time. It may then have been appended or not, and
+    running the same command again is safe.
     """
     return append_commands(settings, names, [build], timeout_s, headers)[0]
 

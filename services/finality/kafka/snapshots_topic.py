@@ -50,7 +50,7 @@ def read_checkpoint(settings: KafkaSettings, names: Names, partition: int) -> Sn
     topic, contents, read = names.topic("state"), Contents(), 0
     origin = f"the checkpoint in {topic}"
     found: Snapshot | Unreadable | None = None
-    for _ in range(_REREADS):  # Compaction may have removed a value whose replacement lies beyond the end read so far.
+    for _ in range(_REREADS):  # Compaction may have removed a value whose replacement is beyond the end read so far.
         end = end_offsets(settings, topic, (partition,), "read_committed")[partition]
         if end <= read:
             break

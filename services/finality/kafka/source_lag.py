@@ -1,26 +1,30 @@
-"""The lag watch: whether ingest has fallen behind, so that log time must be held.
+"""Detects when ingest has fallen behind its source topics, so that log time must be paused.
 
-Time that runs ahead of ingest ends jobs whose ending lies unread in a source topic. So a leader writes no tick while a
-source partition has unread records older than `max_source_lag`. Nothing here is ingest's own word: where it stands
-are the offsets that its group committed (and it commits only what the input log has acknowledged), where a partition
-ends is what the brokers say, and how old a record is says its own timestamp, or the time for which it was seen unread.
+If log time ran ahead of ingest, jobs would expire while their endings are still unread in a source topic. A leader
+therefore writes no tick while a source partition has unread records older than `max_source_lag`.
 
-| seen | log time |
+The watch does not rely on reports from ingest. It uses the consumer group's committed offsets (ingest commits only what
+the input log has acknowledged) and the brokers' end offsets. A record's age comes from its timestamp, or from how long
+it has been seen unread.
+
+| observation | log time |
 | --- | --- |
-| no source topics, or nothing unread | runs: there is nothing to be late with, whether ingest runs or not |
-| unread records, none older than the bound | runs |
-| an unread record older than the bound: ingest is slow, silent, or never ran | HELD |
-| ingest's offset is below what retention left | HELD, until a command has closed the gap |
-| a transaction that is open for longer than the bound: nobody can read what lies behind it | HELD, until it ends |
-| no answer for as long as the bound | HELD: not knowing is not being up to date |
+| no source topics, or nothing unread | advances, whether or not ingest is running |
+| unread records, none older than the limit | advances |
+| an unread record older than the limit: ingest is slow, stopped, or never ran | HELD |
+| retention has deleted the record at ingest's offset | HELD, until a command has closed the gap |
+| a transaction is open for longer than the limit, which blocks later records | HELD, until it ends |
+| no response for as long as the limit | HELD, because the lag is unknown |
 
-So a tick comes at most twice the bound after the oldest record that it overtakes. What ended transactions leave behind
-(markers, aborted records) takes offsets and is no record; therefore the first unread one is read, not counted.
+A tick is therefore at most twice the limit later than the oldest record that it overtakes. Transaction markers and
+aborted records use offsets but are not records, so the first unread record is fetched instead of being inferred from
+offsets.
 
-A partition whose first unread record stays the same for some seconds is `stalled`. That shows a stopped reader long
-before the bound does. It holds no log time, but fold version 4 draws no conclusion from absent reports meanwhile.
+A partition whose first unread record stays the same for some seconds is `stalled`. That reveals a stopped reader long
+before the limit does. It does not pause log time, but fold version 4 draws no conclusion from missing reports
+meanwhile.
 
-The questions block, so they are asked on a thread of their own, and only while a leader wants to know.
+The queries block, so they run on their own thread, and only while a leader is using the result.
 """
 
 from __future__ import annotations
@@ -45,8 +49,8 @@ NOT_KNOWN_YET = "the position of ingest is not known yet"
 _CALL_S = 5.0
 _STALLED_MS = 2_500  # By default, this is one round.
 _TELL_NS = 1_000_000_000
-_CALM_S = 60.0  # who leads no more does not ask, and holds nothing
-_SHORTEST_S, _LONGEST_S = 0.2, 5.0  # between two rounds of questions
+_CALM_S = 60.0  # a former leader stops calling, so its log condition must expire
+_SHORTEST_S, _LONGEST_S = 0.2, 5.0  # limits of the polling interval
 _FETCH: dict[str, object] = {  # the first unread record of a partition is enough
     "enable.partition.eof": True,
     "fetch.message.max.bytes": 1_024,
@@ -60,8 +64,11 @@ _Place = tuple[str, int]
 
 
 class Unread(NamedTuple):
-    """The first unread record of a source partition. age_ms: -1 when it is gone already. is_open: it belongs to a
-    transaction that has not ended. waited_ms: how long it has been seen as the first unread record."""
+    """The first unread record of a source partition.
+
+    `age_ms` is -1 if retention has deleted it. `is_open` means that it belongs to an open transaction. `waited_ms` is
+    how long it has been seen as the first unread record.
+    """
 
     topic: str
     partition: int
@@ -83,9 +90,10 @@ class Unread(NamedTuple):
 
 
 class KafkaLagWatch:
-    """A `LagWatch` over all topics whose names begin with `prefix`, read by `group`.
+    """A `LagWatch` for consumer group `group` over the topics that start with `prefix` and pass `select`.
 
-    bound_s: `max_source_lag`. silence_holds: False for a site that may be lost. select: chooses among those topics.
+    `bound_s` is `max_source_lag`. Pass `silence_holds=False` for a site that may be lost, so that its silence does not
+    pause log time.
     """
 
     def __init__(
@@ -108,16 +116,16 @@ class KafkaLagWatch:
         self._every_s = min(max(bound_s / 10, _SHORTEST_S), _LONGEST_S)
         self._clock = clock
         self._log = log_of(log)
-        self._told_at = 0  # when it was told last that log time is held, 0 = it goes on
-        self._since = self._called_at = -(2**62)  # when somebody began to ask, and last asked
-        self._answer: tuple[int, dict[str, str]] | None = None  # when it was asked for, and what `late` returns
+        self._told_at = 0  # when the pause of log time was last logged; 0 while it advances
+        self._since = self._called_at = -(2**62)  # when the current series of calls started, and the last call
+        self._answer: tuple[int, dict[str, str]] | None = None  # the time of the last query, and the result for `late`
         self._stalled: frozenset[str] = frozenset()
         self._trouble = "no broker has responded"
         self._wanted = threading.Event()
         self._thread: threading.Thread | None = None
 
     def held(self) -> str:
-        """Why log time is held, "" while it may run. Never waits."""
+        """Return the reason why log time is paused, or "" if it may advance. Never blocks."""
         reason, now = next(iter(self.late().values()), ""), self._clock.monotonic_ns()
         if reason not in ("", NOT_KNOWN_YET) and now - self._told_at > _TELL_NS:
             self._told_at = now
@@ -128,13 +136,16 @@ class KafkaLagWatch:
         return reason
 
     def late(self) -> dict[str, str]:
-        """The topics that are behind, each with the reason, worst first. "" stands for all of them. Never waits."""
+        """Return the topics that are behind, each with the reason, worst first.
+
+        The key "" means all topics. Never blocks.
+        """
         if self._thread is None:
             self._thread = threading.Thread(target=self._run, name="lag-watch", daemon=True)
             self._thread.start()
         self._wanted.set()
         now = self._clock.monotonic_ns()
-        if now - self._called_at > self._bound_ms * 1_000_000:  # a new leader: what was known before says nothing
+        if now - self._called_at > self._bound_ms * 1_000_000:  # A new leader must not use an earlier result.
             self._since, self._answer = now, None
         self._called_at = now
         asked_at, late = self._answer or (self._since, {"": NOT_KNOWN_YET})
@@ -168,16 +179,16 @@ class KafkaLagWatch:
                 self._answer = (asked_at, late)
             except FinalityError as error:
                 self._trouble = str(error)
-            except Exception as error:  # a thread must never die in silence: the answer gets old, and that is shown
+            except Exception as error:  # The thread must not die silently. The result goes stale, which is reported.
                 self._trouble = f"unexpected {type(error).__name__}: {error}"
             self._stalled = stalled
             pause.wait(self._every_s)
 
 
 class _Round:
-    """Asks where ingest stands, again and again. Everything here may block for some seconds.
+    """Queries ingest's position in the source topics. Every call may block for some seconds.
 
-    young_ms: records of at most this age need not be looked at.
+    Records no older than `young_ms` need not be fetched.
     """
 
     def __init__(
@@ -188,14 +199,14 @@ class _Round:
         self._where = f"the offsets of {group} at {settings.servers}"
         self._clock = clock
         self._admin = shared_admin(settings)
-        config = {**CONSUMER, **_FETCH, "group.id": group}  # asks for the group's offsets, never joins it
+        config = {**CONSUMER, **_FETCH, "group.id": group}  # It reads the group's offsets, but never joins.
         self._consumer, _ = open_consumer(settings, f"{group}.lag", config)
         self._settings, self._peek = settings, {**config, "isolation.level": "read_uncommitted"}
-        self._peeking: Consumer | None = None  # sees into open transactions; made for the first one
+        self._peeking: Consumer | None = None  # reads open transactions; created on first use
         self._open: dict[_Place, int] = {}  # offsets where open transactions begin
-        self._ends: dict[_Place, int] = {}  # of the round before
+        self._ends: dict[_Place, int] = {}  # the end offsets of the previous round
         self._ends_at = 0
-        self._seen: dict[_Place, tuple[int, int]] = {}  # first unread offset, and since when it is known as that
+        self._seen: dict[_Place, tuple[int, int]] = {}  # the first unread offset, and since when it has been that
 
     def unread(self) -> list[Unread]:
         """The first unread record of each partition, unless it is sure to be young. Raises `DependencyError`."""
@@ -218,10 +229,10 @@ class _Round:
         return [row._replace(is_open=hidden.get(row[:2]) == row.offset) for row in self._aged(found)]
 
     def _late(self, places: list[_Place]) -> dict[_Place, int]:
-        """Partitions with records that ingest has not read, with the offset where it stands.
+        """Return the partitions that have unread records, each with ingest's offset.
 
-        Most have some at any moment, appended just now. So where it has passed the end of the round before, and that
-        was lately, the partition is left out.
+        At any moment, most partitions have some that were just appended. A partition is therefore omitted if ingest has
+        passed the end offset of the previous round, and that round was recent.
         """
         if not places:
             return {}
@@ -232,8 +243,10 @@ class _Round:
         stands = {(row.topic, row.partition): row.offset for row in rows}
         now = self._clock.monotonic_ns()
         before = self._ends if now - self._ends_at < self._young_ns else {}
-        ends = self._edges(places, "end", "read_uncommitted")  # before the other, so that none looks open that is not
-        fresh = [place for place, offset in stands.items() if offset < 0]  # ingest begins where the partition does
+        # Fetch these before the stable offsets, so that no finished transaction looks open.
+        ends = self._edges(places, "end", "read_uncommitted")
+        # Without a committed offset, ingest starts at the beginning.
+        fresh = [place for place, offset in stands.items() if offset < 0]
         stands |= dict.fromkeys(fresh, 0) | self._edges(
             [one for one in fresh if ends[one]], "start", "read_uncommitted"
         )
@@ -251,7 +264,10 @@ class _Round:
         return found
 
     def _first_records(self, consumer: Consumer, late: Mapping[_Place, int]) -> dict[_Place, tuple[int, int]]:
-        """(offset, timestamp in ms) of the first record at or behind these offsets; -1 as timestamp: it is gone."""
+        """Return (offset, timestamp in ms) of the first record at or after each offset.
+
+        A deleted one has timestamp -1.
+        """
         found: dict[_Place, tuple[int, int]] = {}
         left = set(late)
         deadline = self._clock.monotonic_ns() + int(_CALL_S * 1e9)
@@ -273,7 +289,10 @@ class _Round:
         return found
 
     def _aged(self, found: Mapping[_Place, tuple[int, int]]) -> list[Unread]:
-        """A timestamp may be the producer's own; a record is at least as old as it was seen to stand there unread."""
+        """Compute each record's age.
+
+        Producers may set timestamps, so the age is at least the time it was seen unread.
+        """
         now = self._clock.monotonic_ns()
         seen, rows = {}, []
         for place, (offset, timestamp) in found.items():
@@ -287,7 +306,7 @@ class _Round:
 
 
 def _answer_of(message: Message, asked: int) -> tuple[int, int] | None:
-    """What a message says of the first unread record: (offset, timestamp); (-1, -1) there is none; None: nothing."""
+    """Return (offset, timestamp) of the first unread record, (-1, -1) if there is none, or None if still unknown."""
     error = message.error()
     if error is None:
         return message.offset() or 0, max(message.timestamp()[1], 0)

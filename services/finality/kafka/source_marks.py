@@ -1,9 +1,8 @@
-"""Where ingest stood in a source partition, when its group's offset is gone: brokers forget those of a group that was
-away for a week.
+"""Recovers ingest's position in a source partition after the brokers have expired its group's committed offsets.
 
-Whatever ingest appended carries its source coordinates. The fold keeps the last one of each source partition, its
-flushed state says it for all that retention took, and the input log for the rest. Records that said nothing of any job
-leave no trace, so ingest may have stood further on than this tells.
+Brokers do that after a group has been inactive for a week. Every record that ingest appended carries its source
+coordinates. The fold's saved state has the last coordinate of each source partition, and the input log has any later
+ones. Records that produced no events leave no trace, so ingest may have been further ahead than the result.
 """
 
 from __future__ import annotations
@@ -21,9 +20,10 @@ __all__ = ["offset_behind"]
 
 
 def offset_behind(settings: KafkaSettings, names: Names, source: str, partition: int) -> int | None:
-    """The offset behind the last record of a source partition that the fold has taken; None: there never was one.
+    """Return the offset after the last record of a source partition that the fold accepted, or None if there is none.
 
-    source: what the topic is known by, see `describe`. Reads state and input once; for the rare start without offsets.
+    `source` is the topic's ID; see `describe`. This reads the state and the input once, so it is only for the rare
+    start without committed offsets.
     """
     place = (source, partition)
     starts = start_offsets(settings, names.topic("input"))
@@ -37,7 +37,7 @@ def offset_behind(settings: KafkaSettings, names: Names, source: str, partition:
 
 
 def _flushed(settings: KafkaSettings, names: Names, partition: int, key: bytes) -> tuple[Coordinate | None, int]:
-    """The source mark in the last flushed state, and the input offset behind that state."""
+    """Return a source's coordinate in the last saved state, and the input offset that follows that state."""
     mark, behind = None, 0
     for record in read_to_end(settings, names.topic("state"), partition, isolation="read_committed"):
         if record.key == key and record.value is not None:

@@ -1,7 +1,7 @@
-"""Records of source topics that ingest has not stored as read: one look, for reports.
+"""Lists the source records after ingest's committed offsets, as a one-time query for reports.
 
-It stores offsets only once their events are in the input log, so here stands rather too much than too little. Ended
-transactions leave offsets behind that hold no record; so the first unread record is looked for, not counted.
+Ingest commits offsets only once their events are in the input log, so the result may overstate what is unread. Finished
+transactions leave offsets without records, so the first unread record is fetched instead of being inferred.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _CALL_S = 10.0
 
 
 class UnreadSource(NamedTuple):
-    """Offsets first <= x <= last of a source partition. topic_id: what records call the topic."""
+    """The unread offsets first <= x <= last of a source partition. `topic_id` is the ID that source headers use."""
 
     topic: str
     topic_id: str
@@ -33,9 +33,9 @@ class UnreadSource(NamedTuple):
 
 
 def unread_sources(settings: KafkaSettings, group: str, prefix: str) -> list[UnreadSource]:
-    """Source partitions with records that the group has not passed. Where it never was, all that is there counts.
+    """Return the source partitions with records after the group's offset. Without an offset, all records count.
 
-    Raises `DependencyError` without an answer.
+    Raises `DependencyError` if the brokers do not respond.
     """
 
     def unread(row: tuple[str, int, int, int]) -> UnreadSource | None:
@@ -49,9 +49,9 @@ def unread_sources(settings: KafkaSettings, group: str, prefix: str) -> list[Unr
 
 
 def behind(settings: KafkaSettings, group: str, prefix: str) -> list[tuple[str, int, int, int]]:
-    """Topic, partition, the next offset for the group, and the end, where that lies behind it."""
+    """Return (topic, partition, next offset, end offset) for each partition in which the group is behind."""
     config = {**CONSUMER, "isolation.level": "read_committed", "group.id": group}
-    consumer, _ = open_consumer(settings, f"{group}.unread", config)  # it asks, and joins no group
+    consumer, _ = open_consumer(settings, f"{group}.unread", config)  # It reads offsets, but joins no group.
     try:
         topics = consumer.list_topics(timeout=_CALL_S).topics
         places = [

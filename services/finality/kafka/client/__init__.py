@@ -1,1 +1,1 @@
-"""The border to librdkafka: connection, readers, appenders, transactions, its table of errors."""
+"""Wraps librdkafka: connections, readers, producers, transactions and the translation of its errors."""

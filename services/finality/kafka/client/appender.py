@@ -1,26 +1,29 @@
-"""Appends records to one topic: an idempotent producer with `acks=all`, asynchronous, and easy to throw away.
+"""An asynchronous producer for one topic, with `acks=all` and idempotence, that can be discarded instantly.
 
-An acknowledgement proves nothing by itself; what counts is what is read back. So this file need not know what became of
-an append in doubt: its owner reads the log. `reset` purges the producer and drops the reference, which takes less than
-a millisecond whatever the brokers do. A producer is never closed and never used as a context manager: both would wait
-for the brokers, and in doubt they would still send. (Closing a *transactional* one even sends an abort.)
+Only a record that is read back counts as written, so this module need not resolve an append whose result is unknown:
+its caller reads the log. `reset` purges the producer and drops the reference, which takes less than a millisecond
+regardless of the brokers. A producer is never closed or used as a context manager, because both would wait for the
+brokers and could still send. (Closing a *transactional* producer even sends an abort.)
 
-Three ways to run: with a finite `message.timeout.ms`, for the log, where an append that is too old must not land later;
-*gapless*, for ingest, where records are retried for ever and a hole is fatal, so that none is skipped silently; and
-*far*, for copies, whose readers run acceptance. An idempotent producer sends nothing more of a partition while five of
-its records are unanswered (librdkafka 2, `rd_kafka_toppar_producer_serve`): over a distance most records would wait for
-a round trip, and the client's thread would spin meanwhile. A far producer sends at once and tries each batch once.
+There are three modes:
 
-Errors of a producer, fatal ones too, arrive as deliveries, one for each ticket; a fatal producer answers every further
-append with such a delivery until it is reset.
+- A finite `message.timeout.ms` is for the certified log, where an old append must not be written later.
+- *Gapless* is for ingest. Records are retried for ever and a gap is fatal, so that none is skipped silently.
+- *Far* is for replication, whose readers apply the acceptance rules. It sends immediately and tries each batch once. An
+  idempotent producer sends nothing more to a partition while five of its records are unacknowledged (librdkafka 2,
+  `rd_kafka_toppar_producer_serve`). Over a long distance, most records would wait for a round trip while the client's
+  thread spins.
 
-The client raises a fatal error out of `poll` and `flush`, in the middle of delivery callbacks: a callback then runs
-with an exception under way, and ends at the first call that it makes. So a callback makes one call, which takes a note,
-and whatever ticket is without a note after such an exception is answered with the error.
+Producer errors, including fatal ones, are returned as delivery reports, one for each ticket. After a fatal error, every
+further append gets such a report until the producer is reset.
 
-Where many records are appended (gapless, far), all share one callback, and the notes of a partition answer its tickets
-in their order. Brokers acknowledge in that order, too; only once something failed may a report of a far producer stand
-for a neighbour's.
+The client raises a fatal error out of `poll` and `flush`, in the middle of delivery callbacks. A callback then runs
+with an exception pending, and ends at its first call. Each callback therefore makes only one call, which stores a note.
+After such an exception, every ticket without a note is reported with the error.
+
+In the high-volume modes (gapless and far), all records share one callback, and a partition's notes are matched to its
+tickets in order. Brokers acknowledge in that order too. Only after a failure can a far producer's report be matched to
+a neighbouring record.
 """
 
 from __future__ import annotations
@@ -37,13 +40,13 @@ from finality.core.records import Headers
 from finality.kafka.client.connection import ClientEvents, KafkaSettings, open_producer
 from finality.kafka.client.errors import TopicAbsent, error_of, meaning, translate
 
-_Note = tuple[int, KafkaError | None, Message]  # ticket, 0 = the partition's next one, and what the client said of it
+_Note = tuple[int, KafkaError | None, Message]  # the ticket (0 = the partition's next one) and the client's report
 
 __all__ = ["DEFAULT_MAX_BYTES", "KafkaAppender", "record_bytes"]
 
 DEFAULT_MAX_BYTES = 1_048_588  # Kafka's own default of max.message.bytes
-# A broker answers a connection's requests in turn. Without a limit, a slow one gets a request for almost every record
-# and falls ever further behind. With it, the batches grow instead.
+# A broker processes a connection's requests in order. Without a limit, a slow one gets a request for almost every
+# record and falls ever further behind. With it, the batches grow instead.
 _FAR_IN_FLIGHT = 32
 _BATCH_OVERHEAD = 96  # a batch's header is 61 bytes, a record's own fields at most 31
 _HEADER_OVERHEAD = 10  # two lengths of at most five bytes
@@ -61,10 +64,11 @@ def record_bytes(key: bytes | None, value: bytes | None, headers: Headers) -> in
 
 
 class KafkaAppender:
-    """An `Appender`. max_bytes: the topic's `max.message.bytes`. message_timeout_s: after which an append is given up.
+    """The Kafka implementation of `Appender`.
 
-    gapless: never give up, never skip; then `message_timeout_s` has no meaning. far: batches go out without waiting for
-    one another, so after an error later ones may have landed behind a hole. events: what the present client says.
+    `max_bytes` is the topic's `max.message.bytes`. An append fails after `message_timeout_s`, unless `gapless` is set,
+    which retries for ever and never skips a record. With `far`, batches are sent without waiting for each other, so
+    after an error later ones may be stored after a gap. `events` has the current client's errors.
     """
 
     def __init__(
@@ -92,7 +96,7 @@ class KafkaAppender:
             "queue.buffering.max.kbytes": 262_144,
             "socket.timeout.ms": 10_000,
         }
-        if gapless:  # else the client spins until slow brokers have answered, and makes them slower
+        if gapless:  # Otherwise the client spins until slow brokers respond, which slows them further.
             self._config["max.in.flight.requests.per.connection"] = 1
         if far:
             self._config["message.send.max.retries"] = 0
@@ -107,11 +111,12 @@ class KafkaAppender:
     def append(
         self, partition: int, key: bytes | None, value: bytes | None, headers: Headers, timestamp: int = 0
     ) -> int:
-        """Hand one record over; the ticket comes back in a `Delivery`. timestamp: ms since the epoch, 0 = now.
+        """Queue a record, and return a ticket that identifies its `Delivery`.
 
-        Raises `Retry` when the queue is full, `Rejected` (TOO_LARGE) for a record that the topic cannot hold.
+        `timestamp` is in ms since the epoch, and 0 means now. Raises `Retry` if the queue is full, and `Rejected`
+        (TOO_LARGE) if the topic cannot store the record.
         """
-        size = _BATCH_OVERHEAD + len(key or b"") + len(value or b"")  # as `record_bytes`, without the call
+        size = _BATCH_OVERHEAD + len(key or b"") + len(value or b"")  # `record_bytes`, inlined
         for name, content in headers:
             size += _HEADER_OVERHEAD + len(name) + len(content or b"")
         if size > self._max_bytes:
@@ -121,7 +126,8 @@ class KafkaAppender:
         try:
             report = self._next if self._shares else partial(self._note, ticket)
             pairs = (headers if type(headers) is list else list(headers)) or None
-            # By place: for one argument given by name, the client looks up the names of all others.
+            # The arguments are positional, because one keyword argument makes the client look up the names of all
+            # others.
             producer.produce(self._topic, value, key, partition, report, None, timestamp, pairs)
         except BufferError:
             raise Retry(f"topic {self._topic}: the producer's queue is full; retrying") from None
@@ -136,7 +142,7 @@ class KafkaAppender:
         return ticket
 
     def poll(self) -> list[Delivery]:
-        """Reports that arrived since the last call. Never waits. `error` is the client's name of the error."""
+        """Return the delivery reports since the last call, with the client's error names. Never blocks."""
         if self._producer is not None:
             try:
                 self._producer.poll(0)
@@ -145,7 +151,10 @@ class KafkaAppender:
         return self._take()
 
     def flush(self, timeout_s: float) -> int:
-        """Wait for reports, at most `timeout_s`; the number of appends still without one. `poll` hands them out."""
+        """Wait up to `timeout_s` for delivery reports, which `poll` returns.
+
+        Return how many appends still have none.
+        """
         try:
             return 0 if self._producer is None else self._producer.flush(timeout_s)
         except (KafkaException, SystemError) as error:
@@ -153,9 +162,9 @@ class KafkaAppender:
             return 0
 
     def reset(self) -> None:
-        """Purge and drop the producer; the next append uses a fresh one. Reports of the old one never come.
+        """Purge and discard the producer, including its pending delivery reports. The next append creates a new one.
 
-        Takes no time to speak of. What was on its way to a broker may still land.
+        This returns immediately. In-flight records may still be written.
         """
         producer, self._producer = self._producer, None
         self._begin_notes()
@@ -166,7 +175,7 @@ class KafkaAppender:
                 self.events.last = str(error)
 
     def close(self) -> None:
-        """Free the connection without waiting for appends in flight. Never raises."""
+        """Close the connection without waiting for in-flight appends. Never raises."""
         self.reset()
 
     def _open(self) -> Producer:
@@ -174,14 +183,17 @@ class KafkaAppender:
         return self._producer
 
     def _fail(self, error: BaseException) -> None:
-        """The producer is beyond use."""
+        """Record that the producer has failed permanently."""
         chain = (error, error.__cause__, error.__context__)
         known = next((one for one in chain if isinstance(one, KafkaException)), None)
         self._failure = "_FATAL" if known is None else error_of(known).name()
 
     def _begin_notes(self) -> None:
-        """Nothing is open. Callbacks know their own list only: a dropped producer is freed at once, and what it still
-        has to say is not heard."""
+        """Reset the tracking of tickets.
+
+        The callbacks refer only to their own list, so a discarded producer is freed immediately and its late reports
+        are ignored.
+        """
         notes: list[_Note] = []
         take = notes.append
 
@@ -192,7 +204,7 @@ class KafkaAppender:
             take((0, error, message))
 
         self._notes, self._note, self._next = notes, note, note_next
-        self._failure = ""  # name of the error that ended the producer, until all tickets are answered
+        self._failure = ""  # the fatal error's name, until every ticket has been reported
         self._unanswered: dict[int, int] = {}  # ticket -> partition
         self._in_order: defaultdict[int, deque[int]] = defaultdict(deque)  # partition -> tickets of the shared callback
 
@@ -203,7 +215,7 @@ class KafkaAppender:
         for ticket, error, message in taken:
             partition = self._unanswered.pop(ticket, None) if ticket else message.partition()
             if partition is None:
-                continue  # a failure has answered it
+                continue  # It was already reported as failed.
             ticket = ticket or self._in_order[partition].popleft()
             if error is None:
                 offset = message.offset()
@@ -219,6 +231,6 @@ class KafkaAppender:
 
 
 def _is_lasting(error: KafkaError) -> bool:
-    """The same record would be refused again. A topic that is not there may be unknown to one broker only."""
+    """Whether the same record would be rejected again. A missing topic may be unknown to only one broker."""
     found = meaning(error.code())
     return found.disposition in (Disposition.REJECT, Disposition.HALT) and found.error is not TopicAbsent

@@ -1,14 +1,14 @@
-"""Where a Kafka cluster is, how to be let in, and how every client of ours is made.
+"""Defines a Kafka cluster's connection settings, and creates all of Finality's Kafka clients.
 
-A configuration's `kafka` table holds `bootstrap.servers` and any option of TLS, SASL or the network, by the names that
-librdkafka gives them; they are handed over unchanged. Everything that the protocol rests on (acknowledgements,
-idempotence, offset resets, isolation) is set beside the code that needs it and cannot be set from outside.
+A configuration's `kafka` table has `bootstrap.servers` and any TLS, SASL or network option, under librdkafka's names.
+These are passed on unchanged. The options that correctness depends on (acknowledgements, idempotence, offset resets,
+isolation) are set next to the code that needs them, and cannot be configured.
 
-A client's own log lines go to the standard logger `finality.kafka` at debug level (so they are silent unless asked
-for), its errors into `ClientEvents`. Both are called from inside `poll` and `consume`, where an exception would
-silently drop fetched messages; neither can raise.
+A client's log lines go to the standard logger `finality.kafka` at debug level, so they are hidden by default, and its
+errors go to `ClientEvents`. Both callbacks run inside `poll` and `consume`, where an exception would silently drop
+fetched messages, so neither ever raises.
 
-Leaves out: where the table comes from. Source of names: librdkafka, CONFIGURATION.md.
+The configuration is loaded elsewhere. Source of the option names: librdkafka, CONFIGURATION.md.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ _OPTIONS = (
     "client.rack",
     "socket.keepalive.enable",
     "connections.max.idle.ms",
-    # the commonest of the prefixed ones, so that a slip of the pen finds its neighbour
+    # The most common prefixed options are listed so that a typo gets a suggestion.
     "ssl.ca.location",
     "ssl.certificate.location",
     "ssl.key.location",
@@ -67,9 +67,10 @@ _COMMON: dict[str, Any] = {
     "retry.backoff.ms": 50,
     "allow.auto.create.topics": False,
 }
-# An admin request that waits for a dead broker spins both of librdkafka's threads at full speed while connections are
-# made on demand (2.16, measured: 58 CPU seconds in 30 s, which starved the very brokers that were to take over); and an
-# admin client asks a cached leader or controller for up to 15 minutes, having no topics of its own to refresh.
+# With on-demand (sparse) connections, an admin request that waits for a dead broker spins both of librdkafka's threads
+# at full speed. In 2.16, that used 58 CPU seconds in 30 s, which starved the brokers that were to take over. An admin
+# client also keeps using a cached leader or controller for up to 15 minutes, because it has no topics of its own to
+# refresh.
 _ADMIN: dict[str, Any] = {
     "enable.sparse.connections": False,
     "topic.metadata.refresh.interval.ms": 1000,
@@ -84,7 +85,7 @@ _OFFSETS: dict[str, Any] = {
 
 
 class KafkaSettings(msgspec.Struct, frozen=True, repr_omit_defaults=True):
-    """How to reach one cluster. options: librdkafka's names and values, `bootstrap.servers` among them."""
+    """The connection settings of one cluster. `options` uses librdkafka's names, and includes `bootstrap.servers`."""
 
     options: dict[str, str]
 
@@ -136,14 +137,14 @@ def _shown(name: str, value: str) -> str:
     return "***" if any(part in name for part in _SECRET_PARTS) else value
 
 
-ERRORS: Counter[str] = Counter()  # of all clients of this process, by name
+ERRORS: Counter[str] = Counter()  # the errors of all clients in this process, by name
 
 
 class ClientEvents:
-    """What a client said beside its answers: errors by name, the last one, and the first fatal one.
+    """Collects a client's asynchronous errors and log lines.
 
-    counts: how often each error came. errors: the first of each. last: the latest as text. fatal: name of the fatal
-    error, "" while there is none. login: the credentials that the client uses.
+    `counts` counts each error by name, and `errors` has the first of each. `last` is the latest error's text. `fatal`
+    is the name of the first fatal error, or "". `login` identifies the client's credentials.
     """
 
     def __init__(self, client: str, login: LoginKey = ()) -> None:
@@ -173,17 +174,20 @@ class ClientEvents:
         try:
             text = message % values if values else message
             self._log.debug("%s: level %s: %s", self._client, level, text)
-        except Exception:  # a callback that raises would drop fetched messages
+        except Exception:  # A callback that raises would drop fetched messages.
             self.counts["log"] = self.counts.get("log", 0) + 1
 
 
 def open_consumer(settings: KafkaSettings, client: str, own: Mapping[str, Any]) -> tuple[Consumer, ClientEvents]:
-    """A consumer that joins no group and commits nothing unless `own` says so. Raises `UsageError` for bad options."""
+    """Create a consumer that joins no group and commits nothing unless `own` configures that.
+
+    Raises `UsageError` for invalid options.
+    """
     return _open(Consumer, settings, client, {"group.id": client, **own})
 
 
 def open_producer(settings: KafkaSettings, client: str, own: Mapping[str, Any]) -> tuple[Producer, ClientEvents]:
-    """A producer. Raises `UsageError` for options that librdkafka refuses."""
+    """Create a producer. Raises `UsageError` for options that librdkafka rejects."""
     return _open(Producer, settings, client, own)
 
 
@@ -198,7 +202,7 @@ class Admin(AdminClient):
 
 
 def open_admin(settings: KafkaSettings, client: str, *, keep_metadata: bool = False) -> AdminClient:
-    """An admin client. Raises `UsageError` for options that librdkafka refuses.
+    """Create an admin client. Raises `UsageError` for options that librdkafka rejects.
 
     With `keep_metadata`, the client remembers leaders for 15 minutes instead of one second.
     """

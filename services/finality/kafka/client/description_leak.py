@@ -1,7 +1,7 @@
 """Works around a memory leak in confluent-kafka's `describe_topics`.
 
 The extension keeps one reference too many to the ID in each description (`Admin_c_TopicDescription_to_py`, up to at
-least version 2.16.2). Every reader asks for its topic's ID every two seconds, so a service would grow without bound.
+least version 2.16.2). Every reader fetches its topic's ID every two seconds, so a service would grow without bound.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
-"""What each error of librdkafka means for us: one table.
+"""Translates librdkafka's errors into Finality's, using one table.
 
-A foreign exception stops here. The table says for every code that can reach this project what a service does
-(`Disposition`), which of our errors it becomes, and what a person can do. A code that is not in the table is never
-retried: it halts the service with the code's name, and then somebody decides what it means and adds a row.
+No exception of the library passes this layer. For every error code that Finality can encounter, the table gives the
+service's reaction (`Disposition`), the exception class, and a hint for the user. A code that is not in the table is
+never retried: it halts the service with the code's name, and a maintainer should then classify it and add a row.
 
-The codes of consumer groups appear because ingest uses one; those of share groups, delegation tokens, elections and
-streams groups do not, since nothing here speaks those protocols.
+Consumer group codes are included because ingest uses a group. Those of share groups, delegation tokens, elections and
+streams groups are not, because Finality does not use those protocols.
 
 Source: librdkafka `rdkafka.h` (rd_kafka_resp_err_t), INTRODUCTION.md (idempotent producer), Kafka protocol guide.
 """
@@ -32,11 +32,11 @@ __all__ = ["UNCLASSIFIED", "Meaning", "TopicAbsent", "error_of", "is_login_error
 
 
 class TopicAbsent(UsageError):
-    """A topic or partition is not there (exit 2). Apart from other wrong usage, since set-up expects it."""
+    """A topic or partition does not exist (exit 2). It has its own class because setup expects it."""
 
 
 class Meaning(NamedTuple):
-    """What an error means: what the service does, our error class, and a hint for people."""
+    """The classification of an error code: the service's reaction, the exception class, and a hint for the user."""
 
     disposition: Disposition
     error: type[FinalityError]
@@ -89,7 +89,7 @@ _GROUP = Meaning(
 )
 
 _TABLE: dict[int, Meaning] = {
-    # the cluster moves, or is away
+    # The cluster is changing leaders, or is unreachable.
     KafkaError.LEADER_NOT_AVAILABLE: _WAIT,
     KafkaError.NOT_LEADER_FOR_PARTITION: _WAIT,
     KafkaError.REPLICA_NOT_AVAILABLE: _WAIT,
@@ -135,7 +135,7 @@ _TABLE: dict[int, Meaning] = {
     KafkaError._ISR_INSUFF: _SHORT,
     KafkaError.KAFKA_STORAGE_ERROR: _DISK,
     KafkaError.LOG_DIR_NOT_FOUND: _DISK,
-    # an append in doubt
+    # The result of an append is unknown.
     KafkaError.NOT_ENOUGH_REPLICAS_AFTER_APPEND: _DROP,
     KafkaError._MSG_TIMED_OUT: _DROP,
     KafkaError._PURGE_QUEUE: _DROP,
@@ -150,12 +150,12 @@ _TABLE: dict[int, Meaning] = {
     KafkaError._GAPLESS_GUARANTEE: _DEAD,
     KafkaError._FATAL: _DEAD,
     KafkaError._QUEUE_FULL: _FULL,
-    # one record
+    # One record is rejected.
     KafkaError.MSG_SIZE_TOO_LARGE: _BIG,
     KafkaError.RECORD_LIST_TOO_LARGE: _BIG,
     KafkaError.INVALID_RECORD: _BAD,
     KafkaError.INVALID_TIMESTAMP: _BAD,
-    # somebody else owns it
+    # Another process has fenced this one.
     KafkaError._FENCED: _FENCE,
     KafkaError.PRODUCER_FENCED: _FENCE,
     KafkaError.INVALID_PRODUCER_EPOCH: _FENCE,
@@ -219,7 +219,7 @@ _TABLE: dict[int, Meaning] = {
     KafkaError.UNSUPPORTED_VERSION: _OLD,
     KafkaError.UNSUPPORTED_FOR_MESSAGE_FORMAT: _OLD,
     KafkaError._UNSUPPORTED_FEATURE: _OLD,
-    # calls that we should not make
+    # requests that indicate a bug in Finality
     KafkaError.INVALID_REQUEST: _OURS,
     KafkaError._STATE: _OURS,
     KafkaError._CONFLICT: _OURS,
@@ -234,7 +234,7 @@ _TABLE: dict[int, Meaning] = {
 
 
 def meaning(code: int) -> Meaning:
-    """What the code means; `UNCLASSIFIED` for one that is not in the table."""
+    """Return the classification of an error code, or `UNCLASSIFIED` if it is not in the table."""
     found = _TABLE.get(code, UNCLASSIFIED)
     return _LOGIN_AGAIN if found is _LOGIN and LOGINS.retries else found
 
@@ -245,7 +245,7 @@ def is_login_error(error: KafkaError) -> bool:
 
 
 def error_of(error: KafkaError | KafkaException) -> KafkaError:
-    """The client's error inside an exception of it."""
+    """Return the `KafkaError` itself, unwrapping it from a `KafkaException` if necessary."""
     if isinstance(error, KafkaError):
         return error
     inner = error.args[0] if error.args else None
@@ -253,7 +253,7 @@ def error_of(error: KafkaError | KafkaException) -> KafkaError:
 
 
 def translate(error: KafkaError | KafkaException, where: str) -> FinalityError:
-    """Our error for a client's one. where: what was being done, and at which topic or address, for people."""
+    """Convert a client error to a Finality error. `where` describes the operation and its topic or address."""
     inner = error_of(error)
     found = meaning(inner.code())
     text = f"{where}: {inner.str()} ({inner.name()}); {found.hint}"

@@ -40,7 +40,7 @@ def standing_of(place: SourcePartition, committed: int, first: int, floor: Floor
 
 
 class ExistingTopicReader(KafkaGroupReader):
-    """Reads the topics that `want` named last. The other arguments are those of `KafkaGroupReader`."""
+    """Reads the topics last passed to `want`. The other arguments are those of `KafkaGroupReader`."""
 
     def __init__(
         self,

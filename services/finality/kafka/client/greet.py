@@ -1,7 +1,7 @@
-"""Asks a cluster to let us in, once, before anything else does, and says in its own words why it does not.
+"""Checks once at startup that a cluster is reachable and accepts the credentials, and reports the cause if not.
 
-A client that is refused tries again for ever, and whoever waits for its answer only learns that none came. The reason
-arrives beside the answers, as an event; here somebody waits for it.
+A client that fails to authenticate retries for ever, and its caller sees only a timeout. The cause arrives separately,
+as an error event, which this module waits for.
 """
 
 from __future__ import annotations
@@ -20,20 +20,20 @@ __all__ = ["greet", "log_in"]
 
 _ANSWER_S = 0.5
 _ANY_TOPIC = "__consumer_offsets"
-_CAUSES = {  # error: what to look at, and whether that can pass by itself
+_CAUSES = {  # error -> (what to check, whether it can be transient)
     KafkaError._AUTHENTICATION: ("check user, password and sasl.mechanism", False),
     KafkaError._SSL: ("check ssl.ca.location, the certificates and the port", False),
     KafkaError._RESOLVE: ("check the host name", True),
     KafkaError._TRANSPORT: ("check the address, port and security.protocol, and that the brokers are running", True),
 }
-_MAY_PASS = "Disconnected"  # in the middle of a handshake: a broker that is going down does so, too
+_MAY_PASS = "Disconnected"  # A broker that is shutting down also disconnects during a handshake.
 
 
 def greet(settings: KafkaSettings, timeout_s: float = 8.0) -> None:
-    """Return when a broker has let us in.
+    """Return once a broker has accepted the connection.
 
-    Raises `UsageError` for a login or certificate that is refused, `DependencyError` when no broker is reached. In
-    a service, the refusal of credentials that have worked before is `LoginRefused`.
+    Raises `UsageError` if the credentials or the certificate are rejected, and `DependencyError` if no broker is
+    reachable. In a service, the rejection of credentials that have worked before is `LoginRefused`.
     """
     if quick_metadata(settings, _ANY_TOPIC, _ANSWER_S) is None:
         log_in(settings, timeout_s)

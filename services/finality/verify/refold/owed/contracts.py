@@ -1,7 +1,7 @@
-"""Contracts, read a second time: shape, one way of writing, version, selection.
+"""The refold's contract parser, which validates and normalises a contract and computes its version.
 
-The shape is a table of small functions; each takes a value and gives its canonical form or raises `BadJson`. Which of
-several faults a person should read first is no question here: a contract is taken or not.
+The schema is a table of small functions, each of which returns a value's canonical form or raises `BadJson`. It only
+accepts or rejects a contract, and does not rank or explain the errors.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ def _between(low: int, high: int) -> Shape:
 
 
 def _time(value: Any, zero: str | None = None, none: bool = False) -> str:
-    """A duration; zero: what nothing is called, None = refused; none: the word `none` is allowed."""
+    """Normalise a duration. `zero` is the text for a zero duration, or None to reject it. `none` allows that word."""
     text = is_text(value)
     if none and text == "none":
         return text
@@ -278,7 +278,7 @@ _DOCUMENT = _level(
 
 
 class Contract:
-    """One version of a contract; times in ns, 0 or None = none. expected: item to text."""
+    """One version of a contract. Times are in ns, and 0 or None means unset. `expected` maps each item to its text."""
 
     def __init__(self, document: dict[str, Any], predicates: dict[str, Predicate]) -> None:
         self.bytes = canonical(document)
@@ -331,7 +331,7 @@ class Contract:
         return items
 
     def selects(self, source: str, kind: str, name: str, labels: dict[str, str], series: str = "") -> bool:
-        """The job is one that the selector means."""
+        """Whether the contract's selector matches the job."""
         selector = self.spec["selector"]
         return (
             selector.get("source", source) == source
@@ -347,7 +347,7 @@ def _ns(text: str | None) -> int | None:
 
 
 def compiled(tree: Any, version: int = 4) -> Contract:
-    """The contract in a document that `document_of` read. version: of the fold. Raises ValueError."""
+    """Compile a contract from the result of `document_of` under a fold version. Raises ValueError."""
     document = _DOCUMENT(last_of_equals(tree))
     spec = document["spec"]
     if "expect" in spec and version < 2:

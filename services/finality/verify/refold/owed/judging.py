@@ -1,4 +1,4 @@
-"""What a job owes against what it has shown, and the outcome that this is."""
+"""The refold's evaluation of a job's evidence against its contract, and the outcome that follows."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _PREDICATE = {
 
 @dataclass(slots=True)
 class Judgement:
-    """actual: item to what is there; delta: item to what is wrong with it; stages: those reached."""
+    """The result of an evaluation: each item's `actual` value, the verdicts of unmet items, and the reached stages."""
 
     actual: dict[str, str]
     delta: dict[str, str]
@@ -41,7 +41,7 @@ def judge(
     findings: dict[str, dict[str, str]] | None = None,
     is_v4: bool = False,
 ) -> Judgement:
-    """Look at every item of the contract. findings: the validator's, for terms across runs."""
+    """Evaluate every item of the contract. `findings` has the validator's results for terms across runs."""
     stages = seen.reached(contract.stages) if contract.stages else []
     created = seen.created
     if is_v4 and (
@@ -85,7 +85,7 @@ def finish_of(seen: Evidence) -> int | None:
 
 
 def late_judgement(job: Job, found: Judgement, late: int) -> tuple[dict[str, str], Judgement]:
-    """What was owed and what was found, with the deadline among it where a job is `late` (ns of log time) for it."""
+    """Return the expected values and the judgement, with the deadline added if the job is `late` (ns of log time)."""
     contract, seen, limit = job.contract, job.evidence, job.contract.deadline
     if limit is None or not late:
         return contract.expected, found

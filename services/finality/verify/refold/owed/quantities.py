@@ -1,4 +1,4 @@
-"""Durations, numbers and bounds with the standard library's fractions."""
+"""The refold's parsing and formatting of durations, numbers and bounds, using the standard library's fractions."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _FACTORS = {
 
 
 def duration(text: str) -> int:
-    """Nanoseconds. Raises ValueError."""
+    """Parse a duration into nanoseconds. Raises ValueError."""
     match = _DURATION.fullmatch(text)
     if not text or match is None:
         raise ValueError("no duration")
@@ -43,7 +43,7 @@ def duration(text: str) -> int:
 
 
 def short_time(nanoseconds: int) -> str:
-    """The one text of a duration."""
+    """Return the canonical text of a duration."""
     if not nanoseconds:
         return "0s"
     rest = abs(nanoseconds)
@@ -56,7 +56,7 @@ def short_time(nanoseconds: int) -> str:
 
 
 def short_number(text: str) -> str:
-    """The one text of a plain decimal."""
+    """Return the canonical text of a plain decimal."""
     sign = "-" if text.startswith("-") else ""
     whole, _, fraction = text.removeprefix("-").partition(".")
     whole, fraction = whole.lstrip("0") or "0", fraction.rstrip("0")
@@ -66,7 +66,7 @@ def short_number(text: str) -> str:
 
 
 class Bound(NamedTuple):
-    """A comparator and a limit in the base unit. text: how both are written."""
+    """A comparator and a limit in the base unit, with their canonical `text`."""
 
     sign: str
     limit: Fraction
@@ -74,7 +74,7 @@ class Bound(NamedTuple):
     text: str
 
     def holds(self, measured: str) -> bool:
-        """A decimal in the base unit is within the bound."""
+        """Whether a decimal in the base unit is within the bound."""
         whole, _, fraction = measured.partition(".")
         value, limit = int(whole + fraction) * self.limit.denominator, self.limit.numerator * 10 ** len(fraction)
         return bool(_COMPARISONS[self.sign](value, limit))
@@ -85,7 +85,7 @@ class Bound(NamedTuple):
 
 
 def read_bound(text: str) -> Bound:
-    """A bound. Raises ValueError."""
+    """Parse a bound. Raises ValueError."""
     match = _BOUND.fullmatch(text)
     if match is None or len(match[2]) > 40 or match[3] not in _FACTORS:
         raise ValueError("no bound")

@@ -1,4 +1,4 @@
-"""The second reading of a contract's `expect`: which fold version accepts it, and the term `finishBy`."""
+"""The refold's handling of a contract's `expect`: which fold version accepts it, and the term `finishBy`."""
 
 from __future__ import annotations
 

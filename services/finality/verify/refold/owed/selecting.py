@@ -13,8 +13,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Catalog", "most_specific", "rank_of", "revealed"]
 
-_SETS = re.compile(r"\[!?+\]?+[^\]]*\]|[*?\[]")  # what does not stand for itself in a pattern
-_ANSWERS = 2_000  # that one catalog remembers
+_SETS = re.compile(r"\[!?+\]?+[^\]]*\]|[*?\[]")  # the wildcards and character sets of a pattern
+_ANSWERS = 2_000  # the size of one catalog's cache
 
 
 def most_specific(

@@ -90,7 +90,7 @@ def outcome_entry(world: World, job: Job, flag: int = 0) -> dict[str, Any]:
 
 
 def say_delta(world: World, job: Job) -> None:
-    """Publish what an open job lacks, unless its last delta said the same."""
+    """Emit an open job's unmet requirements, unless they equal its last delta."""
     seen, contract = job.evidence, job.contract
     late = 0 if seen.ended else lateness(world, job)
     expected, judgement = late_judgement(job, _judge(job), late) if late else (contract.expected, _judge(job))
