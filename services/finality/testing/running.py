@@ -1,4 +1,4 @@
-"""Finality's services as processes, in a namespace of their own, for as long as a test wants them."""
+"""Runs Finality's services as subprocesses in a private namespace for the duration of a test."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _ERRORS: tuple[type[FinalityError], ...] = (UsageError, DependencyError)
 
 
 class RunningFinality:
-    """One site. servers: its Kafka and Redis. config: its configuration file, for commands of your own."""
+    """A test site. `servers` has its Kafka and Redis, and `config` is its configuration file for your own commands."""
 
     def __init__(self, servers: Servers, folder: Path) -> None:
         self.servers = servers
@@ -43,9 +43,10 @@ class RunningFinality:
         self.config.write_text("\n".join(lines) + "\n")
 
     def command(self, *words: str) -> str:
-        """What a command answers, such as `command("jobs", "list", "--json")`.
+        """Run a CLI command and return its output, for example `command("jobs", "list", "--json")`.
 
-        Raises with what it said: `UsageError` (exit 2), `DependencyError` (exit 3), otherwise `Failed`.
+        On failure, raises `UsageError` (exit code 2), `DependencyError` (exit code 3) or `Failed`, with the command's
+        error output.
         """
         done = subprocess.run(
             self._words(*words), env=_environment(), capture_output=True, text=True, check=False, timeout=_SECONDS * 2
@@ -56,18 +57,18 @@ class RunningFinality:
         return done.stdout
 
     def apply(self, contract: str) -> None:
-        """Let a contract rule; its YAML."""
+        """Apply a contract given as YAML, and wait until it is in effect."""
         self._insist("contracts", "apply", str(self._file(contract, "yaml")), "--wait", str(_SECONDS))
 
     def send(self, *records: Mapping[str, Any], source: str = "canonical") -> None:
-        """Send records as their source would; by default events of Finality's own format."""
+        """Send records in the format of `source`, which defaults to Finality's own event format."""
         lines = "".join(json.dumps(record) + "\n" for record in records)
         self.command("replay", "--source", source, str(self._file(lines, "ndjson")))
 
     def outcome(self, job: str, timeout_s: float = _SECONDS) -> str:
-        """How a job ended, as soon as it is decided.
+        """Wait until a job is decided, and return its outcome.
 
-        Raises `DependencyError` when it is not within the time, `Failed` when a service has ended.
+        Raises `DependencyError` on timeout, and `Failed` if a service has exited.
         """
         deadline = time.monotonic() + timeout_s
         while time.monotonic() < deadline:
@@ -78,7 +79,7 @@ class RunningFinality:
         raise DependencyError(f"{job} has no outcome after {timeout_s:g} s")
 
     def outcomes(self) -> dict[str, str | None]:
-        """How all jobs stand that are known by now. Raises `Failed` when a service has ended."""
+        """Return the current outcome of every known job, by job key. Raises `Failed` if a service has exited."""
         for name, process in self._running.items():
             if process.poll() is not None:
                 said = self._log(name).read_text("utf-8", "replace").strip()
@@ -88,7 +89,7 @@ class RunningFinality:
 
     @contextmanager
     def services(self) -> Iterator[None]:
-        """Topics, and the services while the block lasts."""
+        """Create the topics, and run the services until the `with` block ends."""
         self._insist("setup", "apply", "--partitions", "1")
         with ExitStack() as stack:
             for name in _SERVICES:
@@ -104,7 +105,7 @@ class RunningFinality:
             yield
 
     def end(self, service: str) -> None:
-        """End `ingest` or `reconciler`, as a stopped container would."""
+        """Stop `ingest` or `reconciler` as a container runtime would: SIGTERM, then SIGKILL after 30 seconds."""
         process = self._running[service]
         process.terminate()
         try:
@@ -114,7 +115,7 @@ class RunningFinality:
             process.wait()
 
     def _insist(self, *words: str) -> str:
-        """The answer of a command that may be run twice, asked again while a busy server gives none."""
+        """Run an idempotent command, retrying while a server is unavailable, and return its output."""
         deadline = time.monotonic() + _SECONDS
         while True:
             try:
@@ -138,13 +139,13 @@ class RunningFinality:
 
 
 def _environment() -> dict[str, str]:
-    """Without settings that are meant for the program under test."""
+    """Return the environment without `FINALITY_*` variables, which are meant for the program under test."""
     return {name: value for name, value in os.environ.items() if not name.startswith("FINALITY_")}
 
 
 @contextmanager
 def running_finality(kafka: str = "", redis: str = "", where: Where = "") -> Iterator[RunningFinality]:
-    """A site that runs until the block ends. The servers come from where `servers_of` finds them."""
+    """Run a test site until the `with` block ends. `servers_of` describes how Kafka and Redis are chosen."""
     with tempfile.TemporaryDirectory(prefix="finality-testing-") as folder, servers_of(kafka, redis, where) as servers:
         site = RunningFinality(servers, Path(folder))
         with site.services():

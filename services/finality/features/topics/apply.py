@@ -1,9 +1,9 @@
 """Adds versions of Sources, each with the offsets at which it starts.
 
 No record may be read under two versions, so a version must start after everything that ingest has mapped. The command
-first stores the version as pending, and only then asks for the partitions' ends. Ingest reads the notes after it has
-fetched a batch, and maps nothing while a version is pending. A batch that it does map was therefore fetched before
-those ends were taken. A pending note expires, so that an interrupted command does not stop ingest permanently.
+first stores the version as pending, and only then fetches the partitions' end offsets. Ingest reads the notes after it
+has fetched a batch, and maps nothing while a version is pending. A batch that it does map was therefore fetched before
+those end offsets were read. A pending note expires, so that an interrupted command does not stop ingest permanently.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class Change(NamedTuple):
 
 
 class Result(NamedTuple):
-    """What became of a change. topics: the existing ones that it reads, as `topics.allow` spells them."""
+    """The result of one change. `topics` lists the existing topics that it reads, as `topics.allow` spells them."""
 
     version: Version
     is_new: bool
@@ -137,7 +137,7 @@ def require_idle(others: Sequence[Version]) -> None:
 def _topics_of(
     context: Context, catalog: Catalog, changes: Sequence[Change], away: set[str]
 ) -> dict[str, list[str] | None]:
-    """The topics of each cluster that the changes concern. None stands for a cluster that does not respond."""
+    """List the topics of each cluster that the changes affect. The value is None for an unreachable cluster."""
     clusters = clusters_of(context)
     named = {row.document.spec.cluster for row in changes if row.document and row.document.spec.cluster}
     for name in sorted(named.difference(context.topics.clusters)):
@@ -197,7 +197,7 @@ def _require_room(before: Catalog, after: Catalog, added: Sequence[Version]) -> 
 def _checked(
     context: Context, catalog: Catalog, applied: Applied, topics: dict[str, list[str] | None]
 ) -> tuple[list[str], list[str]]:
-    """The topics that a new version will read, and warnings. catalog: with that version."""
+    """Return the topics that a new version will read, and any warnings. `catalog` must include that version."""
     tenant, spec = applied.version.tenant, applied.document and applied.document.spec
     warnings = [
         f"{name} does not respond, so its topics keep the previous version; "

@@ -29,10 +29,13 @@ Permission = Callable[[str, str, str], bool]  # Whether a tenant may read from a
 
 
 class Version(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A note. number: counts the versions of one Source. order: counts those of all Sources. at: when it was applied,
-    in ms. document: None if the version removes its Source. starts: offsets by cluster, topic id and partition.
-    unreached: clusters that did not respond, where the previous version stays in force. is_pending: `apply` has not
-    recorded the offsets yet."""
+    """One version of a Source, stored as a note.
+
+    `number` counts the versions of this Source, and `order` those of all Sources. `at` is when it was applied, in ms.
+    `document` is None if the version removes the Source. `starts` has the start offsets by cluster, topic ID and
+    partition. `unreached` lists the clusters that were unreachable, where the previous version stays in effect.
+    `is_pending` means that `apply` has not recorded the offsets yet.
+    """
 
     tenant: str
     name: str
@@ -103,9 +106,9 @@ class Applied:
 
 
 class Catalog:
-    """All complete versions, oldest first, by Source. pending: the versions that are being applied.
+    """All complete versions by Source, oldest first. `pending` lists the versions that are being applied.
 
-    Without `allows`, a catalog can list Sources, but must not be asked who reads a topic.
+    Without `allows`, a catalog can list Sources, but must not be used to find out which Source reads a topic.
     """
 
     def __init__(self, versions: Iterable[Version], sites: Iterable[str], allows: Permission | None = None) -> None:
@@ -124,11 +127,14 @@ class Catalog:
         return [rows[-1] for rows in self.sources.values() if rows[-1].version.document is not None]
 
     def owner(self, cluster: str, topic: str) -> Applied | None:
-        """The current Source that names a topic and may read it. Among several, the oldest has it."""
+        """Return the current Source that names a topic and may read it. If there are several, the oldest wins."""
         return next((row for row in self.current() if row.names(cluster, topic)), None)
 
     def timeline(self, cluster: str, place: SourcePartition) -> list[tuple[int, Applied | None]]:
-        """The offsets at which the reading version of a partition changes, from 0 on. None means that none reads it."""
+        """Return the offsets, from 0, at which the version that reads a partition changes.
+
+        None means that no version does.
+        """
         found = self._timelines.get((cluster, place))
         if found is None:
             sources = [[row for row in rows if cluster not in row.version.unreached] for rows in self.sources.values()]

@@ -35,7 +35,10 @@ def incomplete_versions(notes: Notes, site: str, now: int) -> dict[str, Version]
 
 
 def complete_versions(context: Context, site: str) -> None:
-    """Raises `DependencyError`, or `UsageError` if this user may not describe a topic of one of the Sources."""
+    """Add the site's start offsets to every incomplete version.
+
+    Raises `DependencyError`, or `UsageError` if this user may not describe a topic of one of the Sources.
+    """
     settings, names = KafkaSettings.of(context.site(site).kafka), Names.of(context.namespace)
     own = {site: settings}
     notes, _ = read_notes(own, names)
@@ -60,7 +63,7 @@ def complete_versions(context: Context, site: str) -> None:
 
 
 def require_visible(settings: KafkaSettings, site: str, applied: Applied) -> None:
-    """Kafka does not list a topic that a user may not describe, and the version would then read it from offset 0."""
+    """Check that the user may describe the version's topics. Kafka hides other topics, which would then start at 0."""
     if applied.document is None or not applied.reads_from(site):
         return
     spec = applied.document.spec

@@ -17,7 +17,7 @@ __all__ = ["FollowedCatalog"]
 
 
 class FollowedCatalog:
-    """sites: those whose notes it reads. `catalog` is the result of the last `refresh`."""
+    """Follows the notes topics of `sites`. `catalog` is the result of the last `refresh`."""
 
     def __init__(self, context: Context, sites: Iterable[str]) -> None:
         clusters = {name: KafkaSettings.of(context.site(name).kafka) for name in sites}

@@ -1,6 +1,6 @@
-"""Finds the Sources whose existing topics ingest has not read, as `kafka/source_lag.py` does for our own topics.
+"""Finds the Sources whose existing topics ingest is behind on, as `kafka/source_lag.py` does for Finality's topics.
 
-A deadline would otherwise expire although the job's ending only waits to be read.
+Without this check, a deadline could expire while the job's final event is still waiting to be read.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def scopes_of(catalog: Catalog, cluster: str, late: Mapping[str, str]) -> dict[s
 
 
 class LagInExistingTopics:
-    """A `ScopedLagWatch`. Its thread works only while a leader is asking."""
+    """The `ScopedLagWatch` for existing topics. Its thread polls only while a partition leader is querying it."""
 
     def __init__(self, site: OpenSite) -> None:
         self._site = site
@@ -97,7 +97,10 @@ class LagInExistingTopics:
         return {name: self._watch(name, group_of(site, control)) for name in clusters if name not in standbys}
 
     def _watch(self, cluster: str, group: str) -> KafkaLagWatch:
-        """Another site's silence holds nothing, because that site may be lost. That of any other cluster does."""
+        """Return the lag watch for a cluster and consumer group.
+
+        An unreachable cluster pauses deadlines, unless it belongs to another site, because that site may be lost.
+        """
         context = self._site.context
         if (cluster, group) not in self._made:
             self._made[cluster, group] = KafkaLagWatch(

@@ -39,7 +39,7 @@ class _Topic(NamedTuple):
 
 
 class ExistingTopics:
-    """The topics that any version of a Source names, on the clusters that respond. names: by topic id."""
+    """The topics that any version of a Source names, on all reachable clusters. `names` maps topic IDs to names."""
 
     def __init__(self, site: OpenSite, catalog: Catalog) -> None:
         self._site = site

@@ -69,7 +69,10 @@ def _reads_key(node: object, is_cel: bool = False) -> bool:
 
 
 class Mapper:
-    """fold: gives the fold version that the site accepts. schemas: learns the schema id of each record."""
+    """Maps records to events, caching the compiled Source versions.
+
+    `fold` returns the fold version that the site accepts. `schemas` is notified of each record's schema ID.
+    """
 
     def __init__(
         self,

@@ -25,14 +25,16 @@ from finality.workers.ingest import PartitionKey, by_job, by_root
 
 __all__ = ["MappingReader"]
 
-_LOOK_S = 1.0  # between two looks at the catalog while no records arrive, and between two attempts at a paused record
-_LIST_S = 5.0  # between two looks for new topics
-_WORDS = 100  # unmapped statuses that are logged
+_LOOK_S = 1.0  # the interval for refreshing the catalog while idle, and for retrying a paused record
+_LIST_S = 5.0  # the interval for discovering new topics
+_WORDS = 100  # the maximum number of unmapped statuses that are logged
 
 
 class MappingReader:
-    """A `GroupReader`, `SourceWatch` and `RecordMapper`. topics: lists the cluster's topics. counts: of records, by
-    tenant, Source and result; it outlives this reader."""
+    """The `GroupReader`, `SourceWatch` and `RecordMapper` for one cluster's existing topics.
+
+    `topics` lists the cluster's topics. `counts` counts records by tenant, Source and result, and outlives this reader.
+    """
 
     def __init__(
         self,
@@ -130,7 +132,7 @@ class MappingReader:
         self._reader.rejoin()
 
     def figures(self) -> list[Figure]:
-        """The topics that are paused."""
+        """Return a metric for each paused topic."""
         topics = sorted({place.topic for place in tuple(self._troubled)})
         return [Figure("finality_topic_paused", 1, (self._cluster, topic)) for topic in topics]
 

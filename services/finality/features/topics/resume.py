@@ -1,7 +1,7 @@
-"""Where ingest resumes in an existing topic, also after a forced failover.
+"""Determines where ingest resumes in an existing topic, including after a forced failover.
 
-The old site may have committed offsets for events that it never replicated. Each forced failover therefore starts a
-new consumer group, which begins at the last source records that the new site's own log had accepted.
+The old site may have committed offsets for events that it never replicated. Each forced failover therefore starts a new
+consumer group, which begins at the last source records that the new site's own log had accepted.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ __all__ = ["Resume", "group_of"]
 
 
 def group_of(site: OpenSite, control: ControlLog) -> str:
-    """The consumer group for existing topics, by the commands of the active site."""
+    """Return the consumer group for existing topics, which depends on the last forced failover in the control log."""
     return site.names.topics_group(max(control.forced, default=1))
 
 
@@ -46,7 +46,7 @@ class Resume:
 
     @cached_property
     def _marks(self) -> list[Marks]:
-        """The source marks of each input partition at the forced failover."""
+        """For each input partition, the source offsets that had been accepted at the time of the forced failover."""
         site, found = self._site, []
         for number in range(site.genesis.partitions) if self._epoch > 1 else ():
             with closing(KafkaPartition(site.kafka, site.names.topic("log"), number)) as log:

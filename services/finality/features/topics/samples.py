@@ -25,7 +25,7 @@ _PARTITIONS = 8
 
 
 class Sample(NamedTuple):
-    """format: the value for `spec.format`. records: as JSON values. registry: the one that decoded them, or ""."""
+    """Sampled records as JSON values, the `spec.format` that fits them, and the registry that decoded them or ""."""
 
     format: str
     records: list[object]

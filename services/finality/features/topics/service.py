@@ -40,7 +40,10 @@ _CLOSE_S = 10.0
 
 
 class WithExistingTopics:
-    """A `Loop` around ordinary ingest. origin: the former site whose topics that ingest reads, or ""."""
+    """Wraps the ordinary ingest `Loop` and adds the cluster threads.
+
+    `origin` is the former site whose topics that ingest reads, or "".
+    """
 
     def __init__(self, ingest: Loop, site: OpenSite, origin: str = "") -> None:
         self._ingest = ingest
@@ -102,7 +105,7 @@ class _Cluster:
                 self._read()
             except Fenced:
                 return  # Ordinary ingest ends for the same reason, and reports it.
-            except Exception as error:  # Nobody else would notice that this thread has ended.
+            except Exception as error:  # An uncaught exception would end this thread unnoticed.
                 is_passing = isinstance(error, FinalityError) and error.disposition is Disposition.RETRY
                 self._report(error)
                 self._sleep(_IDLE_S if is_passing else _RESTART_S)

@@ -24,12 +24,12 @@ _IDS = ("id", "parent", "root")
 
 
 def as_take(value: Value) -> Take:
-    """The long form of a value."""
+    """Convert a value to its long form."""
     return value if isinstance(value, Take) else Take(from_=value)
 
 
 def compile_value(take: Take, field: str) -> Getter:
-    """The function that gives a value after `map` and `default`. Raises ValueError (`reason; suggestion`)."""
+    """Compile a value into a getter that applies `map` and `default`. Raises ValueError (`reason; suggestion`)."""
     get, default = compile_origin(take, field), take.default
     if not take.map and default is None:
         return get
@@ -46,7 +46,10 @@ def compile_value(take: Take, field: str) -> Getter:
 
 
 def compile_origin(take: Take, field: str) -> Getter:
-    """The function that gives a value as the record has it. Raises ValueError (`reason; suggestion`)."""
+    """Compile a value into a getter that returns it as found in the record.
+
+    Raises ValueError (`reason; suggestion`).
+    """
     given = [origin for origin in (take.from_, take.join, take.template, take.cel, take.value) if origin is not None]
     if len(given) != 1:
         raise ValueError("must say where its value comes from; use exactly one of from, join, template, cel and value")
@@ -65,7 +68,7 @@ def compile_origin(take: Take, field: str) -> Getter:
 
 
 def lookup(table: Mapping[str, Any]) -> Callable[[str], Any]:
-    """Finds a text in a table whose keys may contain `*`. An exact key wins, and then the longest pattern."""
+    """Build a lookup function for a table whose keys may contain `*`. An exact key wins, then the longest pattern."""
     keys = sorted((key for key in table if "*" in key), key=lambda key: (-len(key.replace("*", "")), key))
     if not keys:
         return table.get
@@ -91,14 +94,20 @@ def _first(getters: list[Getter]) -> Getter:
 
 
 def _part(value: Any, field: str) -> str:
-    """One part of a joined value. A number that lost digits makes an id missing, so that two jobs cannot merge."""
+    """Return one part of a joined value.
+
+    An ID that may have lost digits as a float counts as missing, so that two jobs cannot merge.
+    """
     if field in _IDS and type(value) is float and abs(value) >= 2**53:
         return ""
     return scalar_text(value) or ""
 
 
 def _joined(getters: list[Getter], field: str) -> Getter:
-    """A status may lack some parts, but any other value needs all. Ids escape `/`, so that they stay distinct."""
+    """Build a getter that joins parts with `/`.
+
+    A status may lack some parts, but any other value needs all of them. IDs escape `/`, so that they stay distinct.
+    """
     enough = any if field == "phase" else all
 
     def joined(item: Any, context: Context) -> Any:
@@ -131,7 +140,7 @@ def _filled(template: str, field: str) -> Getter:
 
 
 def compile_condition(condition: Condition, field: str) -> Test:
-    """The function that tests a record. Raises ValueError (`reason; suggestion`)."""
+    """Compile a condition into a predicate on records. Raises ValueError (`reason; suggestion`)."""
     if isinstance(condition, str):
         get = compile_cel(condition, field)
         return lambda item, context: _is_true(get(item, context), field)

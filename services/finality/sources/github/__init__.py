@@ -1,1 +1,1 @@
-"""GitHub Actions, checks, deployments and commit statuses."""
+"""The source adapter for GitHub Actions, checks, deployments and commit statuses."""

@@ -1,8 +1,7 @@
-"""What `gh run list --json …` and `gh run view --json …` print, as the answers of the REST API that it was made from.
+"""Converts the output of `gh run list --json …` and `gh run view --json …` to the format of GitHub's REST API.
 
-The command names the same fields in another way (`databaseId` for id, `startedAt`, `workflowName`), and only those that
-were asked for. A run may hold its jobs.
-
+The CLI uses different field names (`databaseId` for `id`, `startedAt`, `workflowName`) and prints only the requested
+fields. A run may contain its jobs.
 Source: GitHub CLI manual, `gh run list`, `gh run view`.
 """
 
@@ -34,7 +33,7 @@ _HINT = (
 
 
 def is_from_cli(record: dict[str, Any]) -> bool:
-    """True for a run as the command prints it, or the jobs of one."""
+    """Return whether the record is a run, or a run's list of jobs, as `gh` prints it."""
     if any(name in record for name in MARKS):
         return True
     jobs = record.get("jobs")
@@ -42,7 +41,7 @@ def is_from_cli(record: dict[str, Any]) -> bool:
 
 
 def as_answer(record: dict[str, Any]) -> dict[str, Any]:
-    """The record as a page of jobs and a run, by the names of the API. Raises `Rejected` where the id is missing."""
+    """Convert the record to an API response with a run and a page of jobs. Raises `Rejected` if the ID is missing."""
     jobs = record.get("jobs")
     answer: dict[str, Any] = {}
     if "status" in record:
@@ -63,6 +62,6 @@ def _renamed(box: dict[str, Any], started: str) -> dict[str, Any]:
 
 
 def _job(job: dict[str, Any], run: Any) -> dict[str, Any]:
-    """A job, with the id of its run, which its address names too."""
+    """Convert a job and add its run ID, which is taken from the job's URL if `run` is missing."""
     named = _RUN_OF_JOB.search(text_at(job, "url"))
     return _renamed(job, "started_at") | {"run_id": run or (named[1] if named else None)}

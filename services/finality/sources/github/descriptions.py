@@ -1,4 +1,4 @@
-"""The series, message, URL and trigger of GitHub's runs, jobs, checks, deployments and commit statuses."""
+"""Derives the series, message, URL and trigger of GitHub's runs, jobs, checks, deployments and commit statuses."""
 
 from __future__ import annotations
 
@@ -29,9 +29,10 @@ _API = re.compile(r"https?://[^/]+/(?:api/v3/)?repos/", re.ASCII)
 
 
 def described(event: Event, kind: str, box: dict[str, Any], body: dict[str, Any], by_title: bool = False) -> Event:
-    """The event with its description. kind: the webhook's name; box: the object; body: the record around it.
+    """Add the descriptive fields to an event.
 
-    by_title: give the former series, in which a title from `run-name` stands for the workflow.
+    `kind` is the webhook's event name, `box` the GitHub object and `body` the enclosing record. With `by_title`, use
+    the legacy series name, which has the title from `run-name` in place of the workflow.
     """
     own = text_at(box, "url")  # This is the page in the output of gh, and the API endpoint everywhere else.
     named = _REPOSITORY.match(text_at(box, "html_url") or own)
@@ -70,10 +71,10 @@ def described(event: Event, kind: str, box: dict[str, Any], body: dict[str, Any]
 
 
 def _workflow_of(run: dict[str, Any], body: dict[str, Any]) -> str:
-    """What identifies a run's workflow, or "" if the run's `name` does.
+    """Return the identifier of a run's workflow, or "" if the run's `name` already identifies it.
 
-    With `run-name`, GitHub puts the run's title into `name`. A bare run from the API does not have the workflow's name,
-    so the file stands in for it where the title evidently belongs to one run.
+    With `run-name`, GitHub puts the run's title into `name`. A bare run from the API lacks the workflow's name, so the
+    workflow file's path is used when the title is evidently specific to one run.
     """
     if named := text_at(body, "workflow", "name") or text_at(run, "workflow_name"):
         return named

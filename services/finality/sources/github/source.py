@@ -1,20 +1,20 @@
-"""GitHub Actions, checks, deployments and commit statuses: webhooks, polled API answers, and recorded lines of both.
+"""Maps GitHub webhooks and polled API responses for Actions, checks, deployments and commit statuses to events.
 
-A record speaks for one object: the one that the event is named after. What it carries along (a check run's suite, the
-run behind a deployment status) is context and gets a webhook of its own, so it is not mapped a second time. The
-object's own `status` counts and never the webhook's `action`: "rerequested" brings an old success, "queued" may bring a
-job that waits for approval.
+A record describes one object: the one that the webhook event is named after. Embedded objects (a check run's suite, the
+run behind a deployment status) have their own webhooks, so they are not mapped again. The state comes from the object's
+`status`, never from the webhook's `action`: "rerequested" carries an old success, and "queued" may carry a job that is
+waiting for approval.
 
-GitHub gives no revision. Two states of an object are put in order by attempt and by the time of the state, to the
-second; `completed` is not the end for ever (a rerun continues under the same id), and `completed/action_required` is
-not even an end: it waits for a person.
+GitHub provides no revision. Two states of an object are ordered by attempt and then by timestamp, in whole seconds.
+`completed` is not permanent, because a rerun reuses the ID. `completed/action_required` is not terminal at all: the run
+is waiting for a person.
 
-Taken: header X-GitHub-Event with the webhook's body; `{"event": …, "payload": …}`; an object under its own name
-(`{"workflow_run": …}`, with or without `observed_at`); a page of the API (`workflow_runs`, `jobs`, `check_runs`,
-`check_suites`); a bare run or job; what the command `gh` prints (`command_line.py`). Left out: pull requests, pushes
-and all else that is not a state (no events).
+Accepted input: a webhook body with the X-GitHub-Event header; `{"event": …, "payload": …}`; an object under its own
+name (`{"workflow_run": …}`, with or without `observed_at`); an API page (`workflow_runs`, `jobs`, `check_runs`,
+`check_suites`); a bare run or job; the output of `gh` (`command_line.py`). Pull requests, pushes and other webhooks
+without a job state produce no events.
 
-Codes: those of `payload` and of job keys; NO_ID (an object without its id); NO_STATE (without status or state).
+Rejection codes: those of `payload` and of job keys; NO_ID (the object has no ID); NO_STATE (it has no status or state).
 
 Source: GitHub REST API and webhook documentation, "Workflow runs", "Workflow jobs", "Checks", "Deployments", "Commit
 statuses".
@@ -52,7 +52,7 @@ _PAGES = {
 }
 _WRAPPED = frozenset(("payload", "request", "body"))
 _HEADER = "x-github-event"
-_OWN = (  # members of which one is enough, and those that only tell together
+_OWN = (  # A record is from GitHub if it has all the fields of any one of these groups.
     *((name,) for name in ("workflow_run", "workflow_job", "check_run", "check_suite", "deployment_status")),
     *((name,) for name in ("workflow_runs", "check_runs", "check_suites", "runner_group_id")),
     *(("run_number", "workflow_id"), ("sha", "context", "state"), ("sha", "state", "statuses")),
@@ -61,7 +61,7 @@ _OWN = (  # members of which one is enough, and those that only tell together
 
 
 class GitHub:
-    """Runs, jobs, checks, deployments and commit statuses of GitHub or GitHub Enterprise."""
+    """The source adapter for runs, jobs, checks, deployments and commit statuses of GitHub or GitHub Enterprise."""
 
     name = "github"
     _by_title = False
@@ -91,7 +91,7 @@ class GitHub:
         }
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """The X-GitHub-Event header, or an object under one of the names that only GitHub uses."""
+        """Detect a record by the X-GitHub-Event header or by field names that only GitHub uses."""
         if _event_header(headers):
             return True
         found = first_members(value)
@@ -107,7 +107,7 @@ class GitHub:
         return event in self._mappers or NO_STATES.fullmatch(event) is not None
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
-        """The event of one webhook or poll, or one event for each object of a page. Raises `Rejected`."""
+        """Map a webhook or polled object to one event, or a page to one event per object. Raises `Rejected`."""
         record = json_value(value)
         if type(record) is list:
             return map_items(record, lambda item: self._record(item, ""))
@@ -116,17 +116,17 @@ class GitHub:
         return self._record(record, _event_header(headers))
 
     def former(self) -> GitHub:
-        """This source with a title from `run-name` in the series."""
+        """Return a copy of this source that uses the legacy series names, which contain the title from `run-name`."""
         former = copy(self)
         former._by_title = True
         return former
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """Any JSON: lines, arrays, pages of the API. Each entry keeps its page around it, which says what it is."""
+        """Read JSON lines, arrays or API pages. A page entry stays wrapped in its page, which identifies its type."""
         return read_json(path, lists=tuple(_PAGES))
 
     def _record(self, record: dict[str, Any], kind: str) -> Mapped:
-        """One webhook, answer or object. kind: the event's name, where a header gives it."""
+        """Map one webhook, API response or object. `kind` is the event name from the header, or ""."""
         body = as_answer(record) if is_from_cli(record) else record
         named, payload = _unwrapped(record)
         if named:
@@ -145,7 +145,7 @@ class GitHub:
         return Mapped((described(event, kind, box, body, self._by_title),), unknown)
 
     def _page(self, body: dict[str, Any], pages: list[tuple[str, list[Any]]]) -> Mapped:
-        """The lists of an answer; where it holds several, a bad entry of one loses none of the others."""
+        """Map the entries of all lists in an API response. An invalid entry does not affect the others."""
         items = [{"kind": kind, "item": item} for kind, entries in pages for item in entries]
 
         def one(entry: dict[str, Any]) -> Mapped:
@@ -200,7 +200,7 @@ class GitHub:
         return event, unknown
 
     def _timed(self, kind: str, box: dict[str, Any], body: dict[str, Any]) -> tuple[Event, tuple[str, ...]]:
-        """A job or check run: it has no updated_at, so the time of its state is the latest that it tells."""
+        """Map a job or check run. These have no `updated_at`, so the event time is the object's latest timestamp."""
         key = self._numbered(kind, box)
         state = by_status(box)
         created, _ = iso(text_at(box, "created_at"))
@@ -208,7 +208,8 @@ class GitHub:
         start, _ = iso(text_at(box, "started_at"))
         end, precision = iso(text_at(box, "completed_at")) if ended else UNKNOWN_TIME
         begun = max(created, start, key=lambda time: int(time or 0))
-        if not end or int(end) < int(begun or 0):  # a job that never ran may be completed days before it was created
+        # A job that never ran may have a completion time days before its creation time.
+        if not end or int(end) < int(begun or 0):
             end, at, precision = "", begun, "s" if begun else "none"
         else:
             at = end
@@ -248,7 +249,7 @@ class GitHub:
         return event, state.unknown
 
     def _deployment_status(self, status: dict[str, Any], body: dict[str, Any]) -> tuple[Event, tuple[str, ...]]:
-        """Each status is an object of its own; what changes state is the deployment, so its id is the identity."""
+        """Map a deployment status. Each status has a new ID, so the job key uses the ID of the deployment."""
         deployment = object_at(body, "deployment")
         ident = number_text(deployment.get("id")) or text_at(status, "deployment_url").rpartition("/")[2]
         if not number_text(ident):
@@ -284,7 +285,7 @@ class GitHub:
         return event, ()
 
     def _status(self, status: dict[str, Any], body: dict[str, Any]) -> tuple[Event, tuple[str, ...]]:
-        """Every report of a commit status has a new id; repository, commit and context say which check it is of."""
+        """Map a commit status. Each report has a new ID, so the job key uses the repository, commit and context."""
         repository = number_text(object_at(body, "repository").get("id")) or text_at(status, "name")
         sha, context = text_at(status, "sha") or text_at(body, "sha"), text_at(status, "context")
         if not (repository and sha and context):
@@ -312,7 +313,7 @@ def _event_header(headers: Headers) -> str:
 
 
 def _unwrapped(record: dict[str, Any]) -> tuple[str, dict[str, Any]]:
-    """Event and body of a webhook as relays and GitHub's own list of deliveries keep it; "" for anything else."""
+    """Unwrap a webhook stored by a relay or in GitHub's delivery log. Return its event name and body, or ("", {})."""
     if _WRAPPED.isdisjoint(record):
         return "", {}
     for event, payload in (
@@ -326,7 +327,7 @@ def _unwrapped(record: dict[str, Any]) -> tuple[str, dict[str, Any]]:
 
 
 def _kind_by_shape(body: dict[str, Any]) -> str:
-    """Which event a body without a name is. The most particular comes first: some bodies carry other objects along."""
+    """Infer the event name from a body. The most specific checks come first, because bodies embed other objects."""
     for kind in ("deployment_status", "workflow_job", "check_run", "check_suite", "workflow_run", "deployment"):
         if type(body.get(kind)) is dict:
             return kind
@@ -346,7 +347,7 @@ def _kind_by_shape(body: dict[str, Any]) -> str:
 
 
 def _subject(kind: str, body: dict[str, Any]) -> dict[str, Any]:
-    """The object of an event: under its own name, or the body itself."""
+    """Return the object that the event is about: the field named `kind` if there is one, otherwise the body."""
     inner = body.get(kind)
     return inner if type(inner) is dict else body
 
@@ -356,7 +357,9 @@ def _attempt(box: dict[str, Any]) -> int:
 
 
 def _start(text: str, at: str) -> str:
-    """A start, unless it lies behind the state's own time: GitHub writes such pairs, and no duration is negative."""
+    """Parse a start time. Return "" if it is later than `at`, as GitHub sometimes reports, to avoid negative
+    durations.
+    """
     start, _ = iso(text)
     return "" if start and at and int(start) > int(at) else start
 

@@ -1,7 +1,7 @@
-"""The words by which GitHub says where runs, jobs, checks, deployments and commit statuses stand.
+"""Maps the statuses of GitHub's runs, jobs, checks, deployments and commit statuses to phases.
 
-`completed` says that something is over, the conclusion says how: without one, or with one that nobody knows, it is
-INCONCLUSIVE. GraphQL and some tools write the words in capitals; both count.
+`completed` means that the object has finished, and the conclusion gives the outcome. A missing or unknown conclusion
+maps to INCONCLUSIVE. Matching ignores case, because GraphQL and some tools use upper case.
 
 Source: GitHub REST API and webhook documentation: workflow runs and jobs, checks, deployments, commit statuses.
 """
@@ -42,7 +42,7 @@ DEPLOYMENT_STATES = {
     "success": ("SUCCEEDED", ""),
     "failure": ("FAILED", "ERROR"),
     "error": ("FAILED", "ERROR"),
-    "inactive": ("", ""),  # a newer deployment took over; how this one ended was said before
+    "inactive": ("", ""),  # A newer deployment replaced this one, whose outcome was reported earlier.
 }
 COMMIT_STATES = {
     "pending": ("PENDING", ""),
@@ -50,7 +50,7 @@ COMMIT_STATES = {
     "failure": ("FAILED", "ERROR"),
     "error": ("FAILED", "ERROR"),
 }
-NO_STATES = re.compile(  # events that say nothing of a state
+NO_STATES = re.compile(  # webhook events that carry no job state
     r"branch_protection_configuration|branch_protection_rule|code_scanning_alert|commit_comment|content_reference"
     r"|create|custom_property|custom_property_values|delete|dependabot_alert|deploy_key|deployment_protection_rule"
     r"|deployment_review|discussion|discussion_comment|fork|github_app_authorization|gollum|installation"
@@ -66,7 +66,7 @@ NO_STATES = re.compile(  # events that say nothing of a state
 
 
 class State(NamedTuple):
-    """What an object says. unknown: its word, where nobody knows it."""
+    """The state of a GitHub object. `word` is the source status, which `unknown` lists if it is not recognized."""
 
     phase: str
     reason: str
@@ -75,7 +75,7 @@ class State(NamedTuple):
 
 
 def by_status(box: dict[str, Any]) -> State:
-    """State of an object with status and conclusion."""
+    """Return the state of an object that has `status` and `conclusion` fields."""
     status, conclusion = text_at(box, "status").lower(), text_at(box, "conclusion").lower()
     if not status:
         raise Rejected("NO_STATE", "the object has no status")
@@ -89,7 +89,7 @@ def by_status(box: dict[str, Any]) -> State:
 
 
 def by_state(box: dict[str, Any], words: dict[str, tuple[str, str]]) -> State:
-    """State of an object with one word."""
+    """Return the state of an object that has a single `state` field."""
     word = text_at(box, "state").lower()
     if not word:
         raise Rejected("NO_STATE", "the object has no state")

@@ -1,1 +1,1 @@
-"""Kubernetes objects that run to an end."""
+"""The source adapter for Kubernetes objects that run to completion, such as Jobs, Pods and workflows."""

@@ -1,16 +1,16 @@
-"""Argo Workflows: the workflow, and each of its nodes as a job of its own.
+"""Reads the state of an Argo workflow and of each of its nodes, which become separate jobs.
 
 A Retry node is one job whose attempts are its children. The children are jobs of the kind `workflow-node-attempt`, so
-that a contract on nodes does not take a failed first try for a failed node. Nodes carry no revision; they were written
-with the workflow and take its `resourceVersion`.
+that a contract on nodes does not mistake a failed first attempt for a failed node. Nodes have no revision of their own.
+They are written with the workflow and use its `resourceVersion`.
 
-A controller that runs again over an old pod writes a start later than the finish (recorded: `failed-retries-tjjsc`).
-Then the start is left out and the pair is reported: no duration is negative.
+A controller that reprocesses an old pod writes a start time later than the finish time (recorded example:
+`failed-retries-tjjsc`). The start time is then dropped and the anomaly is reported, so that no duration is negative.
 
-A stopped workflow says so in `spec.shutdown`; nodes that the stop ended say it in their message only.
+A stopped workflow has `spec.shutdown` set. Nodes that were ended by the stop show this only in their message.
 
-Large workflows keep their nodes packed in `compressedNodes` (read here, within limits) or in a database of Argo's
-(`offloadNodeStatusVersion`: not in the object, reported).
+Large workflows store their nodes in `compressedNodes`, which is unpacked here within limits, or in Argo's database
+(`offloadNodeStatusVersion`). Offloaded nodes are not in the object, and are reported as unreadable.
 
 Source: Argo Workflows `pkg/apis/workflow/v1alpha1/workflow_types.go`.
 """
@@ -29,12 +29,13 @@ from finality.sources.reading.payload import MAX_BYTES, clip, json_object, objec
 __all__ = ["Node", "nodes_of", "workflow"]
 
 _WAITS = ("Suspend",)
-_STOPPED = ("Stopped with strategy ", "workflow shutdown with strategy")  # messages of what a stopped workflow ended
-_MOST_NODES = 16_384  # more than real nodes, of some 300 bytes each, fit into a payload
+# message prefixes of nodes ended by a workflow stop
+_STOPPED = ("Stopped with strategy ", "workflow shutdown with strategy")
+_MOST_NODES = 16_384  # This is more than the number of real nodes, at about 300 bytes each, that fit into a payload.
 
 
 class Node:
-    """One node: id, name, the id of the Retry node it is an attempt of ("" = none), its state and its type."""
+    """One workflow node. `attempt_of` is the ID of the Retry node that this node is an attempt of, or ""."""
 
     __slots__ = ("attempt_of", "host", "id", "message", "name", "state", "type")
 
@@ -49,7 +50,10 @@ class Node:
 
 
 def workflow(box: Box) -> State:
-    """State of a whole workflow. The label `workflows.argoproj.io/phase` is a copy and may be ahead: it is not read."""
+    """Return the state of a workflow.
+
+    The label `workflows.argoproj.io/phase` is ignored, because it is a copy that may be ahead of the status.
+    """
     status = object_at(box, "status")
     state = _state(status)
     if state.phase == "FAILED" and text_at(box, "spec", "shutdown"):
@@ -62,7 +66,7 @@ def workflow(box: Box) -> State:
 
 
 def _state(box: Box) -> State:
-    """State of a workflow's status or of a node."""
+    """Return the state of a node or of a workflow's `status` object."""
     word = text_at(box, "phase")
     start, end = text_at(box, "startedAt"), text_at(box, "finishedAt")
     if not word:
@@ -77,7 +81,7 @@ def _state(box: Box) -> State:
 
 
 def nodes_of(box: Box) -> tuple[list[Node], list[str]]:
-    """The nodes, and what could not be read. Raises `Rejected` (BAD_NODES) for packed nodes that do not unpack."""
+    """Return the nodes and notes on what was unreadable. Raises `Rejected` (BAD_NODES) if decompression fails."""
     status = object_at(box, "status")
     rows = object_at(status, "nodes")
     unknown: list[str] = []
@@ -85,7 +89,8 @@ def nodes_of(box: Box) -> tuple[list[Node], list[str]]:
         rows = _unpacked(text_at(status, "compressedNodes"))
     elif not rows and text_at(status, "offloadNodeStatusVersion"):
         unknown.append("nodes:offloaded")
-    if len(rows) > _MOST_NODES:  # each becomes an event with the workflow's labels: tiny nodes would make gigabytes
+    # Each node becomes an event with the workflow's labels, so many tiny nodes could expand to gigabytes.
+    if len(rows) > _MOST_NODES:
         return [], ["nodes:too many"]
     nodes = {ident: row for ident, row in rows.items() if type(row) is dict}
     if len(nodes) != len(rows):
@@ -108,7 +113,7 @@ def nodes_of(box: Box) -> tuple[list[Node], list[str]]:
 
 
 def _attempts(row: Box, nodes: dict[str, Box]) -> Iterator[str]:
-    """Children of a Retry node that are its attempts, in order; a hook is none."""
+    """Yield the children of a Retry node that are attempts, in order. Hooks are skipped."""
     children = row.get("children")
     for child in children if type(children) is list else []:
         if type(child) is str and child in nodes and object_at(nodes[child], "nodeFlag").get("hooked") is not True:
@@ -116,7 +121,7 @@ def _attempts(row: Box, nodes: dict[str, Box]) -> Iterator[str]:
 
 
 def _retry(state: State, children: list[Box]) -> State:
-    """A Retry node runs while its last attempt failed: another one is owed."""
+    """Set a Retry node's attempt number. If the node is running and its last attempt failed, it is RETRYING."""
     last = _state(children[-1]) if children else None
     if state.phase == "RUNNING" and last is not None and last.phase == "FAILED":
         state = state._replace(phase="RETRYING")
@@ -124,7 +129,10 @@ def _retry(state: State, children: list[Box]) -> State:
 
 
 def _unpacked(text: str) -> Box:
-    """The nodes in base64 of gzip. An unpacked size over the payload limit is refused before it is built."""
+    """Decode base64-encoded, gzipped nodes.
+
+    Decompression stops at the payload limit, and larger content is rejected.
+    """
     try:
         unpacker = zlib.decompressobj(wbits=31)
         content = unpacker.decompress(base64.b64decode(text, validate=True), MAX_BYTES + 1)

@@ -1,4 +1,4 @@
-"""Readings of Jobs and Pods that apply from fold version 3 on.
+"""Corrects the states of Jobs and Pods from fold version 3 on.
 
 Source: Kubernetes documentation, "Jobs" (parallel execution, backoff limit per index) and "Pod Lifecycle".
 """
@@ -19,7 +19,7 @@ _SIGNALS = (137, 143)  # the exit codes of SIGKILL and SIGTERM
 
 
 def corrected(kind: str, box: Box, state: State) -> State:
-    """The state of a built-in kind, with real retries for a Job and cancellation for a Pod."""
+    """Correct the state of a built-in kind: count only real retries for a Job, and detect cancellation for a Pod."""
     if kind == "Job" and state.word == "Active" and not _has_pods(object_at(box, "status")):
         return state._replace(phase="PENDING", at=state.start, start="")
     if kind == "Job" and max(count(object_at(box, "spec"), name) for name in ("parallelism", "completions")) > 1:
@@ -36,7 +36,10 @@ def _has_pods(status: Box) -> bool:
 
 
 def _retries(spec: Box, status: Box) -> int:
-    """The failed Pods that were replaced. The last Pod of a failed index was not, nor that of a place left empty."""
+    """Count the failed Pods that were replaced.
+
+    This excludes the last Pod of a failed index and of an unfilled slot.
+    """
     ranges = _INDEXES.findall(text_at(status, "failedIndexes"))
     given_up = sum(max(int(last or first) - int(first), 0) + 1 for first, last in ranges)
     parallelism = count(spec, "parallelism") or 1

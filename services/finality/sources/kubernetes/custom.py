@@ -1,10 +1,11 @@
-"""Custom resources that run to an end: one reader for all kinds that speak as job controllers do.
+"""Reads the state of any custom resource that follows the usual conventions of job controllers.
 
-It looks at the object's word (`status.phase`, `state`, `stage`, …), at its conditions, and at what stands beside them.
-A word that ends is believed; an ended condition outranks a word that is still open. "Completed" and "Finished" say that
-it is over: a reason, a result, another condition or the counts say how (K8up: `Completed=True`, reason `Failed`).
+The reader looks at the status string (`status.phase`, `state`, `stage`, …), the conditions and neighboring fields. A
+terminal status string is trusted, and a terminal condition overrides a non-terminal status string. "Completed" and
+"Finished" mean only that the job has ended. The outcome then comes from a reason, a result, another condition or the
+counts (K8up reports `Completed=True` with reason `Failed`).
 
-An object that has an end and no word that anybody knows is INCONCLUSIVE. Schedules and templates are no jobs.
+An object with an end time but no recognized status is INCONCLUSIVE. Schedules and templates are not jobs.
 
 Source: `types.go` of K8up, Velero, Katib, Kubeflow trainer and MPI operator, JobSet, Volcano, Kanister, CloudNativePG,
 OpenKruise, Kargo, AppWrapper, Furiko, OpenShift builds, Shipwright, Litmus; Kubernetes API conventions.
@@ -46,22 +47,22 @@ _VERDICTS = (
     "conclusion",
     "reason",
     "failureReason",
-)  # how it ended, beside that it did
-_CONDITIONS = (  # those that end, the telling ones first; then the open ones
+)  # fields that may give the outcome of a finished job
+_CONDITIONS = (  # terminal conditions, most informative first, then non-terminal ones
     *("Failed", "Succeeded", "Cancelled", "Canceled", "Killed", "Aborted", "Stopped", "EarlyStopped"),
     *("TimedOut", "MetricsUnavailable", "Terminated", "Complete", "Completed", "Finished", "Done"),
     *("Suspended", "Restarting", "RestartingJobSet", "Running"),
 )
-_ENDINGS = {  # conditions that words do not tell
+_ENDINGS = {  # conditions whose phase `guess` cannot infer
     "MetricsUnavailable": ("INCONCLUSIVE", "METRICS_UNAVAILABLE"),
     "RestartingJobSet": ("RETRYING", ""),
 }
-_RUNS = re.compile(r".*(?:Job|JobSet|Trial|Backup|Restore|Run|Execution)", re.ASCII)  # kinds that are jobs by name
+_RUNS = re.compile(r".*(?:Job|JobSet|Trial|Backup|Restore|Run|Execution)", re.ASCII)  # kinds that are named like jobs
 _PLANS = re.compile(r"(?:Cron|Scheduled|Recurring|AdvancedCron)[A-Z].*|.*(?:Schedule|Template|CronJob)", re.ASCII)
 _IN_PROGRESS = re.compile("in.?progress", re.IGNORECASE)
 _GOING = frozenset(("deleting", "terminating"))
 _LAST_WORD = re.compile(r"[A-Z][a-z]+\Z", re.ASCII)
-_OWN: dict[str, tuple[str, Callable[[Box], State]]] = {  # kind: its API group, its reader
+_OWN: dict[str, tuple[str, Callable[[Box], State]]] = {  # kind -> (API group, reader)
     "K6": ("k6.io", k6),
     "TestRun": ("k6.io", k6),
     "SparkApplication": ("spark.apache.org", spark),
@@ -70,22 +71,23 @@ _OWN: dict[str, tuple[str, Callable[[Box], State]]] = {  # kind: its API group, 
 
 
 def is_plan(kind: str) -> bool:
-    """True for kinds that start jobs and are none: schedules, templates."""
+    """Return whether the kind is a schedule or template, which starts jobs but is not a job itself."""
     return _PLANS.fullmatch(kind) is not None
 
 
 def foreign(box: Box) -> State | None:
-    """State of a custom resource of a kind that is not in the table; None where nothing shared is said."""
+    """Return the state of a custom resource whose kind is not in `KINDS`, or None if it follows no known convention."""
     kind, status = text_at(box, "kind"), object_at(box, "status")
     group, reader = _OWN.get(kind, ("", None))
     if reader is not None and text_at(box, "apiVersion").startswith(group + "/"):
         return reader(box)
     told, condition = _by_word(status, kind), _by_condition(status, kind)
     if told is not None and told.word.lower() in _GOING and times_of(status, {})[1]:
-        return State("", told.word)  # it ended, as was said before, and its object is being taken away
+        return State("", told.word)  # The outcome was reported earlier, and the object is now being deleted.
     over = told is not None and told.word.lower() in OVER
     if told is not None and told.phase in ENDED and not over:
-        return condition if condition is not None and condition.phase == told.phase else told  # it knows when, and why
+        # Prefer a matching condition, because it has the time and the reason.
+        return condition if condition is not None and condition.phase == told.phase else told
     if condition is not None and condition.phase in ENDED:
         if told is not None and over and condition.phase == "SUCCEEDED":
             return _how(told._replace(phase="SUCCEEDED"), status)
@@ -96,9 +98,9 @@ def foreign(box: Box) -> State | None:
 
 
 def _by_word(status: Box, kind: str) -> State | None:
-    """State by the first word that is known, wherever the kind keeps it.
+    """Return the state from the first recognized status string in any of the usual fields.
 
-    What is `Progressing` may never end: such a word counts for kinds that are jobs by name.
+    A resource that is `Progressing` may never finish, so such a status counts only for kinds that are named like jobs.
     """
     for place in _PLACES:
         word = object_text(status, *place)
@@ -109,13 +111,15 @@ def _by_word(status: Box, kind: str) -> State | None:
             if phase == "FAILED":
                 reason = why(text_at(beside, "reason")) or reason
             elif phase == "PENDING" and not is_shared and times_of(status, beside)[0]:
-                phase = "RUNNING"  # it waits for something in the middle of its run
+                phase = "RUNNING"  # It has started and is waiting for something mid-run.
             return _with_transitions(from_word(word, status, beside, (phase, reason)), status, beside)
     return None
 
 
 def _with_transitions(state: State, status: Box, beside: Box) -> State:
-    """Some kinds, such as a Volcano Job, state no start or end, but the times at which their phase changed."""
+    """Fill in missing start and end times from phase transitions, which are all that a Volcano Job reports, for
+    example.
+    """
     runs = (row for row in rows_of(status, "conditions") if text_at(row, "status") == "Running")
     start = state.start or text_at(next(runs, {}), "lastTransitionTime")
     end = state.end or (text_at(beside, "lastTransitionTime") if state.phase in ENDED else "")
@@ -123,7 +127,7 @@ def _with_transitions(state: State, status: Box, beside: Box) -> State:
 
 
 def _how(state: State, status: Box) -> State:
-    """A state that is over and says no more, as another field says it ended."""
+    """Refine a generic "finished" state with the outcome given by other fields."""
     if number_text(status.get("exitCode")) not in ("", "0") or False in (
         status.get("succeeded"),
         status.get("success"),
@@ -143,12 +147,15 @@ def _how(state: State, status: Box) -> State:
 
 
 def _by_counts(status: Box) -> str:
-    """How something ended that tells only how many of its parts did."""
+    """Infer the outcome from the counts of failed and succeeded parts."""
     return "FAILED" if count(status, "failed") else "SUCCEEDED" if count(status, "succeeded") else "INCONCLUSIVE"
 
 
 def _by_times(status: Box, kind: str) -> State | None:
-    """State of an object without a word that anybody knows: what has an end is over."""
+    """Infer the state of an object with no recognized status from its timestamps.
+
+    An end time means that it finished.
+    """
     start, end = times_of(status, {})
     if not end and not _RUNS.fullmatch(kind):
         return None
@@ -163,7 +170,10 @@ def _by_times(status: Box, kind: str) -> State | None:
 
 
 def _by_condition(status: Box, kind: str) -> State | None:
-    """State by the conditions; their types may begin with the kind, or its last word (`TrialFailed`, `JobFailed`)."""
+    """Return the state from the conditions.
+
+    A condition type may be prefixed with the kind or with the kind's last word (`TrialFailed`, `JobFailed`).
+    """
     last = _LAST_WORD.search(kind)
     short = last[0] if last else kind
     true = {name.removeprefix(kind).removeprefix(short): row for name, row in conditions(status, "True").items()}
@@ -174,7 +184,7 @@ def _by_condition(status: Box, kind: str) -> State | None:
     for value in ("False", "Unknown"):
         said = conditions(status, value)
         row = said.get("Succeeded")
-        if row is None and value == "False":  # not completed, for it failed
+        if row is None and value == "False":  # `Complete=False` may mean that the job failed.
             row = next((said[name] for name in ("Complete", "Completed") if name in said), {})
             has_ended = bool(row) and bool(text_at(status, "completionTime"))
             if not has_ended and (guess(text_at(row, "reason")) or ("", ""))[0] not in ("FAILED", "CANCELLED"):
@@ -187,7 +197,7 @@ def _by_condition(status: Box, kind: str) -> State | None:
 
 
 def _not_succeeded(reason: str, kind: str) -> tuple[str, str]:
-    """Phase and reason behind `Succeeded=False`: it failed, unless the reason says that it was stopped or goes on."""
+    """Return the phase and reason for `Succeeded=False`: FAILED, unless the reason means stopped or still running."""
     phase, said = guess(reason) or ("FAILED", "")
     if phase in ("FAILED", "SUCCEEDED", "INCONCLUSIVE"):
         return "FAILED", why(reason, kind) or "ERROR"
@@ -195,7 +205,7 @@ def _not_succeeded(reason: str, kind: str) -> tuple[str, str]:
 
 
 def _ending(name: str, row: Box, kind: str) -> tuple[str, str]:
-    """Phase and reason of a condition that is true."""
+    """Return the phase and reason for a condition that is true."""
     phase, reason = _ENDINGS.get(name) or guess(name) or ("RUNNING", "")
     said = text_at(row, "reason")
     if phase == "FAILED":

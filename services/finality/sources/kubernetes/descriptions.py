@@ -1,4 +1,4 @@
-"""The series, schedule and error text of a Kubernetes object.
+"""Derives the series, schedule and error text of a Kubernetes object.
 
 Source: Kubernetes "Well-Known Labels, Annotations and Taints"; the labels and annotations of Argo Workflows, Tekton and
 Velero.
@@ -57,7 +57,10 @@ _ERRORS = (
 
 
 def object_series(box: Box, kind: str) -> str:
-    """The namespace and what the object is a run of. Pods have a series of their own, so that no run counts twice."""
+    """Return the series: the namespace and the definition that the object is a run of.
+
+    Pods get a separate series, so that no run counts twice.
+    """
     metadata = object_at(box, "metadata")
     name, namespace = text_at(metadata, "name"), text_at(metadata, "namespace")
     stem = text_at(metadata, "generateName").rstrip("-.")
@@ -94,7 +97,7 @@ def node_series(workflow: Box, name: str, is_attempt: bool) -> str:
 
 
 def schedule_of(metadata: Box) -> tuple[str, str]:
-    """The slot and the trigger, or "" for each."""
+    """Return the scheduled time (slot) and the trigger. Each is "" if unknown."""
     notes = object_at(metadata, "annotations")
     if text_at(notes, "cronjob.kubernetes.io/instantiate") == "manual":
         return "", "manual"
@@ -103,7 +106,7 @@ def schedule_of(metadata: Box) -> tuple[str, str]:
 
 
 def _trigger_without_slot(metadata: Box) -> str:
-    """What the owner or the labels say about the cause. A user's own label `trigger` stays as it is."""
+    """Infer the trigger from the owner or the labels. A user-defined `trigger` label is left unchanged."""
     labels = object_at(metadata, "labels")
     if TRIGGER in labels:
         return ""
@@ -128,7 +131,7 @@ def placement_of(box: Box) -> tuple[dict[str, str], str]:
 
 
 def error_texts(box: Box) -> list[str]:
-    """The texts in which an object may say what went wrong, the most specific first."""
+    """Return the fields that may contain an error message, the most specific first."""
     status = object_at(box, "status")
     true, false = conditions(status, "True"), conditions(status, "False")
     rows = [row for name, row in true.items() if name.endswith(("Failed", "DisruptionTarget"))]

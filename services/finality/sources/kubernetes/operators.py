@@ -1,8 +1,10 @@
-"""Operators whose objects need more than one field to say how their job ended.
+"""Reads the state of operator resources whose outcome depends on more than one field.
 
-Flink says FINISHED of a job that was stopped to go on later; Ray keeps two states, of which either may be the failure;
-Apache's Spark operator goes on to `ResourceReleased` behind the ending, and restarts what has failed; a k6 test is
-`finished` whatever its runners said; a Kueue workload is finished when its job is, or when another one replaces it.
+- Flink reports FINISHED for a job that was stopped to be resumed later.
+- Ray has two states, and either may show the failure.
+- Apache's Spark operator moves on to `ResourceReleased` after the outcome, and restarts failed applications.
+- A k6 test is `finished` regardless of its runners' results.
+- A Kueue workload is finished when its job finishes or when another workload replaces it.
 
 Source: Flink operator `CommonStatus`, `ResourceLifecycleState` and "Job management"; KubeRay `rayjob_types.go`; Apache
 Spark operator `ApplicationStateSummary`, `ApplicationStatus`; k6-operator `testrun_controller.go`; Kueue
@@ -35,9 +37,9 @@ _FLINK = {
     "RESTARTING": ("RETRYING", ""),
     "FAILING": ("RETRYING", ""),
     "CANCELLING": ("CANCELLING", ""),
-    "FINISHED": ("SUCCEEDED", ""),  # by Flink's own words: all tasks finished successfully
+    "FINISHED": ("SUCCEEDED", ""),  # Flink defines this as "all tasks finished successfully".
 }
-_FLINK_CHANGES = frozenset(("UPGRADING", "ROLLING_BACK"))  # the job was stopped to start again
+_FLINK_CHANGES = frozenset(("UPGRADING", "ROLLING_BACK"))  # The job was stopped in order to restart it.
 _RAY = {
     "": "PENDING",
     "New": "PENDING",
@@ -67,15 +69,15 @@ _SPARK = {
     "SchedulingFailure": ("FAILED", "SCHEDULING_FAILURE"),
     "DriverEvicted": ("FAILED", "EVICTED"),
 }
-_SPARK_GONE = frozenset(("ResourceReleased", "TerminatedWithoutReleaseResources"))  # said behind the ending
+_SPARK_GONE = frozenset(("ResourceReleased", "TerminatedWithoutReleaseResources"))  # These follow the outcome.
 _SPARK_OUTSIDE = frozenset(("DriverStartTimedOut", "ExecutorsStartTimedOut", "SchedulingFailure"))
-_SPARK_RESTARTS = 3  # where the application names no limit
+_SPARK_RESTARTS = 3  # the default if the application sets no limit
 
 
 def flink(box: Box) -> State:
-    """FlinkDeployment and FlinkSessionJob: the job's state; before there is one, that of its deployment.
+    """Return the job state of a FlinkDeployment or FlinkSessionJob, or the deployment's state if there is no job yet.
 
-    A job that is suspended or upgraded with a savepoint has the state FINISHED (without one, CANCELED) meanwhile.
+    While a job is suspended or being upgraded, Flink reports FINISHED if it took a savepoint and CANCELED otherwise.
     """
     status = object_at(box, "status")
     word = text_at(status, "jobStatus", "state")
@@ -103,7 +105,10 @@ def flink(box: Box) -> State:
 
 
 def ray(box: Box) -> State:
-    """RayJob: its deployment may fail by itself, as by a deadline; else the job says how it ended."""
+    """Return the state of a RayJob.
+
+    Its deployment can fail, such as on a deadline; otherwise the job status decides.
+    """
     status, spec = object_at(box, "status"), object_at(box, "spec")
     word, said = text_at(status, "jobDeploymentStatus"), text_at(status, "jobStatus")
     start, end = times_of(status, {})
@@ -133,7 +138,7 @@ def ray(box: Box) -> State:
 
 
 def spark(box: Box) -> State:
-    """SparkApplication of Apache's operator: its state; once its resources are gone, the last one before."""
+    """Return the state of an Apache SparkApplication. After its resources are released, use the preceding state."""
     status = object_at(box, "status")
     state = object_at(status, "currentState")
     gone = text_at(state, "currentStateSummary") in _SPARK_GONE
@@ -155,7 +160,7 @@ def spark(box: Box) -> State:
 
 
 def _begins_again(box: Box, word: str, phase: str, restarts: int) -> bool:
-    """True where the operator starts the application again behind this ending."""
+    """Return whether the operator will restart the application after this outcome."""
     wanted = object_at(box, "spec", "applicationTolerations", "restartConfig")
     policy = text_at(wanted, "restartPolicy")
     most = count(wanted, "maxRestartAttempts") if "maxRestartAttempts" in wanted else _SPARK_RESTARTS
@@ -164,7 +169,10 @@ def _begins_again(box: Box, word: str, phase: str, restarts: int) -> bool:
 
 
 def k6(box: Box) -> State:
-    """TestRun of k6: `stopped` and `finished` say that the runners are over, with or without an error."""
+    """Return the state of a k6 TestRun.
+
+    `stopped` and `finished` mean that the runners exited, with or without errors.
+    """
     status = object_at(box, "status")
     word = text_at(status, "stage")
     known = {"created": ("RUNNING", ""), "stopped": ("RUNNING", "")}.get(word)
@@ -174,7 +182,11 @@ def k6(box: Box) -> State:
 
 
 def workload(box: Box) -> State:
-    """Workload of Kueue: it is finished with its job, whose ending is the reason (a sentence, in older versions)."""
+    """Return the state of a Kueue Workload.
+
+    A workload finishes with its job. The job's outcome is in the condition's reason, or in its message in older
+    versions.
+    """
     status = object_at(box, "status")
     true = conditions(status, "True")
     done = true.get("Finished")

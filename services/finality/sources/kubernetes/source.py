@@ -1,21 +1,22 @@
-"""Kubernetes objects that run to an end: watch frames, single objects, lists of them.
+"""Maps Kubernetes watch frames, single objects and lists to events, for kinds that run to completion.
 
-The identity is the object's uid, for names are used again. An object without a uid (a manifest, an archive that left it
-out) is known by namespace and name; one without both is refused. The kind belongs to the identity.
+A job is identified by the object's kind and UID, because names are reused. An object without a UID, such as a manifest
+or an archived copy, is identified by namespace and name. An object with neither is rejected.
 
-`metadata.resourceVersion` orders the states of one object (numbers, compared as such since Kubernetes 1.35 by contract
-and before by practice). Where it is missing, times decide. Two contents at one version are reported by the fold.
+`metadata.resourceVersion` orders the states of one object. It is compared numerically, which Kubernetes guarantees
+since 1.35 and which worked in practice before. Without it, timestamps decide. The fold reports two different contents
+at the same version as a conflict.
 
-A watch frame DELETED before an end means that the object was cancelled; after an end it changes nothing. BOOKMARK and
-ERROR frames say nothing of a job. A missing status is a job that no controller has looked at: PENDING.
+A DELETED frame cancels a job that has not finished, and changes nothing for one that has. BOOKMARK and ERROR frames are
+ignored. An object without a status has not been seen by its controller yet and is PENDING. An outcome without a
+timestamp gets none, because using the start time would report a false duration of zero. `deletionTimestamp` only sets
+the condition `deleting`, because the object keeps reporting its state until it is gone.
 
-An ending without a time keeps none: the start is no end, and a run time of zero would be a lie.
-`deletionTimestamp` is kept as the condition `deleting`: the object says how it stands until it is gone.
-What each kind says is in `states.py`, `operators.py` and `custom.py`; workflows and their nodes in `argo.py`.
-Left out: Deployments and all other things that do not end.
+The per-kind readers are in `states.py`, `operators.py` and `custom.py`, and those for workflows and their nodes in
+`argo.py`. Deployments and other long-running resources are ignored.
 
-Codes: those of `payload` and of job keys; NO_KIND (neither kind nor a shape that tells it); NO_ID; NOT_AN_OBJECT;
-BAD_NODES.
+Rejection codes: those of `payload` and of job keys; NO_KIND (the kind is missing and cannot be inferred); NO_ID;
+NOT_AN_OBJECT; BAD_NODES.
 
 Source: Kubernetes API conventions ("Resource Versions", "Efficient detection of changes"), KEP-5504.
 """
@@ -63,13 +64,13 @@ _SHAPES = (  # fields of spec or status that only one kind has, for objects that
     ("TaskRun", (("spec", "taskRef"), ("spec", "taskSpec"), ("status", "taskSpec"))),
     ("Pod", (("spec", "containers"), ("status", "containerStatuses"))),
 )
-_NOT_CUSTOM = re.compile(r"(?:(?:.*\.)?k8s\.io|[a-z]*)", re.ASCII)  # core, apps, *.k8s.io: kinds that we know
+_NOT_CUSTOM = re.compile(r"(?:(?:.*\.)?k8s\.io|[a-z]*)", re.ASCII)  # built-in API groups: core, apps, *.k8s.io
 _X_K8S = ".x-k8s.io"  # job kinds of Kubernetes subprojects
 _MOST_LABELS = 64
 
 
 class Kubernetes:
-    """Jobs, Pods, Argo Workflows and nodes, Tekton runs, and custom resources that run to an end."""
+    """The source adapter for Jobs, Pods, Argo Workflows and their nodes, Tekton runs, and job-like custom resources."""
 
     name = "kubernetes"
     takes = "Kubernetes objects as JSON: watch frames {type, object}, single objects, lists (`kubectl get -o json`)"
@@ -86,7 +87,7 @@ class Kubernetes:
         self._before_3._is_version_3 = False
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """A frame, a list, or an object: by its apiVersion, or by metadata beside a spec or status."""
+        """Detect a watch frame, list or object by its `apiVersion`, or by `metadata` next to a `spec` or `status`."""
         found = members(value)
         if "object" in found:
             return found.text("type") in _FRAMES if "type" in found else _is_object(found.inner("object"))
@@ -97,7 +98,7 @@ class Kubernetes:
         return _is_object(found)
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
-        """The states in one frame, object or list. Raises `Rejected`."""
+        """Map one watch frame, object or list to events. Raises `Rejected`."""
         record = json_object(value)
         frame = text_at(record, "type")
         inner = record.get("object")
@@ -113,11 +114,16 @@ class Kubernetes:
         return self._object(record, "")
 
     def map_before_3(self, value: bytes, headers: Headers) -> Mapped:
-        """Like `map`, without schedule, placement and `corrections.py`. A user's label `trigger` stays as it is."""
+        """Like `map`, but without the schedule, placement and `corrections.py`.
+
+        A user's `trigger` label is unchanged.
+        """
         return self._before_3.map(value, headers)
 
     def former(self) -> Kubernetes:
-        """This source with one series for each scheduled backup of CloudNativePG."""
+        """Return a copy of this source with the legacy series names, where each CloudNativePG backup is its
+        own series.
+        """
         former = copy(self)
         former._before_3 = copy(self._before_3)
         former._joins_backups = False
@@ -125,11 +131,14 @@ class Kubernetes:
         return former
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """Any JSON or YAML: a watch, objects, lists. A list is given object by object."""
+        """Read watch frames, objects or lists from JSON or YAML. A list is yielded one object at a time."""
         return read_json(path, lists=("items",))
 
     def _list(self, record: Box, kind: str, items: list[Any]) -> Mapped:
-        """The objects of a list. The API leaves kind and apiVersion out of a typed list: they are those of the list."""
+        """Map the objects of a list.
+
+        The items of a typed list have no `kind` or `apiVersion`, and inherit the list's.
+        """
         named = {"kind": kind, "apiVersion": text_at(record, "apiVersion")} if kind else {}
         return map_items(items, lambda item: self._object(item if "kind" in item else named | item, ""))
 
@@ -190,7 +199,10 @@ class Kubernetes:
     def _event(
         self, box: Box, key: str, state: State, frame: str, node: dict[str, str] | None = None
     ) -> tuple[Event, tuple[str, ...]]:
-        """The event of a state. node: fields of a workflow node, whose workflow `box` is."""
+        """Build the event for a state.
+
+        For a workflow node, `node` holds the node's fields and `box` is the workflow.
+        """
         metadata = object_at(box, "metadata")
         unknown: list[str] = []
         if state.phase == "UNKNOWN" or (
@@ -239,7 +251,7 @@ class Kubernetes:
         return event, tuple(unknown)
 
     def _owner(self, metadata: Box) -> str:
-        """The job that controls this object, where it is a job."""
+        """Return the job key of the object's controlling owner, or "" if that owner is not a job."""
         owners = metadata.get("ownerReferences")
         for owner in owners if type(owners) is list else []:
             if type(owner) is dict and owner.get("controller") is True:
@@ -255,7 +267,10 @@ def _described(event: Event, box: Box, kind: str) -> Event:
 
 
 def _is_object(found: Members) -> bool:
-    """Many other records have metadata and a status, but there the status is a word."""
+    """Detect a Kubernetes object.
+
+    Many other records also have `metadata` and `status`, but their status is a string.
+    """
     if found.has("kind", "apiVersion"):
         return True
     metadata = found.inner("metadata")
@@ -264,7 +279,7 @@ def _is_object(found: Members) -> bool:
 
 
 def _when(text: str) -> tuple[str, str]:
-    """A time of an object: as the API writes them, or the milliseconds of Flink."""
+    """Parse a timestamp in the API's RFC 3339 format or in Flink's epoch milliseconds."""
     return epoch(int(text), "ms") if len(text) == 13 and text.isascii() and text.isdigit() else iso(text)
 
 
@@ -276,7 +291,10 @@ def _kind_by_shape(box: Box) -> str:
 
 
 def _is_known(kind: str, group: str) -> bool:
-    """True for the kinds whose keys begin with the kind alone; others of that name (a Volcano Job) are custom."""
+    """Return whether the kind and API group are built in, so that the job key omits the group.
+
+    A kind with the same name in another group, such as a Volcano Job, is a custom resource.
+    """
     if kind == "Workflow":
         return group == "argoproj.io"
     ending = KINDS[kind][0] if kind in KINDS else None
@@ -284,7 +302,7 @@ def _is_known(kind: str, group: str) -> bool:
 
 
 def _ident(box: Box, kind: str) -> str:
-    """The uid, else namespace/name. A uid holds no slash, so the two cannot be mixed up."""
+    """Return the UID, or else `namespace/name`. A UID contains no slash, so the two forms cannot collide."""
     metadata = object_at(box, "metadata")
     uid = text_at(metadata, "uid")
     if uid:
@@ -296,7 +314,7 @@ def _ident(box: Box, kind: str) -> str:
 
 
 def _labels(metadata: Box) -> dict[str, str]:
-    """The object's labels and its namespace; at most 64, by name."""
+    """Return the object's first 64 labels in name order, plus its namespace."""
     own = object_at(metadata, "labels")
     texts = sorted(
         (name, text) for name, text in own.items() if type(text) is str and name.isascii() and len(name) <= 320

@@ -1,11 +1,11 @@
-"""How each kind of Kubernetes object says where it stands, as one table from kind to reader.
+"""Reads the state of each known kind of Kubernetes object. `KINDS` maps a kind to its reader.
 
-A reader takes the object and gives a `State`: phase, the object's own word, and raw times. It decides from the field
-that its controller documents as the state, never from side effects: `FailureTarget` or `SuccessCriteriaMet` on a Job
-say that pods are being stopped, and the Job has not ended before `Failed` or `Complete`.
+A reader returns a `State` with the phase, the source status and unparsed timestamps. It uses the field that the
+controller documents as the state, never side effects. For example, `FailureTarget` and `SuccessCriteriaMet` on a Job
+mean that pods are being stopped, and the Job has not ended until `Failed` or `Complete` is set.
 
-Kinds that are not in the table are read by the words and conditions that job controllers share (`custom.py`), and only
-for custom resources; a Deployment or a volume is no job.
+Custom resources that are not in the table are read by the common controller conventions in `custom.py`. Other built-in
+kinds, such as Deployments and volumes, are not jobs.
 
 Source: Kubernetes API reference (batch/v1 Job, core/v1 Pod), Tekton "Monitoring execution status" and `v1` types, Argo
 Rollouts and Workflows `types.go`, spark-operator `types.go`, OpenKruise BroadcastJob, AWX resource operator.
@@ -30,7 +30,8 @@ from finality.sources.reading.payload import clip, number_text, object_at, text_
 
 __all__ = ["KINDS", "by_words", "job", "pod", "tekton"]
 
-_TEKTON_CANCELLED = frozenset(  # while Succeeded is Unknown: asked for, not done. PipelineRunStopping is no cancelling
+# While `Succeeded` is Unknown, these mean that cancellation is in progress. PipelineRunStopping is not a cancellation.
+_TEKTON_CANCELLED = frozenset(
     (
         "Cancelled",
         "CancelledRunFinally",
@@ -43,12 +44,13 @@ _TEKTON_CANCELLED = frozenset(  # while Succeeded is Unknown: asked for, not don
         "TaskRunCancelled",
     )
 )
-_TEKTON_WAITS = frozenset(("ExceededNodeResources", "ExceededResourceQuota"))  # for room in the cluster
-_TIMED_OUT = "the PipelineRun it belongs to has timed out."  # end of the message with which Tekton cancels its parts
+_TEKTON_WAITS = frozenset(("ExceededNodeResources", "ExceededResourceQuota"))  # waiting for cluster capacity
+# the suffix of Tekton's message when a pipeline timeout cancels a task
+_TIMED_OUT = "the PipelineRun it belongs to has timed out."
 
 
 def job(box: Box) -> State:
-    """batch/v1 Job. Its attempts are the pods that failed, and the one that runs or succeeded."""
+    """Return the state of a batch/v1 Job. Its attempts are the failed pods plus the running or successful one."""
     status, spec = object_at(box, "status"), object_at(box, "spec")
     true = conditions(status, "True")
     failed, active = count(status, "failed"), count(status, "active")
@@ -69,7 +71,8 @@ def job(box: Box) -> State:
         at, reason = text_at(true["Failed"], "lastTransitionTime"), code(text_at(true["Failed"], "reason"))
         return plain._replace(phase="FAILED", word="Failed", reason=reason or "ERROR", at=at, end=at)
     done = text_at(status, "completionTime")
-    if "Complete" in true or (done and not rows_of(status, "conditions")):  # a Job has that time after a success only
+    # Kubernetes sets `completionTime` only on success.
+    if "Complete" in true or (done and not rows_of(status, "conditions")):
         at = done or text_at(true["Complete"], "lastTransitionTime")
         return plain._replace(phase="SUCCEEDED", word="Complete", at=at, end=at, attempt=failed + 1)
     for word in ("FailureTarget", "SuccessCriteriaMet"):
@@ -82,19 +85,20 @@ def job(box: Box) -> State:
 
 
 def pod(box: Box) -> State:
-    """core/v1 Pod: its phase; restarts and the exit of the container that failed as evidence.
+    """Return the state of a core/v1 Pod, with its restart count and the failed container's exit code as metrics.
 
-    A pod that was taken away says so in the condition DisruptionTarget; its containers say only that they were killed.
+    An evicted or preempted pod has the cause in its DisruptionTarget condition. Its containers show only that they were
+    killed.
     """
     status = object_at(box, "status")
     word = clip(text_at(status, "phase"), 128)
     containers = rows_of(status, "containerStatuses")
     restarts = [count(row, "restartCount") for row in containers]
     ends = [object_at(row, "state", "terminated") for row in containers]
-    if not any(ends):  # where an init container fails, the others never run
+    if not any(ends):  # If an init container fails, the other containers never run.
         ends = [object_at(row, "state", "terminated") for row in rows_of(status, "initContainerStatuses")]
     bad = [end for end in ends if number_text(end.get("exitCode")) not in ("", "0")]
-    bad.sort(key=lambda end: text_at(end, "reason") != "OOMKilled")  # the kill explains the others' exits
+    bad.sort(key=lambda end: text_at(end, "reason") != "OOMKilled")  # An OOM kill explains the other exits.
     metrics = {"restarts": str(sum(restarts))} if containers else {}
     if bad:
         metrics["exit_code"] = str(count(bad[0], "exitCode"))
@@ -118,7 +122,7 @@ def pod(box: Box) -> State:
 
 
 def tekton(box: Box) -> State:
-    """PipelineRun, TaskRun, CustomRun: the condition Succeeded."""
+    """Return the state of a Tekton PipelineRun, TaskRun or CustomRun from its `Succeeded` condition."""
     status, spec = object_at(box, "status"), object_at(box, "spec")
     tried = status.get("retriesStatus")
     retries = spec.get("retries")
@@ -149,12 +153,12 @@ def tekton(box: Box) -> State:
             return plain._replace(phase="RETRYING")
         waits = why.endswith("Pending") or why in _TEKTON_WAITS
         return plain._replace(phase="PENDING" if waits else "RUNNING")
-    over = text_at(status, "completionTime")  # over, and no condition that says how
+    over = text_at(status, "completionTime")  # If set, the run finished but no condition gives the outcome.
     return plain._replace(phase="INCONCLUSIVE", word="completionTime", at=over, end=over) if over else plain
 
 
 def by_words(*path: str) -> Callable[[Box], State]:
-    """A reader for kinds whose state is one word at a path."""
+    """Build a reader for kinds whose state is a single status string at `path`."""
 
     def read(box: Box) -> State:
         status = object_at(box, "status")
@@ -164,7 +168,7 @@ def by_words(*path: str) -> Callable[[Box], State]:
     return read
 
 
-KINDS: dict[str, tuple[str, Callable[[Box], State]]] = {  # kind: end of its API group, reader
+KINDS: dict[str, tuple[str, Callable[[Box], State]]] = {  # kind -> (API group suffix, reader)
     "Job": ("batch", job),
     "Pod": ("", pod),
     "PipelineRun": ("tekton.dev", tekton),

@@ -1,10 +1,10 @@
-"""The words by which Kubernetes objects say where they stand, and the state that an object is read into.
+"""Maps the status strings of Kubernetes objects to phases, and defines the `State` that readers return.
 
-Job controllers share a few dozen words and write others after the same pattern (`PartiallyFailed`, `ImportInProgress`,
-`RetryBackoff`): `phase_of` knows the shared ones, `guess` reads the pattern.
+Job controllers share a few dozen statuses and build others from the same words (`PartiallyFailed`, `ImportInProgress`,
+`RetryBackoff`). `phase_of` looks up the shared ones, and `guess` interprets the compound ones.
 
-"Finished", "Done" and "Processed" say that something is over, not how: alone they are INCONCLUSIVE. "Completed" is how
-many controllers write success beside "Failed", and is believed unless the object says otherwise.
+"Finished", "Done" and "Processed" give no outcome, so on their own they are INCONCLUSIVE. Many controllers use
+"Completed" as the opposite of "Failed", so it means success unless another field contradicts it.
 
 Source: `types.go` of the controllers named in `states.py`, `operators.py` and `custom.py`.
 """
@@ -36,11 +36,15 @@ __all__ = [
 ]
 
 Box = dict[str, Any]
-MOST_ATTEMPTS = 10**6  # a greater number is a way to say "for ever"
+MOST_ATTEMPTS = 10**6  # A larger limit means "retry forever".
 
 
 class State(NamedTuple):
-    """What an object says. Times as they stand in the object; "" unknown. attempt: from 1, 0 = not numbered."""
+    """The state read from an object.
+
+    `word` is the source status. Timestamps are unparsed, and "" if unknown. `attempt` counts from 1, and is 0 if
+    attempts are not numbered.
+    """
 
     phase: str
     word: str = ""
@@ -112,7 +116,8 @@ WORDS = {
     "omitted": ("SKIPPED", "OMITTED"),
     "inconclusive": ("INCONCLUSIVE", ""),
 }
-OVER = frozenset(("completed", "complete", "finished", "done", "ended", "processed"))  # something else may say how
+# Another field may give the outcome for these statuses.
+OVER = frozenset(("completed", "complete", "finished", "done", "ended", "processed"))
 _REASONS = {
     "OOMKilled": "OOM",
     "OutOfMemoryKilled": "OOM",
@@ -144,24 +149,26 @@ _REASONS = {
     "DeletionByTaintManager": "NODE_LOST",
     "DeletionByPodGC": "NODE_LOST",
 }
-_MESSAGES = (  # of a container, of Argo, of the kubelet
+_MESSAGES = (  # substrings of messages from a container, Argo or the kubelet
     ("OOMKilled", "OOM"),
     ("exceeded its deadline", "DEADLINE"),
     ("longer than the specified deadline", "DEADLINE"),
     ("The node was low on resource", "EVICTED"),
 )
 _WORD_EDGE = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|[^A-Za-z0-9]+")
-_TOKEN = re.compile(r"[A-Za-z][A-Za-z0-9_.:-]{0,127}", re.ASCII)  # a reason, and no sentence
+_TOKEN = re.compile(r"[A-Za-z][A-Za-z0-9_.:-]{0,127}", re.ASCII)  # matches a reason code but not a sentence
 _BAD = frozenset(("crashed", "denied", "error", "errored", "errors", "exceeded", "expired", "fail", "failed")) | {
     *("failure", "failures", "evicted", "invalid", "lost", "partially", "rejected", "timeout")
 }
 _STOPPED = frozenset(("aborted", "canceled", "cancelled", "killed", "revoked", "stopped", "terminated"))
 _BY_HAND = frozenset(("aborted", "canceled", "cancelled", "killed"))
 _GOOD = frozenset(("complete", "completed", "succeeded", "success", "successful", "successfully"))
-_HEADS = frozenset(("error", "exceeded", "failure", "rejected", "timeout"))  # over; `FinalizingFailed` is not
+# terminal as the last word of a status; `FinalizingFailed` is not terminal
+_HEADS = frozenset(("error", "exceeded", "failure", "rejected", "timeout"))
 _WAITS = frozenset(("gated", "inqueue", "pending", "queued", "queueing", "scheduled", "scheduling", "wait", "waiting"))
 _AGAIN = frozenset(("backoff", "rerun", "restart", "restarting", "retry", "retrying"))
-_NO_REASON = frozenset(["ERROR", "FAILED", "FAILURE", "JOB", "JOBS", "RUN", "TASK"])  # it failed because it failed
+# These only repeat that the job failed.
+_NO_REASON = frozenset(["ERROR", "FAILED", "FAILURE", "JOB", "JOBS", "RUN", "TASK"])
 _STARTS = ("startTime", "startedAt", "startTimestamp", "lastSubmissionAttemptTime", "startedTime", "started")
 _ENDS = (
     "completionTime",
@@ -182,13 +189,15 @@ _ENDS = (
 
 
 def code(reason: str) -> str:
-    """A source's reason as a code in capitals: `BackoffLimitExceeded` gives BACKOFF_LIMIT_EXCEEDED."""
+    """Convert a source's reason to an upper-case code: `BackoffLimitExceeded` becomes BACKOFF_LIMIT_EXCEEDED."""
     known = _REASONS.get(reason)
     return known if known is not None else _WORD_EDGE.sub("_", reason[:64]).strip("_").upper()[:64]
 
 
 def why(reason: str, kind: str = "") -> str:
-    """The code of a reason that says more than that it failed: none for `TrialFailed` of a Trial, or for a sentence."""
+    """Return the code for an informative reason, or "" for a sentence or a generic one such as a Trial's
+    `TrialFailed`.
+    """
     if not _TOKEN.fullmatch(reason):
         return ""
     said = code(reason.removeprefix(kind))
@@ -196,23 +205,25 @@ def why(reason: str, kind: str = "") -> str:
 
 
 def why_told(message: str) -> str:
-    """The code of a failure that a controller passes on in its message only: OOM, DEADLINE, EVICTED; else ERROR."""
+    """Infer a reason code from a controller's failure message: OOM, DEADLINE, EVICTED, or else ERROR."""
     return next((said for part, said in _MESSAGES if part in message), "ERROR")
 
 
 def count(box: Box, name: str) -> int:
-    """A number of things; a missing field is zero, as the API leaves zeros out."""
+    """Return a count field. A missing field is zero, because the API omits zeros."""
     text = number_text(box.get(name))
     return int(text) if text and len(text) < 10 else 0
 
 
 def phase_of(word: str) -> tuple[str, str] | None:
-    """Phase and reason of a word that job controllers share, in any case; None for any other word."""
+    """Return the phase and reason for a common controller status, ignoring case, or None for any other status."""
     return WORDS.get(word.lower())
 
 
 def guess(word: str) -> tuple[str, str] | None:
-    """Phase and reason of a word, shared or built from shared ones (`FailedValidation`); None where it says neither."""
+    """Return the phase and reason for a common or compound status (`FailedValidation`), or None if it is
+    unrecognized.
+    """
     known = phase_of(word)
     if known is not None or not word:
         return known
@@ -238,20 +249,22 @@ def guess(word: str) -> tuple[str, str] | None:
 
 
 def conditions(status: Box, value: str) -> dict[str, Box]:
-    """Conditions by type whose status is `value`."""
+    """Return the conditions whose status is `value`, keyed by type."""
     return {text_at(row, "type"): row for row in rows_of(status, "conditions") if text_at(row, "status") == value}
 
 
 def times_of(status: Box, beside: Box) -> tuple[str, str]:
-    """Start and end, under whichever name a kind keeps them. beside: the object that holds the state's word."""
+    """Return the start and end times from any of the usual fields. `beside` is the object with the status string."""
     start = next((text for name in _STARTS if (text := text_at(status, name))), "") or text_at(beside, "started")
     end = next((text for name in _ENDS if (text := text_at(status, name))), "") or text_at(beside, "finished")
     return start, end
 
 
 def from_word(word: str, status: Box, beside: Box, known: tuple[str, str] | None = None) -> State:
-    """State of a word; one that nobody knows is INCONCLUSIVE where the object says that it ended. known: what it means,
-    where that is found already."""
+    """Build the state for a status string. An unrecognized status is INCONCLUSIVE if the object has an end time.
+
+    `known` is the phase and reason, if the caller has already determined them.
+    """
     start, end = times_of(status, beside)
     attempt = count(status, "executionAttempts")
     if not word:
@@ -264,7 +277,7 @@ def from_word(word: str, status: Box, beside: Box, known: tuple[str, str] | None
 
 
 def object_text(box: Box, *path: str) -> str:
-    """A word at a path, whose last member may also be an object that holds it as `phase`, `state` or `name`."""
+    """Return the string at `path`. If the value is an object, return its `phase`, `state` or `name` field."""
     text = text_at(box, *path)
     inner = object_at(box, *path)
     return text or text_at(inner, "phase") or text_at(inner, "state") or text_at(inner, "name")

@@ -1,1 +1,1 @@
-"""Events of our own as programs and people write them: fields, times and job keys."""
+"""Parses the fields, timestamps and job keys of events in Finality's own (canonical) format."""

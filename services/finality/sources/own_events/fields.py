@@ -1,10 +1,10 @@
-"""Our own events as programs and people write them, to the fields that the fold reads.
+"""Normalizes the fields of an event in Finality's own format to the types that the fold reads.
 
-Numbers come as numbers or text, words in any letter case, nothing as null. What is certain is read; what is not is
-refused, and the refusal names the field, what stood there, and what belongs there. Free text costs no ending: it is cut
-to what fits, and what is no text in it becomes U+FFFD.
+Numbers may be given as numbers or strings, enumerations in any case, and missing values as null. Ambiguous values are
+rejected with an error that names the field, the value found and the value expected. Bad free text never causes an
+outcome to be lost: it is truncated to fit, and invalid characters become U+FFFD.
 
-Codes: BAD_FIELD (a field that does not exist, or of a type that it cannot have), BAD_EVENT (a value that it cannot).
+Rejection codes: BAD_FIELD (an unknown field or a wrong type), BAD_EVENT (an invalid value).
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]{1,3})?"
 _NOT_FINITE = re.compile(r"[-+]?(nan|inf|infinity)", re.IGNORECASE)
 _NO_CODE = re.compile(r"[^A-Z0-9]+", re.ASCII)
 _WORD_EDGE = re.compile(r"(?<=[a-z])(?=[A-Z])|[^A-Za-z0-9]+")
-_MEANT = {  # words of other systems for our phases, beyond what is spelt alike
+_MEANT = {  # other systems' names for phases, for "did you mean" hints that spelling alone would miss
     **dict.fromkeys(
         ("SUCCESS", "SUCCESSFUL", "OK", "PASSED", "DONE", "COMPLETE", "COMPLETED", "FINISHED"), "SUCCEEDED"
     ),
@@ -52,7 +52,7 @@ _MEANT = {  # words of other systems for our phases, beyond what is spelt alike
     **dict.fromkeys(("QUEUED", "WAITING", "CREATED", "SCHEDULED"), "PENDING"),
 }
 
-_FIELDS_MEANT = {  # names that programs give to our fields, beyond what is spelt alike
+_FIELDS_MEANT = {  # common names for event fields, for "did you mean" hints that spelling alone would miss
     **dict.fromkeys(("date", "datetime", "occurred", "occurred_at", "time", "timestamp", "ts", "when"), "at"),
     **dict.fromkeys(("conclusion", "outcome", "result", "state", "status"), "phase"),
     **dict.fromkeys(("begin", "began", "begun", "started", "started_at", "start_time"), "start"),
@@ -67,9 +67,9 @@ _FIELDS_MEANT = {  # names that programs give to our fields, beyond what is spel
 
 
 def event_fields(document: Mapping[str, Any], times: Times, home: Sequence[str]) -> dict[str, Any]:
-    """The fields of `Event` for a document. home: tenant, source, instance and kind of a job that names none.
+    """Convert a document to the fields of `Event`. Raises `Rejected`.
 
-    Raises `Rejected`.
+    `home` gives the default tenant, source, instance and kind of the job key.
     """
     fields: dict[str, Any] = {}
     for field, given in document.items():
@@ -91,13 +91,13 @@ def event_fields(document: Mapping[str, Any], times: Times, home: Sequence[str])
 
 
 def _refuse(field: str, given: Any, right: str, *types: type) -> NoReturn:
-    """types: those that the field may have; none of them = any."""
+    """Reject a field's value. `types` lists the allowed types, and is empty if any type is allowed."""
     code = "BAD_EVENT" if not types or type(given) in types else "BAD_FIELD"
     raise Rejected(code, field=clip(field, 60), found=shown(given), wanted=right)
 
 
 def _text(field: str, given: Any) -> str:
-    """Free text: JSON text for what is none."""
+    """Read a free-text field. A value that is not a string is serialized as JSON."""
     text = given if type(given) is str else json.dumps(given, ensure_ascii=False, separators=(",", ":"))
     return clip(text, len(text))
 
@@ -115,7 +115,7 @@ def _series(field: str, given: Any) -> str:
 
 
 def _url(field: str, given: Any) -> str:
-    """A URL that was cut would lead to the wrong place, so one that is too long is dropped."""
+    """Read a URL. One that is too long is dropped, because a truncated URL would point to the wrong page."""
     text = _text(field, given)
     return text if len(text) <= MAX_URL else ""
 
@@ -130,7 +130,7 @@ def _phase(field: str, given: Any) -> str:
 
 
 def _reason(field: str, given: Any) -> str:
-    """A code of capitals, digits and underscores."""
+    """Normalize a reason to upper-case letters, digits and underscores."""
     return _NO_CODE.sub("_", _text(field, given).upper()).strip("_")[:MAX_REASON]
 
 
@@ -149,7 +149,7 @@ def _count(field: str, given: Any) -> int:
 
 
 def _metric(field: str, given: Any) -> str:
-    """Exact decimal text. A text that is one already stays as it is."""
+    """Convert a metric to an exact decimal string. A string already in that form is unchanged."""
     if type(given) in (str, float) and _NOT_FINITE.fullmatch(str(given)):
         return UNREADABLE
     number = _decimal(given)
@@ -160,7 +160,7 @@ def _metric(field: str, given: Any) -> str:
 
 
 def _decimal(given: Any) -> Decimal | None:
-    """The exact number that was written; None for what is none (NaN, "93%", "0,93")."""
+    """Parse a number exactly. Return None for anything else, such as NaN, "93%" or "0,93"."""
     if type(given) is int or (type(given) is float and isfinite(given)):
         return Decimal(repr(given))
     return Decimal(given) if type(given) is str and len(given) <= 400 and _NUMBER.fullmatch(given) else None
@@ -174,7 +174,7 @@ def _switch(field: str, given: Any) -> bool:
 
 
 def _each(read: Callable[[str, Any], Any]) -> Callable[[str, Any], dict[str, Any]]:
-    """A reader of a map, whose entries that are null are missing."""
+    """Build a reader that applies `read` to each value of a map and drops null entries."""
 
     def read_all(field: str, given: Any) -> dict[str, Any]:
         if type(given) is not dict:

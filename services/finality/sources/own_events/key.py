@@ -1,8 +1,8 @@
-"""The job that an event of our own names: one key, however it is written.
+"""Normalizes the job key of an event in Finality's own format.
 
-Either the key itself, `tenant/source/instance/kind/id` with each part percent-encoded, or its parts by name. Encoders
-differ in what they encode and in the case of their hex digits; so a key is decoded and encoded again, and two spellings
-are one job.
+The job is given either as `tenant/source/instance/kind/id` with each part percent-encoded, or as an object with those
+five fields. Encoders differ in which characters they escape and in the case of hex digits. Each key is therefore
+decoded and re-encoded, so that different spellings identify the same job.
 """
 
 from __future__ import annotations
@@ -19,19 +19,20 @@ from finality.sources.reading.payload import clip
 __all__ = ["PARTS", "same_key", "shown"]
 
 PARTS = ("tenant", "source", "instance", "kind", "id")
-_SAFE = "-._~:@!$'()*+,;="  # as job keys are written
+_SAFE = "-._~:@!$'()*+,;="  # characters that job keys leave unescaped
 _RIGHT = "a job is tenant/source/instance/kind/id, each part percent-encoded, or an object with these five"
 
 
 def shown(given: Any) -> str:
-    """What stood in a field, as JSON in ASCII, cut to what fits into a message."""
+    """Format a field's value for an error message, as truncated ASCII JSON."""
     return clip(json.dumps(given), 80)
 
 
 def same_key(field: str, given: Any, home: Sequence[str]) -> str:
-    """The one spelling of a key. home: what an object may leave out, from the tenant on.
+    """Return the canonical spelling of a job key. `home` gives defaults for an object's parts, starting with the
+    tenant.
 
-    Raises `Rejected` (BAD_EVENT; BAD_FIELD for what is neither text nor object).
+    Raises `Rejected`: BAD_FIELD if the value is neither a string nor an object, and otherwise BAD_EVENT.
     """
     if type(given) is dict:
         parts = _named(field, given, home)

@@ -1,14 +1,14 @@
-"""Times in events of our own: numbers whose unit their size tells, or RFC 3339.
+"""Parses the timestamps of events in Finality's own format: RFC 3339, or numbers whose length implies the unit.
 
-| what is written | is |
+| Input | Meaning |
 | --- | --- |
-| 10, 13, 16 or 19 digits, a fraction may follow | seconds, milliseconds, microseconds, nanoseconds since 1970 |
-| any whole number beside `"precision": "ns"` | nanoseconds, as recorded traces count them |
-| text of 11, 12, 14, 15, 17 or 18 digits, or up to 4 | nanoseconds, as the schema has it: no other unit fits |
-| RFC 3339 | that time; without a zone: in the zone of the settings, else unknown |
+| 10, 13, 16 or 19 digits, with an optional fraction | seconds, milliseconds, microseconds or nanoseconds since 1970 |
+| any integer together with `"precision": "ns"` | nanoseconds, as in recorded traces |
+| a string of 11, 12, 14, 15, 17, 18 or at most 4 digits | nanoseconds, as in the schema, since no other unit fits |
+| RFC 3339 | that time; without an offset it is in the configured zone, or unknown if there is none |
 
-A time that is well written and still not certain is unknown, and told: it costs no ending. What is no time is refused,
-and so is `20261130211525`, which is a date and no count.
+A well-formed but ambiguous timestamp becomes unknown and is reported, so that the event's outcome is not lost.
+Malformed values are rejected. So is `20261130211525`, which is a date rather than an epoch count.
 """
 
 from __future__ import annotations
@@ -29,23 +29,27 @@ from finality.sources.reading.times import is_iso, iso
 __all__ = ["NANOSECONDS", "TIMES", "Times"]
 
 TIMES = ("at", "created", "end", "slot", "start")
-_UNITS = {10: ("s", 9), 13: ("ms", 6), 16: ("us", 3), 19: ("ns", 0)}  # digits: unit, power of ten to nanoseconds
-NANOSECONDS = frozenset((1, 2, 3, 4, 11, 12, 14, 15, 17, 18, 19))  # digits of a text that can be nothing else
-_FINER = ("s", "ms", "ms", "ms", "us", "us", "us", "ns", "ns", "ns")  # by digits of a fraction of a second
+# digit count -> (unit, power of ten that converts to nanoseconds)
+_UNITS = {10: ("s", 9), 13: ("ms", 6), 16: ("us", 3), 19: ("ns", 0)}
+NANOSECONDS = frozenset((1, 2, 3, 4, 11, 12, 14, 15, 17, 18, 19))  # string lengths that can only mean nanoseconds
+_FINER = ("s", "ms", "ms", "ms", "us", "us", "us", "ns", "ns", "ns")  # precision by number of fractional digits
 _DATE = re.compile(r"(?:19|20)[0-9]{2}(?:0[1-9]|1[0-2])(?:0[1-9]|[12][0-9]|3[01])(?:[0-9]{4}|[0-9]{6}|[0-9]{9})")
 _COUNT = re.compile(r"[0-9]{10,19}(?:\.[0-9]{1,30})?", re.ASCII)
 _RIGHT = "a time is RFC 3339 with a zone, or a number of 10 digits (s), 13 (ms), 16 (us) or 19 (ns)"
 
 
 class Times:
-    """Reads the times of one event. unknown: those that are not certain, as they stood there."""
+    """Parses the timestamps of one event. `unknown` collects the ambiguous ones as they were written."""
 
     def __init__(self, zone: tzinfo | None) -> None:
         self._zone = zone
         self.unknown: list[str] = []
 
     def read(self, fields: Mapping[str, Any]) -> dict[str, str]:
-        """The times among the fields as nanoseconds, and how exact `at` is where nothing says so. Raises `Rejected`."""
+        """Return the timestamp fields in nanoseconds, plus the precision of `at` if none is given.
+
+        Raises `Rejected`.
+        """
         given_precision = fields.get("precision", "")
         found: dict[str, str] = {}
         for field in TIMES:
@@ -57,7 +61,7 @@ class Times:
         return found
 
     def _one(self, field: str, given: Any, told: str) -> tuple[str, str]:
-        """told: the precision that the event gives."""
+        """Return one timestamp in nanoseconds and its precision. `told` is the precision that the event declares."""
         text = given.strip() if type(given) is str else ""
         if is_iso(text):
             stamp, precision = iso(text, self._zone)
@@ -78,12 +82,15 @@ class Times:
 
 
 def _is_nanoseconds(digits: str, is_count: bool) -> bool:
-    """True for a number whose size tells no other unit. is_count: it is no date written together."""
+    """Return whether the number's length can only mean nanoseconds.
+
+    With `is_count`, skip the check for a compact date.
+    """
     return len(digits) in NANOSECONDS and (is_count or _DATE.fullmatch(digits) is None)
 
 
 def _count(text: str) -> tuple[str, str]:
-    """Nanoseconds and precision of a count since 1970; ("", "") for one whose size tells no unit."""
+    """Convert an epoch count to nanoseconds and a precision. Return ("", "") if its length implies no unit."""
     whole, _, fraction = text.partition(".")
     unit, power = _UNITS.get(len(whole), ("", 0))
     if not unit or whole[0] == "0" or not _COUNT.fullmatch(text):

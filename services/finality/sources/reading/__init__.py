@@ -1,10 +1,10 @@
-"""What every source shares: the records of a file however it was saved, and bytes from outside to plain values.
+"""Shared input handling for all sources: reads records from files in any encoding, and parses untrusted bytes.
 
-| a source needs | it uses |
+| Purpose | Function |
 | --- | --- |
-| the records of a JSON or YAML file, pages of an API among them | `documents.read_json(path, pages, lists)` |
-| lines, as of a table | `documents.read_lines(path)` |
-| the members of a record, for `looks_like` | `members.members(value)` |
-| the value of a record, for `map` | `payload.json_object(value)` |
-| a message for a form of its system that is not read | `other_forms.OtherForm`, in its attribute `other_forms` |
+| read the records of a JSON or YAML file, including API pages | `documents.read_json(path, pages, lists)` |
+| read lines, such as the rows of a table | `documents.read_lines(path)` |
+| inspect a record's top-level fields, for `looks_like` | `members.members(value)` |
+| parse a record, for `map` | `payload.json_object(value)` |
+| explain an unsupported format | `other_forms.OtherForm`, in the source's attribute `other_forms` |
 """

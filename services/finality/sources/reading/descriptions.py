@@ -1,4 +1,4 @@
-"""Helpers for the fields that tell people which job an event is about: series, message, URL and trigger."""
+"""Helpers for an event's descriptive fields: series, message, URL and trigger."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _TROUBLE = frozenset(("FAILED", "RETRYING", "CANCELLED", "INCONCLUSIVE"))
 
 
 def series_of(*parts: str) -> str:
-    """The parts that are known, joined by slashes."""
+    """Build a series name by joining the non-empty parts with slashes."""
     return clip("/".join(filter(None, parts)), MAX_SERIES)
 
 
@@ -38,7 +38,7 @@ def message_of(phase: str, *texts: str) -> str:
 
 
 def url_of(*addresses: str) -> str:
-    """The first HTTP or HTTPS address that fits into an event."""
+    """Return the first HTTP or HTTPS URL that fits into an event, or ""."""
     for address in addresses:
         if address.startswith(("https://", "http://")) and len(address) <= MAX_URL and address.isprintable():
             return address
@@ -46,13 +46,13 @@ def url_of(*addresses: str) -> str:
 
 
 def with_placement(labels: dict[str, str], **found: str) -> dict[str, str]:
-    """The labels with those of `found` that are known, such as node and user. A user's label of that name stays."""
+    """Add the non-empty placement labels in `found`, such as node and user. A user's label of the same name wins."""
     known = {name: clip(text, 256) for name, text in found.items() if text}
     return known | labels if known else labels
 
 
 def seconds_of(time: str) -> str:
-    """A time of an event as the value of a metric: seconds since 1970."""
+    """Convert an event timestamp to a metric value in seconds since 1970."""
     return f"{Decimal(time).scaleb(-9).normalize():f}"
 
 

@@ -1,13 +1,13 @@
-"""The records of a file, as a topic would carry them: lines, or JSON documents however they are laid out.
+"""Splits a file into records, as they would appear on a Kafka topic: lines, or JSON documents in any layout.
 
-A JSON file may hold one document a line, one over many lines, several one behind the other (as `kubectl get -w -o json`
-and paged API calls print them), an array of them, or YAML. Blank lines, commas and the brackets of an array around
-documents mean nothing: the entries of an array are records. A document that is broken or cut off ends where no comma
-joins it to the next line; reading goes on there, so that each sound record still counts.
+A JSON file may contain one document per line, one multi-line document, concatenated documents (as printed by `kubectl
+get -w -o json` and paged API calls), an array of documents, or YAML. Blank lines, commas and the brackets of an
+enclosing array are ignored, so each array entry is a record. A malformed or truncated document ends at the first line
+that no comma joins to it. Reading resumes there, so that every valid record is still read.
 
-An answer of an API may wrap its records in a list, and a source says under which names: `pages` where each entry is a
-record by itself, `lists` where an entry needs the document around it. Both are given entry by entry, for a broker takes
-no message as long as a list may be.
+An API response may wrap its records in a list, and the source passes the names of such fields. An entry of a `pages`
+field is a record by itself, while an entry of a `lists` field needs the enclosing document. Both are yielded one entry
+at a time, because a whole list may exceed the broker's message size limit.
 
 Source: RFC 7464 (record separators), ndjson.org; the JSON output of kubectl and of the GitHub command line.
 """
@@ -33,12 +33,12 @@ from finality.sources.reading.yaml_documents import is_yaml, read_yaml
 __all__ = ["read_documents", "read_json", "read_lines"]
 
 _BLANK = b" \t\r\n\x00\x1a\x1e"
-_OUTSIDE = _BLANK + b"[],"  # between the records of an array
+_OUTSIDE = _BLANK + b"[],"  # bytes that may appear between the records of an array
 _BETWEEN = re.compile(r"[\s,\[\]\x1a\x1e\x00\ufeff]*")
 # Ends at the closing quote, or at the end of the text: every opening quote matches, so that time stays linear.
 _QUOTED = re.compile(rb'"(?:[^"\\]++|\\.)*+(?:"|\\?\Z)', re.DOTALL)
-_KEPT = 512  # bytes of a member that is repeated around each entry of any list
-_REPEATED = 16 << 20  # bytes that one longer member may take, around all entries together
+_KEPT = 512  # Enclosing fields of up to this many bytes are always copied to each list entry.
+_REPEATED = 16 << 20  # A longer field is copied only if all its copies fit into this many bytes.
 _scan = JSONDecoder().raw_decode
 _array = msgspec.json.Decoder(list[msgspec.Raw])
 _object = msgspec.json.Decoder(dict[str, msgspec.Raw])
@@ -46,9 +46,10 @@ _any = msgspec.json.Decoder(msgspec.Raw)
 
 
 def read_lines(path: Path, skip_blank: bool = True) -> Iterator[Reading]:
-    """The lines of a file without their ends. One over the limit is yielded cut, with its fault.
+    """Yield the lines of a file without line endings. A line over the size limit is truncated and carries an error.
 
-    Raises `DependencyError` when the file cannot be opened, `UsageError` when it is packed in a way that is not read.
+    Raises `DependencyError` if the file cannot be opened, and `UsageError` for an unsupported compression or archive
+    format.
     """
     file = _opened(path)
     with file.content() as content:
@@ -59,8 +60,10 @@ def read_lines(path: Path, skip_blank: bool = True) -> Iterator[Reading]:
 
 
 def read_json(path: Path, pages: Sequence[str] = (), lists: Sequence[str] = ()) -> Iterator[Reading]:
-    """The records of a JSON or YAML file, see above. Errors as `read_lines`, and `UsageError` for a document over the
-    limit of a file."""
+    """Yield the records of a JSON or YAML file, as the module docstring describes.
+
+    Raises the same errors as `read_lines`, and `UsageError` for a document larger than `MAX_FILE_BYTES`.
+    """
     names = [f'"{name}"'.encode() for name in (*pages, *lists)]
     for reading in _opened(path).shared(_documents):
         if any(name in reading.value for name in names):
@@ -83,7 +86,7 @@ def _opened(path: Path) -> InputFile:
 
 
 def _lines(file: InputFile, content: BufferedIOBase, limit: int) -> Iterator[tuple[int, bytes, int]]:
-    """Number, content and true size of each line; what is over the limit is counted and dropped."""
+    """Yield the number, content and full size of each line. Bytes beyond the limit are counted but dropped."""
     number = 0
     while line := fetch(file, lambda: content.readline(limit + 2)):
         number += 1
@@ -98,14 +101,14 @@ def _too_large(size: int) -> str:
 
 
 class _Open:
-    """A document that goes on over the next lines. depth: of brackets that are not closed yet; 0 = none is open."""
+    """Accumulates a multi-line document. `depth` counts the unclosed brackets, and is 0 if no document is open."""
 
     def __init__(self) -> None:
         self.depth = self.size = self.number = 0
         self.parts: list[bytes] = []
 
     def add(self, part: bytes, number: int) -> None:
-        """One more line."""
+        """Append a line."""
         if not self.parts:
             self.number = number
         bare = _QUOTED.sub(b"", part)
@@ -114,11 +117,11 @@ class _Open:
         self.parts.append(part)
 
     def goes_on(self, part: bytes) -> bool:
-        """False for a line that cannot follow: between two values stands a comma, at the one end or the other."""
+        """Return whether the line can continue the document. Two values need a comma or colon between them."""
         return self.parts[-1][-1:] in b"{[,:" or part[:1] in b"}],:"
 
     def take(self) -> bytes:
-        """All of it; then none is open."""
+        """Return the accumulated document and reset the buffer."""
         whole = b"\n".join(self.parts)
         self.parts.clear()
         self.depth = self.size = 0
@@ -126,7 +129,7 @@ class _Open:
 
 
 def _documents(file: InputFile, limit: int = 0) -> Iterator[Reading]:
-    """The documents of a file, whatever lines they stand on."""
+    """Yield the documents of a file, however they are split across lines."""
     limit = limit or MAX_FILE_BYTES
     with file.content() as content:
         begun = False
@@ -163,8 +166,10 @@ def _documents(file: InputFile, limit: int = 0) -> Iterator[Reading]:
 
 
 def _unframed(lines: Iterator[tuple[int, bytes, int]]) -> Iterator[tuple[int, bytes, int]]:
-    """Lines without the five bytes that Confluent's serializers put before JSON: a zero and the schema's id. One of the
-    id's bytes may be a line break."""
+    """Strip the five-byte prefix (a zero and the schema ID) that Confluent's serializers put before JSON.
+
+    A byte of the schema ID may be a newline.
+    """
     begun = b""
     for number, line, size in lines:
         if begun or line[0] == 0:
@@ -202,7 +207,7 @@ def _array_of(value: bytes) -> list[msgspec.Raw] | None:
 
 
 def _broken(document: _Open, name: str) -> Iterator[Reading]:
-    """What was begun and has no end: the lines in it that are records by themselves, and what lies between them."""
+    """Salvage an unterminated document: yield each line that is a complete record, and the text between those lines."""
     number = document.number
     rest: list[bytes] = []
     for place, part in enumerate(document.take().split(b"\n"), number):
@@ -219,7 +224,7 @@ def _broken(document: _Open, name: str) -> Iterator[Reading]:
 
 
 def _split(whole: bytes, name: str, line: int) -> Iterator[Reading]:
-    """The records of a text: one document, or several. What is broken goes on to where the next one seems to begin."""
+    """Split a text into one or more documents. A malformed one extends to where the next one appears to begin."""
     alone = whole.rstrip(_OUTSIDE)
     if _is_json(alone):
         yield Reading(alone, (), f"{name}:{line}")
@@ -238,13 +243,13 @@ def _split(whole: bytes, name: str, line: int) -> Iterator[Reading]:
         except JSONDecodeError as error:
             end = text.find("}{", error.pos) + 1 or len(text)
         except RecursionError:
-            end = len(text)  # deeper than any record: whoever maps it says so
+            end = len(text)  # The nesting is too deep, which the source reports when it maps the record.
         yield Reading(text[place:end].encode("utf-8", "surrogateescape").rstrip(), (), f"{name}:{line}")
         place = end
 
 
 def _entries(reading: Reading, pages: Sequence[str], lists: Sequence[str]) -> Iterator[Reading]:
-    """The records of a list in a document, or the document as it is."""
+    """Yield one record per entry of the document's list, or the document itself if there is nothing to split."""
     try:
         box: dict[str, Any] = _object.decode(reading.value)
     except (msgspec.DecodeError, RecursionError, UnicodeDecodeError):

@@ -22,14 +22,14 @@ class CountedReader(BufferedReader):
     count = 0
 
     def read(self, size: int | None = -1) -> bytes:
-        """At most `size` bytes."""
+        """Read at most `size` bytes."""
         piece = super().read(_STEP if size is None or size < 0 else min(size, _STEP))
         self.count += len(piece)
         return piece
 
 
 def within_ratio(path: Path, packed: CountedReader, pieces: Iterator[bytes]) -> Iterator[bytes]:
-    """The unpacked pieces. Those above the ratio are held back until others follow. Raises `UsageError` for a bomb."""
+    """Yield decompressed chunks, holding them back while the ratio is exceeded. Raises `UsageError` for a bomb."""
     held: list[bytes] = []
     size = begin = 0
     for piece in pieces:

@@ -1,10 +1,10 @@
-"""A file of job events, opened once: its content as UTF-8 from the beginning, however often it is asked for.
+"""Opens a file of job events once, and lets callers read it from the start as UTF-8 several times.
 
-A pipe can be read only once, and finding a file's source means looking at its first records before they are read. So
-what was read of a pipe is kept until `settle` says that the next reading is the last one. `-` is standard input.
+A pipe can be read only once, but source detection must inspect the first records before the real read. Data read from a
+pipe is therefore buffered until `settle` announces the last read. `-` means standard input.
 
-Whatever the file is saved as, its content is given as UTF-8 without a byte order mark and with lines that end in LF:
-gzip and zstd are unpacked, UTF-16 and UTF-32 recoded, lines that end in CR alone (as old spreadsheets write) mended.
+The content is always returned as UTF-8 with LF line endings and no byte order mark. gzip and zstd are decompressed,
+UTF-16 and UTF-32 are transcoded, and bare CR line endings (from old spreadsheets) are converted.
 
 Source: Unicode 17, section 23.8 (byte order marks); RFC 1952 and RFC 8878 (first bytes of gzip and zstd).
 """
@@ -30,9 +30,9 @@ from finality.sources.reading.other_forms import refuse_packed, shown_path
 __all__ = ["InputFile", "fetch", "open_input"]
 
 _CHUNK = 1 << 20
-_LOOK = 1 << 16  # of the beginning, by which line ends are told
+_LOOK = 1 << 16  # leading bytes inspected to detect the line ending
 _GZIP, _ZSTD = b"\x1f\x8b", b"\x28\xb5\x2f\xfd"
-_MARKS = (  # UTF-32 first: its mark begins with that of UTF-16
+_MARKS = (  # UTF-32 comes first, because its byte order mark starts with that of UTF-16.
     (codecs.BOM_UTF32_LE, "utf-32-le"),
     (codecs.BOM_UTF32_BE, "utf-32-be"),
     (codecs.BOM_UTF16_LE, "utf-16-le"),
@@ -41,28 +41,37 @@ _MARKS = (  # UTF-32 first: its mark begins with that of UTF-16
 
 
 class InputFile(PosixPath):
-    """A path whose file is opened once. It stands wherever a path does; readers of this room see the difference."""
+    """A path that opens its file only once.
+
+    It works as a normal path, and this package's readers reuse the open file.
+    """
 
     limits_expansion = False  # Whether a compression bomb is rejected; see `expansion.py`.
     _opening: _Opening | None = None
     _begun: _Begun | None = None
 
     def content(self) -> BufferedIOBase:
-        """The content from its beginning. Errors as `open_input`."""
+        """Return a stream of the content from the start. Raises the same errors as `open_input`."""
         if self._opening is None:
             self._opening = _Opening(self)
         return _as_utf8(self, self._opening.read_from_start())
 
     def settle(self) -> None:
-        """The next `content` is the last one: nothing more of a pipe needs to be kept. Errors as `open_input`."""
+        """Stop buffering a pipe, because the next `content` call is the last.
+
+        Raises the same errors as `open_input`.
+        """
         if self._opening is None:
             self._opening = _Opening(self)
         self._opening.keeps = False
         self._begun = None
 
     def shared(self, read: Callable[[InputFile], Iterator[Any]]) -> Iterator[Any]:
-        """What `read` gives of the file. All who ask before `settle` share one reading of its beginning, for a single
-        record may be as long as the file."""
+        """Return the items that `read` yields for this file.
+
+        All calls before `settle` share one pass over the start of the file, because a single record may be as large as
+        the file.
+        """
         if self._opening is not None and not self._opening.keeps:
             return read(self)
         if self._begun is None:
@@ -71,12 +80,12 @@ class InputFile(PosixPath):
 
     @property
     def plain_size(self) -> int:
-        """Bytes of a regular file as it lies on disk; 0 for a pipe."""
+        """The size of a regular file on disk in bytes, or 0 for a pipe."""
         return self._opening.size if self._opening is not None else 0
 
 
 class _Begun(NamedTuple):
-    """What was read so far, and what goes on with it."""
+    """The items read so far, and the iterator over the rest."""
 
     seen: list[Any]
     rest: Iterator[Any]
@@ -91,7 +100,7 @@ class _Begun(NamedTuple):
 
 
 class _Opening:
-    """An open file, and what was read of it where it cannot be read twice. keeps: it may be read again."""
+    """An open file, with a buffer of the data already read if it is a pipe. While `keeps` is set, it can be reread."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -104,14 +113,14 @@ class _Opening:
         self._begin, self.size = _extent(self._file)
         self.keeps = True
         self._kept = bytearray()
-        self._taken = 0  # bytes that a pipe has given
+        self._taken = 0  # bytes read from the pipe so far
 
     def __del__(self) -> None:
         if str(self._path) != "-" and hasattr(self, "_file"):
             self._file.close()
 
     def read_from_start(self) -> Iterator[bytes]:
-        """The bytes of the file in pieces. Raises `UsageError` where a pipe does not hold them any more."""
+        """Yield the file's bytes in chunks. Raises `UsageError` if a pipe's data is no longer buffered."""
         place = 0
         while piece := self._take(place):
             place += len(piece)
@@ -134,18 +143,18 @@ class _Opening:
 
 
 def _extent(file: IO[bytes]) -> tuple[int, int]:
-    """Where a regular file stands, and how much is left of it; (-1, 0) for a pipe, which knows neither."""
+    """Return the position and remaining size of a regular file, or (-1, 0) for a pipe."""
     try:
         told = os.fstat(file.fileno())
         if stat.S_ISREG(told.st_mode):
             return file.tell(), told.st_size - file.tell()
     except OSError:
-        pass  # a stand-in for standard input, without a file behind it
+        pass  # Standard input was replaced by an object without a file descriptor.
     return -1, 0
 
 
 class _Pieces(RawIOBase):
-    """Pieces of bytes as a file."""
+    """Presents an iterator of byte chunks as a readable file."""
 
     def __init__(self, pieces: Iterator[bytes]) -> None:
         self._pieces = pieces
@@ -167,15 +176,19 @@ class _Pieces(RawIOBase):
 
 
 def open_input(path: Path) -> BufferedIOBase:
-    """The content of a file as UTF-8, from its beginning.
+    """Return a stream of the file's content as UTF-8, from the start.
 
-    Raises `DependencyError` where it cannot be opened, `UsageError` where it is packed in a form that is not read.
+    Raises `DependencyError` if the file cannot be opened, and `UsageError` for an unsupported compression or archive
+    format.
     """
     return (path if isinstance(path, InputFile) else InputFile(path)).content()
 
 
 def fetch(path: Path, take: Callable[[], bytes]) -> bytes:
-    """What `take` reads of a file. Raises `UsageError` for damaged gzip, `DependencyError` for a broken disk."""
+    """Call `take` to read from a file.
+
+    Raises `UsageError` for damaged gzip data and `DependencyError` for I/O errors.
+    """
     try:
         return take()
     except (EOFError, zlib.error, gzip.BadGzipFile) as error:
@@ -224,7 +237,7 @@ def _from_zstd(path: Path, packed: IO[bytes]) -> Iterator[bytes]:
 
 
 def _look(path: Path, pieces: Iterator[bytes]) -> tuple[bytes, Iterator[bytes]]:
-    """The first bytes, enough to tell the form, and all pieces with them."""
+    """Peek at enough leading bytes to detect the format. Return them and an iterator over the complete content."""
     head = b""
     while len(head) < 512 and (piece := fetch(path, lambda: next(pieces, b""))):
         head += piece
@@ -243,7 +256,7 @@ def _without(pieces: Iterator[bytes], count: int) -> Iterator[bytes]:
 
 
 def _unmarked(head: bytes) -> str:
-    """UTF-16 without a mark, by the empty half of its first characters; "" for anything else."""
+    """Detect UTF-16 without a byte order mark by the zero bytes in its first characters. Return the codec or ""."""
     first = head[:4]
     if len(first) == 4 and first[1] == first[3] == 0 and first[0] and first[2]:
         return "utf-16-le"

@@ -1,4 +1,4 @@
-"""Pages of an API and lists of objects: each entry is mapped by itself, and a bad one loses no other."""
+"""Maps API pages and lists of objects one entry at a time, so that an invalid entry does not affect the others."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _page = msgspec.json.Decoder(list[msgspec.Raw])
 
 
 def first_members(value: bytes) -> Members:
-    """The outermost members of a record, or of the first entry of a page; none for anything else."""
+    """Return the top-level fields of a record or of a list's first entry. The result is empty for other input."""
     while value[:64].lstrip()[:1] == b"[":
         try:
             value = bytes(_page.decode(value)[0])
@@ -28,7 +28,7 @@ def first_members(value: bytes) -> Members:
 
 
 def _flat(items: Iterable[Any]) -> Iterator[Any]:
-    """The entries of a page, or of several pages in a list."""
+    """Yield the entries of a page, or of a list of pages."""
     for item in items:
         if type(item) is list:
             yield from item
@@ -37,9 +37,9 @@ def _flat(items: Iterable[Any]) -> Iterator[Any]:
 
 
 def map_items(items: Iterable[Any], one: Callable[[dict[str, Any]], Mapped], whole: Mapped = NOTHING) -> Mapped:
-    """What all entries say, behind what is known of the whole. A bad one is counted as `item:CODE`.
+    """Map each entry and append the results to `whole`. An invalid entry is reported as `item:CODE`.
 
-    Raises `Rejected` where nothing but bad ones stand there.
+    Raises `Rejected` if an entry is invalid and there are no events at all.
     """
     events: list[Event] = list(whole.events)
     unknown: list[str] = list(whole.unknown)
@@ -61,6 +61,6 @@ def map_items(items: Iterable[Any], one: Callable[[dict[str, Any]], Mapped], who
 
 
 def rows_of(box: dict[str, Any], name: str) -> list[dict[str, Any]]:
-    """The objects in a list of an object; none where it is missing or no list."""
+    """Return the objects in the list field `name`, or [] if the field is missing or is not a list."""
     rows = box.get(name)
     return [row for row in rows if type(row) is dict] if type(rows) is list else []

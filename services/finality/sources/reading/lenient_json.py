@@ -1,12 +1,12 @@
-"""JSON as programs write it against the standard, for documents that a strict reader refuses.
+"""A fallback parser for non-standard JSON that the strict parser rejects.
 
-Python writes NaN and Infinity, and half a surrogate pair for a file name that is no text; Windows writes bytes that are
-not UTF-8, and a byte order mark. None of that may cost the ending that stands beside it. Numbers keep their value; what
-is no text becomes a lone surrogate, which `clip` shows as U+FFFD and job keys refuse (KEY_NOT_TEXT).
+Python writes NaN and Infinity, and lone surrogates for undecodable file names. Windows programs write non-UTF-8 bytes
+and a byte order mark. None of these may cause the outcome in the same record to be lost. Numbers keep their value.
+Invalid bytes become lone surrogates, which `clip` replaces with U+FFFD and job keys reject (KEY_NOT_TEXT).
 
-Slower than the strict reader, and still linear. Codes: as `payload`.
+This parser is slower than the strict one, but still takes linear time. It uses the same rejection codes as `payload`.
 
-Source: RFC 8259 section 8.2 (half pairs), PEP 383 (bytes as surrogates); json of Python's library, "Infinite and NaN".
+Source: RFC 8259 section 8.2 (unpaired surrogates), PEP 383 (bytes as surrogates); Python's json, "Infinite and NaN".
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ __all__ = ["lenient_value", "text_of", "unique"]
 
 
 def text_of(value: bytes) -> str:
-    """Bytes as text, whatever they are: each that is not UTF-8 becomes a lone surrogate. A leading mark is left out."""
+    """Decode any bytes and drop a byte order mark. Each byte that is not valid UTF-8 becomes a lone surrogate."""
     if value.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         return value.decode("utf-16", "replace")
     return value.removeprefix(codecs.BOM_UTF8).decode("utf-8", "surrogateescape")
 
 
 def lenient_value(value: bytes, why: str) -> Any:
-    """The value of one document. why: what the strict reader said. Raises `Rejected`."""
+    """Parse one document. `why` is the strict parser's error message. Raises `Rejected`."""
     try:
         return json.loads(text_of(value), object_pairs_hook=unique, parse_int=_whole)
     except RecursionError:
@@ -39,7 +39,10 @@ def lenient_value(value: bytes, why: str) -> Any:
 
 
 def unique(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    """The members of an object. Raises `Rejected` where one is named twice: two readers would take different values."""
+    """Build an object from its pairs.
+
+    Raises `Rejected` for a duplicate key, since parsers disagree on which one wins.
+    """
     members = dict(pairs)
     if len(members) != len(pairs):
         seen: set[str] = set()
@@ -51,7 +54,7 @@ def unique(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 
 def _whole(digits: str) -> int | float:
-    """As the strict reader: what is no 64-bit number is a double."""
+    """Parse an integer as the strict parser does: one that exceeds 64 bits becomes a float."""
     number = int(digits) if len(digits) <= 20 else 2**64
     return number if -(2**63) <= number < 2**64 else float(digits)
 

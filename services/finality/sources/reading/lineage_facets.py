@@ -1,4 +1,4 @@
-"""What the facets of an OpenLineage run say about its schedule and its page, and whether its ID is shared.
+"""Reads an OpenLineage run's schedule, placement and URL from its facets, and detects shared run IDs.
 
 Source: OpenLineage spec 2-0-2 (NominalTimeRunFacet), the Airflow provider's DagRunInfo and TaskInstanceInfo, and the
 Spark integration's SparkApplicationDetailsFacet; dagster-openlineage 0.2 (`adapter.py`, `storage.py`).
@@ -81,7 +81,7 @@ def schedule_of(facets: dict[str, Any], started: str, zone: tzinfo | None) -> tu
 
 
 def placement_of(facets: dict[str, Any], job_facets: dict[str, Any]) -> dict[str, str]:
-    """Where, from which commit and for whom a run ran. What its facets do not say is missing or empty."""
+    """Return a run's placement labels, such as node, commit and user. Unknown ones are missing or empty."""
     found = {}
     if "spark_applicationDetails" in facets:  # Airflow's facet does not name the host.
         spark = object_at(facets, "spark_applicationDetails")

@@ -1,9 +1,9 @@
-"""What a record is, by the members of its outermost object: the base of every `looks_like`.
+r"""Gives cheap access to a record's top-level JSON fields, which every `looks_like` uses to detect its source.
 
-Text that stands somewhere in the bytes says little: a CloudEvent carries a CDEvent, a facet may quote any key, and some
-encoders write `\\/` for `/`. (That a name stands nowhere in them says enough, and quickly.) So the outermost object is
-read, its values only skipped, and each of them when asked for. All sources ask about the same record, one after the
-other: it is read once for all of them.
+Finding a substring in the raw bytes proves little: a CloudEvent can wrap a CDEvent, a facet may quote any key, and some
+encoders write `\/` for `/`. (The absence of a name is conclusive, and quick to check.) This module therefore parses the
+outermost object and decodes each value only on demand. All sources inspect the same record in turn, so the last result
+is cached.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ from finality.sources.reading.payload import json_value
 __all__ = ["Members", "members"]
 
 _NAME = re.compile(rb'"([A-Za-z_@-][A-Za-z0-9_@-]{0,63})"\s*:')
-_HEAD = 65_536  # bytes of a broken document in which names are looked for
+_HEAD = 65_536  # leading bytes of a malformed document that are searched for field names
 _object = msgspec.json.Decoder(dict[str, msgspec.Raw])
 _text = msgspec.json.Decoder(str)
 
 
 class Members:
-    """The outermost members of a record; none where it is no JSON object."""
+    """The top-level fields of a record. It is empty if the record is not a JSON object."""
 
     __slots__ = ("_values",)
 
@@ -41,22 +41,22 @@ class Members:
         return bool(self._values)
 
     def has(self, *names: str) -> bool:
-        """True when all of these are there."""
+        """Return whether all of these fields are present."""
         return all(name in self._values for name in names)
 
     def among(self, names: Collection[str]) -> bool:
-        """True when there are no others than these."""
+        """Return whether the record has no fields other than these."""
         return all(name in names for name in self._values)
 
     def inner(self, name: str) -> Members:
-        """The members of an inner object; none where it is something else."""
+        """Return the fields of a nested object. The result is empty if the value is not an object."""
         value = self._values.get(name)
         if type(value) is msgspec.Raw:
             return Members(_open(value))
         return Members(value if type(value) is dict else {})
 
     def text(self, name: str) -> str:
-        """A text; "" where it is missing or something else."""
+        """Return a string field, or "" if it is missing or has another type."""
         value = self._values.get(name)
         if type(value) is msgspec.Raw:
             try:
@@ -66,7 +66,7 @@ class Members:
         return value if type(value) is str else ""
 
     def is_list(self, name: str) -> bool:
-        """True when a member is a list."""
+        """Return whether a field is a list."""
         value = self._values.get(name)
         return bytes(memoryview(value)[:1]) == b"[" if type(value) is msgspec.Raw else type(value) is list
 
@@ -76,7 +76,7 @@ _latest: tuple[bytes, Members] = (b"", _NONE)
 
 
 def members(value: bytes) -> Members:
-    """The outermost members of a record. Never raises."""
+    """Return the top-level fields of a record. Never raises."""
     global _latest
     known, found = _latest
     if known is not value:
@@ -101,6 +101,7 @@ def _read(value: bytes) -> Members:
         return Members(found)
     try:
         whole = json_value(value)
-    except Rejected:  # cut off or broken: names near its beginning still tell whose dead letter it is
+    # The record is truncated or malformed. Field names near its start still identify the source for the dead letter.
+    except Rejected:
         whole = {name.decode(): None for name in _NAME.findall(value, 0, _HEAD)}
     return Members(whole if type(whole) is dict else {})

@@ -1,8 +1,8 @@
-r"""Forms of known systems that are not read, and the command that gives the one that is.
+r"""Recognizes unsupported input formats and suggests a command that produces a supported one.
 
-Packed files are told by their first bytes, all others by what the first part of their text holds. The first row that
-fits is the answer: the most particular form stands first. A source names forms of its own system in its attribute
-`other_forms`, which are looked at before those below:
+Archives and binary files are recognized by their magic bytes, and text formats by a pattern on the start of the text.
+The first match wins, so the most specific patterns come first. A source lists the unsupported formats of its own system
+in its attribute `other_forms`, which is checked before the patterns here:
 
     other_forms = (OtherForm(r'.*"type"\s*:\s*"log_line"', "the log of dbt before 1.4", "target/run_results.json"),)
 
@@ -23,9 +23,12 @@ __all__ = ["OtherForm", "refuse_packed", "remedy", "shown_path"]
 
 
 class OtherForm(NamedTuple):
-    """A form that is not read. shape: pattern for the beginning of the text, case ignored; JSON and YAML stand on one
-    line. It must take linear time: nothing after a first repetition may make it try that one anew (`++`, `(?>…)`).
-    what: its name for people. command: gives the form that is read."""
+    """An unsupported input format.
+
+    `shape` is a case-insensitive regular expression for the start of the text, with JSON joined into one line. It must
+    run in linear time, so use `++` or `(?>…)` to prevent backtracking into an earlier repetition. `what` names the
+    format for users, and `command` produces a supported format.
+    """
 
     shape: str
     what: str
@@ -33,7 +36,7 @@ class OtherForm(NamedTuple):
 
 
 _READ = "finality sources check -"
-_PACKED = (  # first bytes, what it is, what to do with FILE
+_PACKED = (  # magic bytes, format name, remedy for FILE
     (b"PK\x03\x04", "a zip archive", f"unpack it: unzip -p FILE | {_READ}"),
     (b"\xfd7zXZ\x00", "an xz file", f"unpack it: xz -dc FILE | {_READ}"),
     (b"BZh", "a bzip2 file", f"unpack it: bzip2 -dc FILE | {_READ}"),
@@ -51,7 +54,7 @@ _PACKED = (  # first bytes, what it is, what to do with FILE
 _TAR = (b"ustar", "a tar archive", f"unpack it: tar -xOf FILE | {_READ}")
 _WORKBOOK = ("an Excel workbook", "save it as CSV (UTF-8)")
 
-_PROBE = 65_536  # characters of a file that are looked at
+_PROBE = 65_536  # leading characters of a file that are inspected
 _KUBECTL = "kubectl get … -o json"
 _SACCT = "sacct --parsable2 --allusers"
 _FORMS = tuple(
@@ -118,13 +121,13 @@ _FORMS = tuple(
 
 
 def shown_path(path: Path) -> str:
-    """A path in a message, where one line must hold it."""
+    """Format a path for a one-line message, shortening it if necessary."""
     text = str(path)
     return "standard input" if text == "-" else text if len(text) <= 80 else f"…{text[-79:]}"
 
 
 def refuse_packed(path: Path, head: bytes) -> None:
-    """Raise `UsageError` for a file whose first bytes are those of a packed form that is not read."""
+    """Raise `UsageError` if the file starts with the magic bytes of an unsupported archive or binary format."""
     found = next(((what, remedy) for mark, what, remedy in _PACKED if head.startswith(mark)), None)
     if found is None and head[257:262] == _TAR[0]:
         found = _TAR[1:]
@@ -139,9 +142,9 @@ def refuse_packed(path: Path, head: bytes) -> None:
 
 
 def remedy(head: bytes, forms: Iterable[OtherForm] = ()) -> str:
-    """What a text that no source knows probably is, and which command gives the form that is read; "" = no idea.
+    """Guess the format of unrecognized input and suggest a command that produces a supported one, or return "".
 
-    forms: those that the sources name.
+    `forms` lists the formats declared by the sources.
     """
     text = head[:_PROBE].decode("utf-8", "replace")
     flat = " ".join(text.split("\n")[:400]) if text.lstrip()[:1] in ("{", "[") else text

@@ -1,14 +1,14 @@
-"""Bytes from outside to plain values, within limits.
+"""Parses untrusted bytes into plain values, within size and depth limits.
 
-Whatever the bytes are, reading them takes linear time and ends in a value or in `Rejected`. A JSON object that names a
-key twice is refused, since two readers would take different values from it. What programs write against the standard is
-read all the same, see `lenient_json.py`.
+For any input, parsing takes linear time and either returns a value or raises `Rejected`. A JSON object with a duplicate
+key is rejected, because parsers disagree on which value wins. Common non-standard JSON is still accepted; see
+`lenient_json.py`.
 
-The check for duplicate keys costs a second pass only where it must: a document that equals its own re-encoding has
-none, for an encoder cannot write a key twice.
+The duplicate-key check needs a second pass only if the document differs from its own re-encoding, because an encoder
+never writes a key twice.
 
-Codes: TOO_LARGE, NOT_UTF8, BAD_JSON (broken or cut off), TOO_DEEP, DUPLICATE_KEY, NOT_AN_OBJECT, BAD_FIELD (a field of
-another type than the format says). The limits stand in `limits.py`.
+Rejection codes: TOO_LARGE, NOT_UTF8, BAD_JSON (malformed or truncated), TOO_DEEP, DUPLICATE_KEY, NOT_AN_OBJECT,
+BAD_FIELD (a field has the wrong type). The limits are in `limits.py`.
 
 Source: RFC 8259; RFC 7493 section 2.3 (names are unique).
 """
@@ -50,15 +50,15 @@ __all__ = [
     "text_of",
 ]
 
-_SMALL = 65_536  # bytes of a document that may be written with indentation
-_EXACT = 2**53  # below it a double holds every whole number
+_SMALL = 65_536  # the largest document, in bytes, whose depth is checked with `_is_shallow`
+_EXACT = 2**53  # A double represents every integer below this exactly.
 # The original of each text that `clip` has cut in the current record, so that the scrubber can see all of it.
 UNCUT: ContextVar[dict[str, str] | None] = ContextVar("uncut", default=None)
-_NO_TEXT = re.compile("[\ud800-\udfff]")  # what `text_of` makes of bytes that are not UTF-8
+_NO_TEXT = re.compile("[\ud800-\udfff]")  # the lone surrogates that `text_of` produces for invalid UTF-8
 
 
 def json_value(value: bytes) -> Any:
-    """The value of one JSON document. Raises `Rejected`."""
+    """Parse one JSON document. Raises `Rejected`."""
     if len(value) > MAX_BYTES:
         raise Rejected("TOO_LARGE", f"{size_text(len(value))}, at most {size_text(MAX_BYTES)} a record")
     if len(value) > MAX_PARTS and value.count(b",") > MAX_PARTS:
@@ -78,7 +78,7 @@ def json_value(value: bytes) -> Any:
 
 
 def json_object(value: bytes) -> dict[str, Any]:
-    """The members of one JSON object. Raises `Rejected`."""
+    """Parse one JSON document that must be an object. Raises `Rejected`."""
     parsed = json_value(value)
     if type(parsed) is not dict:
         raise Rejected("NOT_AN_OBJECT", "the document must be a JSON object")
@@ -97,13 +97,13 @@ class PartReader:
         self._parts = None if parts is None else parts(wanted, MAX_DEPTH)
 
     def read(self, value: bytes) -> dict[str, Any]:
-        """The members of one object. Raises `Rejected`."""
+        """Parse one JSON object. Raises `Rejected`."""
         found = self._parts.read(value) if self._parts is not None and len(value) <= MAX_PARTS else None
         return json_object(value) if found is None else found
 
 
 def _is_shallow(parsed: Any) -> bool:
-    """Whether nothing is indented by the most levels, which is quicker to find out than the depth."""
+    """Check the depth quickly by serializing with indentation and looking for a line indented `MAX_DEPTH` levels."""
     try:
         return b"  " * MAX_DEPTH not in orjson.dumps(parsed, option=orjson.OPT_INDENT_2)
     except orjson.JSONEncodeError:
@@ -125,14 +125,14 @@ def _check_depth(parsed: Any) -> None:
 
 
 def _check_keys(value: bytes, ours: bytes) -> None:
-    """Refuse duplicate keys in a document that is written otherwise than we would write it."""
+    """Reject duplicate keys in a document that differs from its re-encoding, `ours`."""
     if ours == msgspec.json.format(value, indent=-1):
-        return  # it differed in white space only
+        return  # The documents differ only in whitespace.
     json.loads(value, object_pairs_hook=unique, parse_int=len, parse_float=len)
 
 
 def clip(text: str, limit: int = 512) -> str:
-    """A text for people or selectors, cut to `limit` characters so that an event stays small; U+FFFD for no text."""
+    """Truncate a text to `limit` characters to keep events small, and replace invalid characters with U+FFFD."""
     if not text.isascii():
         text = _NO_TEXT.sub("\ufffd", text)
     if len(text) <= limit:
@@ -144,7 +144,7 @@ def clip(text: str, limit: int = 512) -> str:
 
 
 def object_at(box: dict[str, Any], *path: str) -> dict[str, Any]:
-    """The object at a path of member names; {} where it is missing or is no object."""
+    """Return the object at a path of field names, or {} if it is missing or is not an object."""
     for name in path:
         inner = box.get(name)
         if type(inner) is not dict:
@@ -154,7 +154,7 @@ def object_at(box: dict[str, Any], *path: str) -> dict[str, Any]:
 
 
 def text_at(box: dict[str, Any], *path: str) -> str:
-    """The string at a path of member names; "" where it is missing or is no string."""
+    """Return the string at a path of field names, or "" if it is missing or is not a string."""
     inner: Any = box
     for name in path:
         if type(inner) is not dict:
@@ -164,9 +164,9 @@ def text_at(box: dict[str, Any], *path: str) -> str:
 
 
 def number_text(value: Any) -> str:
-    """Exact decimal text of a foreign id or count: a string of digits or a whole number; "" for anything else.
+    """Return an external ID or count, given as digits or as a whole number, as a decimal string. Otherwise return "".
 
-    `8001.0` is 8001, as a spreadsheet or pandas writes it; a greater one may have lost digits on its way, and is "".
+    `8001.0`, as spreadsheets and pandas write it, is 8001. A float of 2**53 or more may have lost digits, and gives "".
     """
     if type(value) is int:
         return str(value) if value >= 0 else ""
@@ -178,16 +178,16 @@ def number_text(value: Any) -> str:
 
 
 def count_of(value: Any, most: int = 10**9) -> int:
-    """A whole number from 0 to `most`, in any way that `number_text` reads; -1 for anything else."""
+    """Parse an integer from 0 to `most` in any form that `number_text` accepts. Return -1 for anything else."""
     if type(value) is not int:
         value = int(number_text(value) or -1)
     return value if 0 <= value <= most else -1
 
 
 def decimal_text(value: Any) -> str:
-    """Plain decimal text of a foreign measurement (integer or fraction), "" for anything else or out of range.
+    """Format an integer or float measurement as a plain decimal string. Return "" for other or out-of-range values.
 
-    A fraction is written with the fewest digits that read back as the same double.
+    A float is written with the fewest digits that parse back to the same double.
     """
     if type(value) is int or type(value) is float:
         text = f"{Decimal(repr(value)):f}" if isfinite(value) else ""

@@ -1,7 +1,7 @@
-"""Finds the action request that started a job, and makes the event that counts for the original job.
+"""Finds the action request that started a rerun, and creates the event that repairs the original job.
 
-docs/monitor/RERUNS.md lists the mark that each target puts on its rerun.
-All of them become the label `finality.dev/order`.
+docs/monitor/RERUNS.md lists the marker that each target system puts on its reruns. All markers become the label
+`finality.dev/order`.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def has_mark(event: Event) -> bool:
 
 
 def with_repairs(events: Iterable[Event], source: str) -> Iterator[Event]:
-    """Label the events of reruns, and follow each one that stands for a whole rerun by its copy with `repairs`.
+    """Label the events of reruns. After each event for a whole rerun, also yield a copy with `repairs` set.
 
     A child or an element of a Slurm array is only a part of the rerun, so its success must not repair anything.
     """

@@ -45,7 +45,7 @@ def launcher_of(parent: dict[str, Any], tenant: str) -> str:
 
 
 def spark_error(facets: dict[str, Any]) -> str:
-    """The error of a failed query. It leaves out the numbers of stage and task, behind which an alert would end."""
+    """Return the error of a failed query without the stage and task numbers, which would fill up an alert's text."""
     message = text_at(facets, "spark.exception", "message")
     lost_task = _LOST_TASK.match(message)
     return message[lost_task.end() :] if lost_task else message

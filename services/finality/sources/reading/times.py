@@ -1,10 +1,10 @@
-"""Foreign times to nanoseconds since the Unix epoch, UTC, as decimal text, with how exact they are.
+"""Converts source timestamps to nanoseconds since the Unix epoch, as decimal strings, together with their precision.
 
-A time is either certain or unknown: ("", "none"). Unknown are: texts that are no ISO 8601 date and time, times without
-a zone where the settings name none, local times that happen twice or never (the hour of a clock change), and anything
-before 1970 or after 2262 (Go's zero time is year 1). The machine's own zone is never asked.
+A timestamp is either unambiguous or unknown, which is ("", "none"). These are unknown: strings that are not an ISO 8601
+date and time, times without an offset when no zone is configured, local times that a clock change repeats or skips, and
+anything before 1970 or after 2262 (Go's zero time is in year 1). The machine's own time zone is never used.
 
-A blank before the zone, and UTC or GMT for Z, are read too, as Ruby, Go and SQL print them.
+A space before the offset, and UTC or GMT in place of Z, are also accepted, because Ruby, Go and SQL print them.
 
 Source: ISO 8601-1:2019 extended format with the date and the time of day to seconds, RFC 3339 section 5.6.
 """
@@ -32,12 +32,12 @@ _ISO = re.compile(
 _USUAL = re.compile(r"(20\d\d-\d\d-\d\d)T([01]\d|2[0-3]):([0-5]\d):([0-5]\d)(?:\.(\d{1,9}))?(?:Z|\+00:00)", re.ASCII)
 _SIXTY = {f"{number:02}": number for number in range(60)}
 _EPOCH_DAY = date(1970, 1, 1).toordinal()
-_PRECISIONS = ("s", "ms", "ms", "ms", "us", "us", "us", "ns", "ns", "ns")  # by fraction digits
+_PRECISIONS = ("s", "ms", "ms", "ms", "us", "us", "us", "ns", "ns", "ns")  # indexed by the number of fractional digits
 _UNITS = {"s": 10**9, "ms": 10**6, "us": 10**3, "ns": 1}
 
 
 def zone_of(name: str) -> tzinfo | None:
-    """The zone of a setting, None for "". Raises `UsageError` for a name that the zone database does not have."""
+    """Return the time zone with this name, or None for "". Raises `UsageError` for an unknown name."""
     if not name:
         return None
     if name in ("UTC", "Etc/UTC", "Z"):
@@ -49,14 +49,14 @@ def zone_of(name: str) -> tzinfo | None:
 
 
 def is_iso(text: str) -> bool:
-    """True for a text of the shape that `iso` reads, whether the time is certain or not."""
+    """Return whether the text has the format that `iso` parses, even if the time is ambiguous."""
     return _ISO.fullmatch(text) is not None
 
 
 def iso(text: str, zone: tzinfo | None = None) -> tuple[str, str]:
-    """(nanoseconds, precision) of an ISO 8601 time with 0 to 9 fraction digits; `UNKNOWN_TIME` where it is not certain.
+    """Parse an ISO 8601 time with 0 to 9 fractional digits into (nanoseconds, precision), or return `UNKNOWN_TIME`.
 
-    zone: for times without one. A leap second (:59:60) is the first second after it, as in POSIX.
+    `zone` applies to times without an offset. A leap second (:59:60) maps to the following second, as in POSIX.
     """
     if (usual := _USUAL.fullmatch(text)) is not None and (midnight := _midnight(usual[1])) is not None:
         _, hour, minute, second, digits = usual.groups("")
@@ -101,7 +101,9 @@ def _midnight(day: str) -> int | None:
 
 
 def _offset(local: int, zone: tzinfo | None) -> int | None:
-    """Seconds east of UTC at a local time; None where there is no zone, or two or no such times."""
+    """Return the UTC offset in seconds at a local time, or None if there is no zone or the time is repeated
+    or skipped.
+    """
     if zone is None or not 0 <= local < 253_402_300_800:
         return None
     naive = datetime(1970, 1, 1) + timedelta(seconds=local)
@@ -113,7 +115,7 @@ def _offset(local: int, zone: tzinfo | None) -> int | None:
 
 
 def epoch(value: int, unit: str) -> tuple[str, str]:
-    """(nanoseconds, precision) of a count of `unit` (s, ms, us, ns) since 1970. Zero means unset, hence unknown."""
+    """Convert a count of `unit` (s, ms, us, ns) since 1970 to (nanoseconds, precision). Zero means unknown."""
     stamp = value * _UNITS[unit]
     if not 0 < stamp <= MAX_TIME:
         return UNKNOWN_TIME

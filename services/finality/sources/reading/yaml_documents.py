@@ -1,9 +1,9 @@
-"""YAML as `kubectl get -o yaml` prints it, one or several documents, each given as the JSON that it stands for.
+"""Converts YAML documents, as printed by `kubectl get -o yaml`, to JSON records.
 
-Plain data only: no tags, no aliases (a few bytes of them can stand for gigabytes). Times and words such as `yes` stay
-the text that they are, for a manifest is JSON in another spelling.
+Only plain data is supported, without tags or aliases (a few bytes of aliases can expand to gigabytes). Timestamps and
+words such as `yes` remain strings, because a manifest is just JSON in another syntax.
 
-Source: YAML 1.2.2 section 10.3 (core schema); PyYAML, whose C parser reads some 2 MB a second.
+Source: YAML 1.2.2 section 10.3 (core schema); PyYAML, whose C parser reads about 2 MB per second.
 """
 
 from __future__ import annotations
@@ -33,12 +33,15 @@ _FRACTION = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?", 
 
 
 def is_yaml(line: bytes) -> bool:
-    """True when a file that begins with this line is YAML of Kubernetes objects; any other text may hold a colon."""
+    """Return whether a file's first line starts Kubernetes YAML.
+
+    A colon alone is not enough, as any text may have one.
+    """
     return _BEGIN.match(line) is not None
 
 
 def read_yaml(file: InputFile, line: bytes, content: BufferedIOBase) -> list[Reading]:
-    """The documents of a file that begins with `line`. Raises `UsageError` for what is no plain YAML."""
+    """Read the documents of a file whose first line is `line`. Raises `UsageError` for invalid or unsupported YAML."""
     text = line + fetch(file, lambda: content.read(MAX_YAML_BYTES))
     if len(text) > MAX_YAML_BYTES:
         limit = size_text(MAX_YAML_BYTES)
@@ -66,13 +69,13 @@ def read_yaml(file: InputFile, line: bytes, content: BufferedIOBase) -> list[Rea
 
 
 class _Unread(Exception):
-    """YAML that JSON cannot say."""
+    """The YAML uses a feature that JSON cannot represent."""
 
 
 def _documents(text: str) -> Iterator[tuple[int, Any]]:
-    """Line and value of each document."""
+    """Yield the line number and value of each document."""
     boxes: list[Any] = []
-    names: list[Any] = []  # of the member that comes next, for each open object; None = its name comes next
+    names: list[Any] = []  # for each open mapping, the key that awaits a value, or None if a key comes next
     line = 1
     whole: Any = None
     events: Iterator[Any] = yaml.parse(text, Loader=_PARSER)
@@ -109,7 +112,7 @@ def _documents(text: str) -> Iterator[tuple[int, Any]]:
 
 
 def _scalar(event: Any) -> Any:
-    """Null, true, false and numbers as JSON has them where they are plain; all else is text."""
+    """Convert a plain scalar to null, a boolean or a number by JSON's rules. Everything else remains a string."""
     text: str = event.value
     if not event.implicit[0]:
         return text

@@ -1,1 +1,4 @@
-"""Slurm: what `sacct` prints (`rows.py`), what the job completion plugins send (`messages.py`), what both say."""
+"""The source adapter for Slurm.
+
+`rows.py` reads `sacct` output, `messages.py` reads job completion messages, and `accounting.py` maps both to events.
+"""

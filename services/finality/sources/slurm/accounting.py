@@ -1,24 +1,27 @@
-"""Slurm accounting: rows of `sacct`, and the JSON that the job completion plugins send.
+"""Maps Slurm accounting data to events: `sacct` rows, and JSON from the job completion plugins.
 
-A row is a job's whole account, not a change. The state's name ends at the first blank (`CANCELLED by 1000`), and the
-state alone says how a job ended: cancelled and preempted jobs have exit code 0:0, timed-out ones 0:0 or 1:0.
+A row is a snapshot of a job, not a change. The state's name ends at the first space (`CANCELLED by 1000`). Only the
+state determines the outcome: cancelled and preempted jobs have exit code 0:0, and timed-out ones 0:0 or 1:0.
 
-A requeued job keeps its id and gets a new time of submission, often that of the second in which it was taken off. So
-the submission is the epoch of the event's revision: all that is said of a later one supersedes what was said before it.
-Within one submission the time and step of the state decide, as everywhere; how long it ran tells the time of open ones.
+A requeued job keeps its ID and gets a new submit time, often in the same second in which it was stopped. The submit
+time is therefore the event's revision epoch, and any event of a later submission supersedes those of an earlier one.
+Within a submission, events are ordered by time and phase rank as usual. For unfinished jobs the time is derived from
+the elapsed time.
 
-`sacct` prints local times without a zone. They are unknown unless the setting `zone` names one, for an hour's error in
-a run time is worse than none; they still put the rows of one job in order. Run `TZ=UTC sacct` and set `zone = "UTC"`.
-The plugins send UTC, and what has certain times outranks what has none.
+`sacct` prints local times without an offset. They count as unknown unless the setting `zone` is set, because a duration
+that is wrong by an hour is worse than none. They are still used to order the rows of one job. Run `TZ=UTC sacct` and
+set `zone = "UTC"`. The plugins send UTC, and events with known times outrank those without.
 
-A job cancelled before it ran has a start time all the same; where no node was assigned the start is left out. A message
-without a state is sent when a job starts. A word that nobody knows, with the time of an end, is INCONCLUSIVE.
+Slurm gives a start time even to a job that was cancelled before it ran, so the start is dropped if no node was
+assigned. A message without a state means that a job has started. An unrecognized state with an end time is
+INCONCLUSIVE.
 
-How rows are printed and read stands in `rows.py`. Without titles they have the 26 columns of `COLUMNS`.
+`rows.py` describes the table formats. Rows without a header line must have the 26 columns of `COLUMNS`.
+
 A row for a range of array tasks (`4700_[3-9]`) gives no event while they wait, because each gets its own row when it
 starts. If the range has ended, that row is the only record of its tasks, so it gives an event for each.
 
-Codes: those of `payload` and of job keys; BAD_COLUMNS (another number of columns); NO_ID; NO_STATE.
+Rejection codes: those of `payload` and of job keys; BAD_COLUMNS (wrong number of columns); NO_ID; NO_STATE.
 
 Source: Slurm 26.05, `sacct.1`, `job_state_codes.shtml`, `jobcomp_kafka.shtml`, `jobcomp_common.c`,
 `slurm_protocol_defs.c` (names of the states), `parse_time.c` (SLURM_TIME_FORMAT).
@@ -88,19 +91,19 @@ _STATES = {
     "PREEMPTED": ("FAILED", "PREEMPTED"),
     "REVOKED": ("CONTINUED", ""),  # another cluster of the federation took the job
 }
-_SHORT = {  # as squeue prints them, and some scripts after it
+_SHORT = {  # abbreviations used by squeue and by some scripts
     **{"PD": "PENDING", "CF": "CONFIGURING", "R": "RUNNING", "S": "SUSPENDED", "ST": "STOPPED", "CG": "COMPLETING"},
     **{"SO": "STAGE_OUT", "RS": "RESIZING", "SI": "SIGNALING", "RQ": "REQUEUED", "RF": "REQUEUE_FED"},
     **{"RH": "REQUEUE_HOLD", "SE": "SPECIAL_EXIT", "RD": "RESV_DEL_HOLD", "RV": "REVOKED", "CD": "COMPLETED"},
     **{"CA": "CANCELLED", "F": "FAILED", "TO": "TIMEOUT", "NF": "NODE_FAIL", "PR": "PREEMPTED", "BF": "BOOT_FAIL"},
     **{"DL": "DEADLINE", "OOM": "OUT_OF_MEMORY"},
 }
-_ALONE = {"LAUNCH_FAILED", "POWER_UP_NODE", "RECONFIG_FAIL", "UPDATE_DB"}  # flags that do not stand for the state
+_ALONE = {"LAUNCH_FAILED", "POWER_UP_NODE", "RECONFIG_FAIL", "UPDATE_DB"}  # flags that do not replace the base state
 _SACCT = "sacct --parsable2 --allusers (without --noheader)"
 _NO_TIMES = {"", "Unknown", "None", "N/A"}
 _NO_NODES = ("None assigned", "(null)", "None")
 _TIMES = ("Submit", "Eligible", "Start", "End")
-_OVER = 10**11  # seconds, beyond any time of a job
+_OVER = 10**11  # seconds, larger than any job timestamp
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _PLAIN_TIME = len("2026-12-31T23:59:59")
 _SECONDS = re.compile(r"\d{9,10}", re.ASCII)  # SLURM_TIME_FORMAT=%s
@@ -112,12 +115,12 @@ _ELAPSED = re.compile(r"(?:(\d{1,6})-)?(\d{1,4}):(\d\d):(\d\d)", re.ASCII)
 _MEMORY = re.compile(r"(\d{1,19}(?:\.\d{1,4})?)([KMGTP])([nc])?", re.ASCII)
 _EXIT = re.compile(r"(\d{1,9}):(\d{1,9})", re.ASCII)
 _MEGABYTES = {"K": Decimal(1) / 1024, "M": Decimal(1), "G": Decimal(1024), "T": Decimal(1024**2), "P": Decimal(1024**3)}
-_PER_CPU = 2**31  # a flag that old versions leave in the number of megabytes: it is per CPU
+_PER_CPU = 2**31  # Old Slurm versions set this bit in the megabyte count to mean "per CPU".
 _ROW = re.compile(rb"[0-9]{1,20}[0-9_+.\[\]A-Za-z,%-]*\|[0-9]{1,20}[0-9.A-Za-z+_-]*\|[^|\n]*\|", re.ASCII)
 
 
 class Slurm:
-    """Jobs and steps of Slurm clusters."""
+    """The source adapter for the jobs and steps of Slurm clusters."""
 
     name = "slurm"
     revised_in = 2
@@ -142,7 +145,7 @@ class Slurm:
         self._begin = lru_cache(maxsize=256)(self._first_part)
 
     def looks_like(self, value: bytes, headers: Headers) -> bool:
-        """A row of numbers and bars, or JSON with jobid, state and @submit."""
+        """Detect a pipe-separated `sacct` row, or JSON with `jobid`, `state` and a timestamp such as `@submit`."""
         if any(name == COLUMNS_HEADER for name, _ in headers) or is_title(value):
             return True
         if value.lstrip()[:1] == b"{":
@@ -153,7 +156,7 @@ class Slurm:
         return value.count(b"|") >= len(COLUMNS) - 1 and _ROW.match(value) is not None
 
     def map(self, value: bytes, headers: Headers) -> Mapped:
-        """The account of one job or step. Raises `Rejected`."""
+        """Map the accounting record of one job or step to events. Raises `Rejected`."""
         if value.lstrip()[:1] == b"{":
             message = json_object(value)
             row = row_of(message)
@@ -173,13 +176,13 @@ class Slurm:
         return Mapped(found.events, doubts + found.unknown) if doubts else found
 
     def before_4(self) -> Slurm:
-        """This source below fold version 4, where a row ranks below every message unless `zone` is set."""
+        """Return a copy of this source for fold versions below 4, where messages outrank rows unless `zone` is set."""
         older = copy(self)
         older._trusts_unix_times = False
         return older
 
     def read(self, path: Path) -> Iterator[Reading]:
-        """The rows of a table, each with its column names; or messages, however they are laid out."""
+        """Read table rows, each with its column names, or JSON messages in any layout."""
         lines = read_lines(path)
         for first in lines:
             whole = chain((first,), lines)
@@ -248,14 +251,17 @@ class Slurm:
         return Mapped(tuple(events), (*gaps, *first.unknown))
 
     def _key(self, cluster: str, kind: str, ident: str) -> str:
-        """ident: letters, digits and signs that need no encoding."""
+        """Build a job key. `ident` must contain only characters that need no percent-encoding."""
         key = self._begin(cluster, kind) + ident
         if len(key) > MAX_KEY_BYTES:
             raise Rejected("KEY_TOO_LONG", f"{len(key)} bytes, at most {MAX_KEY_BYTES}")
         return key
 
     def _first_part(self, cluster: str, kind: str) -> str:
-        """All of a key but its id. The cluster is the instance; a setting that names the instance stands before it."""
+        """Return the job key's prefix before the ID.
+
+        The instance is the cluster, prefixed by any configured instance name.
+        """
         instance = self._settings.instance
         if cluster:
             instance = cluster if instance == "default" else f"{instance}:{cluster}"
@@ -263,10 +269,10 @@ class Slurm:
 
 
 class _Time(NamedTuple):
-    """A time as a row tells it.
+    """A timestamp parsed from a row.
 
-    at: nanoseconds as text, "" = not certain. seconds: by the clock that wrote it, 0 = unknown. fault: why the time is
-    not certain, though the row has one.
+    `at` is in nanoseconds, or "" if ambiguous. `seconds` is the value on the writer's clock, or 0 if unknown. `fault`
+    explains why a timestamp that is present is ambiguous.
     """
 
     at: str
@@ -277,7 +283,9 @@ class _Time(NamedTuple):
 
 @lru_cache(maxsize=4096)
 def _time(text: str, zone: tzinfo | None) -> _Time:
-    """Most rows have one time twice, and jobs of one array are submitted in one second."""
+    """Parse a timestamp. Results are cached, because most rows repeat a timestamp and array tasks share a
+    submit time.
+    """
     text = text.strip()
     if text in _NO_TIMES:
         return _Time(*UNKNOWN_TIME, 0, "")
@@ -300,10 +308,10 @@ def _time(text: str, zone: tzinfo | None) -> _Time:
 
 
 def _state(text: str) -> str:
-    """The name of a state as the manual has it, from any way of printing it.
+    """Normalize any printed form of a state to its name in the Slurm manual.
 
-    Several states are a base and its flags; of those the one that `sacct` would show alone counts. A plus sign stands
-    for what did not fit into a column.
+    A comma-separated list is a base state with flags, and the one that `sacct` would show is used. A trailing plus sign
+    means that the column truncated the name.
     """
     word = text.split(" ", 1)[0]
     if word in _STATES:
@@ -318,11 +326,13 @@ def _state(text: str) -> str:
 
 
 def _order(told: dict[str, _Time], phase: str, passed: int, is_certain: bool) -> tuple[str, str]:
-    """Revision epoch and revision: the submission, then time and step of the state; "" where no time is told.
+    """Return the revision epoch (the submit time) and the revision (time and phase rank), or "" without timestamps.
 
-    passed: seconds since the start, which tell a job that runs again from one that was suspended. A lost job is closed
-    with the time at which it began, and counts as over all the same.
-    With uncertain times the epoch is in seconds, else in milliseconds: uncertain times never outrank certain ones.
+    `passed` is the number of seconds since the start, which distinguishes a resumed job from a suspended one. Slurm
+    closes a lost job with its start time as the end time, and such a job still ranks as finished.
+
+    The epoch is in seconds for ambiguous times and in milliseconds otherwise, so that ambiguous times never outrank
+    known ones.
     """
     submitted, started = told["Submit"].seconds, told["Start"].seconds if phase != "PENDING" else 0
     ended = told["End"].seconds if phase in ENDED else 0
@@ -350,7 +360,7 @@ def _labels(row: dict[str, str]) -> dict[str, str]:
 
 
 def _metrics(row: dict[str, str]) -> dict[str, str]:
-    """Numbers of the account: seconds, megabytes, counts."""
+    """Return the row's numeric fields as metrics, in seconds, megabytes and counts."""
     exit_code = _EXIT.fullmatch(row.get("ExitCode", ""))
     minutes = number_text(row.get("TimelimitRaw", ""))
     found = {
@@ -366,7 +376,7 @@ def _metrics(row: dict[str, str]) -> dict[str, str]:
 
 
 def _seconds(text: str) -> str:
-    """Seconds of `[D-]HH:MM:SS`; "" for words such as Partition_Limit."""
+    """Convert `[D-]HH:MM:SS` to seconds. Return "" for other values, such as `Partition_Limit`."""
     if not text:
         return ""
     match = _ELAPSED.fullmatch(text)
@@ -378,7 +388,10 @@ def _seconds(text: str) -> str:
 
 @lru_cache(maxsize=1024)
 def _memory(text: str) -> Mapping[str, str]:
-    """Requested megabytes, per CPU or per node; nothing where the unit does not say which. Jobs ask for few amounts."""
+    """Return the requested megabytes per CPU or per node, or nothing if the unit does not say which.
+
+    Results are cached, because jobs request few distinct amounts.
+    """
     match = _MEMORY.fullmatch(text)
     if match is None:
         return {}

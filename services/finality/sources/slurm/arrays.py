@@ -23,7 +23,7 @@ def is_range(ident: str) -> bool:
 
 
 def tasks_of(ident: str) -> tuple[list[str], tuple[str, ...]]:
-    """The job IDs of the tasks, and why some are missing. If no task is legible, the array's own ID stands for all."""
+    """Return the job IDs of the tasks, and why some are missing. If none is readable, return the array's own ID."""
     array, _, written = ident.partition("_[")
     listed, throttle, _ = written.removesuffix("]").partition("%")
     parts = listed.split(",")

@@ -1,6 +1,7 @@
-"""Messages of the job completion plugins as people save them: one a line, laid out over many lines, or an array.
+"""Reads saved messages of Slurm's job completion plugins: one per line, spread over several lines, or in an array.
 
-A file of Slurm is a table or holds such messages, and may be a pipe: so its lines are read once, and the first tells.
+A Slurm file contains either a table or such messages. It may be a pipe, so it is read only once and its first line
+determines the format.
 """
 
 from __future__ import annotations
@@ -24,12 +25,12 @@ _scan = JSONDecoder().raw_decode
 
 
 def is_message(line: bytes) -> bool:
-    """True for a line that begins a message, or an array of them."""
+    """Return whether the line starts a JSON message or an array of messages."""
     return line.lstrip()[:1] in (b"{", b"[")
 
 
 def messages_of(lines: Iterator[Reading]) -> Iterator[Reading]:
-    """One reading for each message; from the first line that is none by itself, all the rest is read as one text."""
+    """Yield one reading per message. From the first line that is not a complete message, parse the rest as one text."""
     for reading in lines:
         if reading.fault or _is_whole(reading.value):
             yield reading
@@ -38,13 +39,13 @@ def messages_of(lines: Iterator[Reading]) -> Iterator[Reading]:
 
 
 def row_of(record: dict[str, Any]) -> dict[str, str] | None:
-    """A message as a row of `sacct`, so that both give the same event. None if it is about no single job."""
+    """Convert a message to a `sacct` row, so that both give the same event. Return None if it covers several jobs."""
     task, array = number_text(record.get("array_task_id")), number_text(record.get("array_job_id"))
     part, whole = number_text(record.get("het_job_offset")), number_text(record.get("het_job_id"))
     ident = number_text(record.get("jobid"))
     if ident and array not in ("", "0"):
         if not task:
-            return None  # all tasks that are still pending; each gets a message of its own
+            return None  # This covers all pending tasks of an array, and each gets its own message later.
         ident = f"{array}_{task}"
     elif ident and part and whole not in ("", "0"):
         ident = f"{whole}+{part}"
@@ -81,7 +82,7 @@ def _is_whole(value: bytes) -> bool:
 
 
 def _split(lines: list[Reading]) -> Iterator[Reading]:
-    """The messages of a text. A line on which one is broken is given as it is, and reading goes on with the next."""
+    """Split a text into messages. A malformed line is yielded unchanged, and parsing resumes on the next line."""
     text = "\n".join(text_of(line.value) for line in lines)
     place = 0
     while True:

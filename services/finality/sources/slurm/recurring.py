@@ -1,10 +1,10 @@
-"""Tells the runs of a `scrontab` job apart, although they share one job ID.
+"""Distinguishes the runs of a `scrontab` job, which all share one job ID.
 
-No column marks such a job. Slurm submits it again at the moment when a run ends, so a run is recognized by the row
-before it. The first run keeps the plain ID, and each later one is marked with the time of its submission.
+No column marks such a job. Slurm resubmits it at the moment when a run ends, so a new run is recognized from the
+preceding row. The first run keeps the plain ID, and each later one is marked with its submit time.
 
-A completion message that contains the batch script needs no earlier one, because `scrontab` marks its scripts. Slurm
-moves every new submission of such a job to the next scheduled time, so each submission is a run.
+A completion message that contains the batch script needs no preceding message, because `scrontab` marks its scripts.
+Slurm moves every new submission of such a job to the next scheduled time, so each submission is a run.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class _Last(NamedTuple):
 
 
 class RecurringRuns:
-    """Takes each job's rows in the order of submission, and remembers the latest row of 200,000 jobs."""
+    """Assigns rows to runs. It expects each job's rows in submit order, and keeps the latest row of 200,000 jobs."""
 
     def __init__(self) -> None:
         self._last: OrderedDict[tuple[str, str], _Last] = OrderedDict()
@@ -92,13 +92,16 @@ def run_in(headers: Headers) -> str:
 
 
 def has_cron_start(row: Mapping[str, str]) -> bool:
-    """Whether the job had to wait for a whole minute on the clock, as every run of a `scrontab` job does."""
+    """Return whether the job became eligible exactly on a minute boundary after waiting, as `scrontab` runs do."""
     eligible = _seconds(row.get("Eligible", ""))
     return eligible > _seconds(row.get("Submit", "")) > 0 and eligible % 60 == 0
 
 
 def _is_next_run(last: _Last, row: Mapping[str, str], submit: int) -> bool:
-    """A job that is submitted again after a failure may also be a retry, so that case needs more evidence."""
+    """Return whether the row is the next scheduled run.
+
+    After a failure it could be a retry, so more evidence is needed.
+    """
     if not 0 <= submit - last.end <= RESUBMISSION_S:
         return False
     if eligible := _seconds(row.get("Eligible", "")):
@@ -110,7 +113,7 @@ def _is_next_run(last: _Last, row: Mapping[str, str], submit: int) -> bool:
 
 
 def _seconds(text: str) -> int:
-    """A time by the clock that printed it, or 0."""
+    """Convert a printed time to seconds, ignoring its time zone. Return 0 if it is not a time."""
     text = text.strip()
     if text.isascii() and text.isdigit():
         return int(text[:12])

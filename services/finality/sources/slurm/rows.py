@@ -1,12 +1,13 @@
-"""The text that `sacct` prints, in any of its forms, to rows of named cells.
+"""Parses any of `sacct`'s text formats into rows of named cells.
 
-The line of titles names the columns and shows what separates them: a bar (with one at the end too, `--parsable`), what
-`--delimiter` says, or columns of fixed width over a line of dashes. `sacct` quotes nothing, so a cell of free text may
-hold the separator or a line break: what is too much in a row belongs to the free texts, as the other columns show, and
-a row that is too short goes on in the next line. A spreadsheet that saved the table again quotes such cells.
+The header line names the columns and shows the separator: a pipe (also trailing, with `--parsable`), the `--delimiter`
+string, or fixed-width columns underlined with dashes. `sacct` never quotes, so a free-text cell may contain the
+separator or a newline. Surplus cells are therefore merged back into the free-text columns, using the formats of the
+other columns as a guide, and a row that is too short continues on the next line. A table that was re-saved by a
+spreadsheet has such cells quoted.
 
-Rows leave with their cells as they were, and with their titles in the record header `sacct-columns`. Those of fixed
-width leave with `CUT` between the cells.
+Rows are yielded with their cells unchanged and the column names in the record header `sacct-columns`. Fixed-width rows
+are yielded with `CUT` between the cells.
 
 Source: Slurm 26.05, `doc/man/man1/sacct.1`, `src/sacct/sacct.c` (names of the fields), `src/common/print_fields.c`.
 """
@@ -58,7 +59,7 @@ COLUMNS = [
 COLUMNS_HEADER = "sacct-columns"
 CUT = "\x1f"
 
-# Cells of any text, and those that hold commas by themselves.
+# `_FREE` lists the free-text columns, and `_LISTS` the columns whose values contain commas.
 _FREE = {
     *("AdminComment", "Comment", "Constraints", "Container", "Extra", "JobName", "Reason", "StdErr", "StdIn", "StdOut"),
     *("SubmitLine", "SystemComment", "WCKey", "WorkDir"),
@@ -81,7 +82,7 @@ _NAMES = {
     "alloccpus": "NCPUS",
     "allocnodes": "NNodes",
 }
-# What a cell looks like that is no free text; where a row has too many cells, these show which is which.
+# The formats of structured cells, which are used to align a row that has too many cells.
 _JOB = r"\d{1,20}(?:[_+.\[][0-9A-Za-z_+.,%\[\]-]*)?"
 _SHAPES = {
     "JobID": re.compile(_JOB, re.ASCII),
@@ -92,21 +93,21 @@ _SHAPES = {
     **dict.fromkeys(_TIMES, re.compile(r"(?:\d[^|]*\d|Unknown|None|)", re.ASCII)),
 }
 _WORD = re.compile(r"[A-Za-z][A-Za-z0-9_]*(?:\([A-Z]+\))?(?:%-?\d+)?")
-_INDEX = re.compile(r"Unnamed: \d+")  # how pandas titles an index that it read back from a file
+_INDEX = re.compile(r"Unnamed: \d+")  # the column name that pandas gives an index read back from a file
 _FLOAT = re.compile(r"\d{1,15}\.0", re.ASCII)
 _COUNTS = ("NNodes", "NCPUS", "ElapsedRaw", "TimelimitRaw", "Restarts")
 _OF_JOBS = ("Partition", "User", "Timelimit", "TimelimitRaw")  # sacct leaves these empty for a step
 _DOUBT_HEADER = "sacct-doubt"
 _FLOAT_IDS = "ids such as 50101.0 are read as step 0, but pandas or a spreadsheet may have added .0: export ids as text"
-_NO_ROW = re.compile(rb"[,;\t ]+|sep=.")  # what a spreadsheet adds: empty rows, and the name of its delimiter
+_NO_ROW = re.compile(rb"[,;\t ]+|sep=.")  # lines that spreadsheets add: empty rows and the delimiter declaration
 _DASHES = re.compile(rb"-+(?: +-+)+\s*")
 _FIRST_JOB = re.compile(_JOB.encode() + rb"\Z", re.ASCII)
-_MOST_SURPLUS = 1000  # separators in the free texts of one row
+_MOST_SURPLUS = 1000  # the maximum number of separators inside the free-text cells of one row
 _TITLE_BYTES = 8192
 
 
 class Titles(NamedTuple):
-    """Names of the columns, as the manual of `sacct` has them, and what stands between two cells."""
+    """The column names, spelled as in the `sacct` manual, and the cell separator."""
 
     names: tuple[str, ...]
     separator: str
@@ -116,14 +117,14 @@ _DEFAULT = Titles(tuple(COLUMNS), "|")
 
 
 def is_title(value: bytes) -> bool:
-    """True for the line of column names."""
+    """Return whether the line is a header with column names."""
     return (
         not value[:1].isdigit() and b"job" in value[:_TITLE_BYTES].lower() and _titles(value[:_TITLE_BYTES]) is not None
     )
 
 
 def titles_of(headers: Headers) -> Titles:
-    """The columns that a record's header names, else the 26 of `COLUMNS`."""
+    """Return the columns named in the record's headers, or else the 26 of `COLUMNS`."""
     for name, content in headers:
         if name == COLUMNS_HEADER and content:
             return _titles_or_bars(content[:_TITLE_BYTES])
@@ -138,7 +139,7 @@ def _titles_or_bars(line: bytes) -> Titles:
 
 @lru_cache(maxsize=64)
 def _titles(line: bytes) -> Titles | None:
-    """The titles of a line that has a job's id and state among them, with one text between all of them."""
+    """Parse a header line. Return None unless it has job ID and state columns and a consistent separator."""
     text = line.decode("utf-8", "replace").strip("\r\n").replace('"', "")
     text = _INDEX.sub("Index", text)
     words = list(_WORD.finditer(text))
@@ -148,7 +149,7 @@ def _titles(line: bytes) -> Titles | None:
     if not separator.strip(" "):
         return None
     if separator.strip(" ") in ("|", ",", ";", "\t") and separator != ", ":
-        separator = separator.strip(" ")  # the titles alone were laid out with blanks
+        separator = separator.strip(" ")  # Only the header is padded with spaces.
     cells = [name.strip(" ") for name in text.split(separator)]
     names = [_NAMES.get(name.partition("%")[0].lower(), name) for name in cells]
     if not names[-1]:
@@ -159,7 +160,7 @@ def _titles(line: bytes) -> Titles | None:
 
 
 def cells_of(line: str, titles: Titles) -> dict[str, str]:
-    """The cells of a row by column. Raises `Rejected` (BAD_COLUMNS) where they cannot be told apart."""
+    """Split a row into cells keyed by column. Raises `Rejected` (BAD_COLUMNS) if the cells do not fit the columns."""
     names, separator = titles
     cells = line.split(separator)
     if len(cells) == len(names) + 1 and not cells[-1]:
@@ -182,8 +183,10 @@ def cells_of(line: str, titles: Titles) -> dict[str, str]:
 
 
 def _without_fractions(row: dict[str, str]) -> dict[str, str]:
-    """Pandas writes 50101 as 50101.0 in a column with a gap or a step. That is also the id of step 0, so the id loses
-    its fraction only in a row that cannot be a step's."""
+    """Remove the `.0` that pandas appends to integers in a column that has a missing value or a step ID.
+
+    `50101.0` is also the ID of step 0, so an ID is changed only in a row that cannot describe a step.
+    """
     is_job = any(row.get(name, "") not in ("", "nan", "NaN") for name in _OF_JOBS)
     for name in (*_COUNTS, "JobID", "JobIDRaw") if is_job else _COUNTS:
         if _FLOAT.fullmatch(row.get(name, "")):
@@ -192,14 +195,14 @@ def _without_fractions(row: dict[str, str]) -> dict[str, str]:
 
 
 def doubts_of(headers: Headers) -> tuple[str, ...]:
-    """What the reader of a file could not decide about a row."""
+    """Return the warnings that the file reader attached to an ambiguous row."""
     return (_FLOAT_IDS,) if len(headers) > 1 and any(name == _DOUBT_HEADER for name, _ in headers) else ()
 
 
 def _joined(cells: list[str], titles: Titles) -> list[str]:
-    """As many cells as columns: what is too much is put back into the free texts, so that all other cells fit.
+    """Merge surplus cells back into the free-text columns, so that all other cells match their formats.
 
-    behind: how many of the surplus cells may lie before a column, at least one way there being right.
+    `behind[i]` holds the possible numbers of surplus cells before column `i`.
     """
     names, separator = titles
     surplus = len(cells) - len(names)
@@ -232,7 +235,7 @@ def _joined(cells: list[str], titles: Titles) -> list[str]:
 
 
 def rows_of(lines: Iterator[Reading]) -> Iterator[Reading]:
-    """The rows of a file, each with the columns that the last line of titles named."""
+    """Yield the rows of a file, each with the columns of the most recent header line."""
     table = _Table()
     for reading in lines:
         yield from table.take(reading)
@@ -240,17 +243,17 @@ def rows_of(lines: Iterator[Reading]) -> Iterator[Reading]:
 
 
 class _Table:
-    """Where the reading of a table stands: its titles, and the row that may go on in the next line."""
+    """The parser state for a table: the current header, and the pending row that may continue on the next line."""
 
     def __init__(self) -> None:
         self._headers: tuple[tuple[str, bytes | None], ...] = ()
         self._titles = _DEFAULT
-        self._spans: list[slice] = []  # of columns of fixed width
+        self._spans: list[slice] = []  # the positions of fixed-width columns
         self._waiting: Reading | None = None
         self._previous = b""
 
     def take(self, reading: Reading) -> Iterator[Reading]:
-        """A line; the rows that are complete with it."""
+        """Consume a line and yield any rows that it completes."""
         line = reading.value
         if _NO_ROW.fullmatch(line) and (self._waiting is None or not self._goes_on(self._waiting.value, line)):
             return
@@ -266,7 +269,7 @@ class _Table:
             self._waiting = reading
 
     def rest(self) -> Iterator[Reading]:
-        """The row that waited for more."""
+        """Flush the pending row."""
         waiting, self._waiting = self._waiting, None
         if waiting is not None:
             value = waiting.value
@@ -277,7 +280,9 @@ class _Table:
             yield waiting._replace(value=value, headers=self._headers + doubt)
 
     def _is_lone_step(self, value: bytes) -> bool:
-        """True for step 0 in a table that does not show whether it is a job, unless it follows a row of its job."""
+        """Return whether an ID such as `50101.0` is ambiguous: no column identifies steps, and its job did not precede
+        it.
+        """
         if any(name in self._titles.names for name in _OF_JOBS):
             return False
         ident = self._id_of(value)
@@ -297,7 +302,7 @@ class _Table:
         self._spans = spans or []
 
     def _measure(self, names: bytes, dashes: bytes) -> bool:
-        """Take a line over one of dashes as titles of fixed width; False where it is none."""
+        """Parse a line underlined with dashes as a fixed-width header. Return False if it is not one."""
         spans = [slice(match.start(), match.end()) for match in re.finditer(rb"-+", dashes)]
         line = CUT.encode().join(names[span].strip() for span in spans)
         if not is_title(line):
@@ -306,7 +311,7 @@ class _Table:
         return True
 
     def _goes_on(self, row: bytes, line: bytes) -> bool:
-        """True when a row is too short, and the next line is no row of its own."""
+        """Return whether `line` continues `row`: the row is too short, and the line does not start a new row."""
         names, separator = self._titles
         between = separator.encode()
         wanted = len(names) - 1

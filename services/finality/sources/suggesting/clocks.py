@@ -1,4 +1,4 @@
-"""Finds the times among the columns, with their formats."""
+"""Finds the timestamp columns and their formats."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _DATE_LIKE = re.compile(r".*[0-9].*[-/.: ].*[0-9]Z?|(?:19|20)[0-9]{6}T?[0-9]{6}Z
 
 
 class Clock(NamedTuple):
-    """A column of times. formats: those that fit all samples; "" needs no format, and several are ambiguous."""
+    """A timestamp column. `formats` lists those that fit all samples: "" is the default, and several mean ambiguity."""
 
     column: Column
     formats: tuple[str, ...]
@@ -41,11 +41,11 @@ class Clock(NamedTuple):
 
     @property
     def name(self) -> str:
-        """The name that tells its role."""
+        """The normalized name from which the column's role is guessed."""
         return _name_of(self.column)
 
     def value(self, is_revision: bool = False) -> str:
-        """The value in the document, with a comment if the format is ambiguous."""
+        """Return the YAML value for the Source document, with a comment if the format is ambiguous."""
         path = quoted(self.column.path)
         if len(self.formats) > 1:
             return self.with_choices(path)
@@ -54,12 +54,12 @@ class Clock(NamedTuple):
         return path
 
     def with_choices(self, source: str) -> str:
-        """A path or a list of paths, with a comment that lists this column's possible formats."""
+        """Return `source`, a path or a list of paths, followed by a comment that lists the possible formats."""
         choices = " or ".join(f'{{from: {source}, format: "{one}"}}' for one in self.formats)
         return f"{source}  # CHECK: day and month are ambiguous, so records are rejected until you write {choices}."
 
     def times(self) -> dict[int, int]:
-        """Nanoseconds by sample, for putting the samples in order."""
+        """Return each sample's time in nanoseconds, keyed by sample index, for ordering the samples."""
         read = time_reader(Take(format=self.formats[0]), "at", "UTC")
         return {row: int(read(value, [])[0] or 0) for row, value in self.column.values.items()}
 

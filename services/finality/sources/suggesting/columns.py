@@ -1,4 +1,4 @@
-"""Sample records as columns: every path that leads to a string, number or boolean, with its values."""
+"""Flattens sample records into columns: one for each path to a string, number or boolean."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _PLAIN_YAML = re.compile(r"(?!(?:y|n|yes|no|on|off|true|false|null)$)[a-z_$][a-z
 
 
 class Column(NamedTuple):
-    """One path. name: its last step without case or separators. values: by the index of the sample."""
+    """One path and its values, keyed by sample index. `name` is the last path segment, without case or separators."""
 
     path: str
     name: str
@@ -60,7 +60,7 @@ def _members(box: dict[str, Any], prefix: str = "", depth: int = 0) -> Iterator[
 
 
 def _final_condition(conditions: list[Any], path: str) -> Iterator[tuple[str, str, Any]]:
-    """The members of the condition that gives a run's result. The others describe steps on the way."""
+    """Yield the fields of the condition that gives a run's result. Other conditions describe intermediate steps."""
     for condition in conditions:
         if type(condition) is dict and condition.get("type") in ("Completed", "Succeeded"):
             for name in ("state", "status", "message"):
@@ -80,7 +80,7 @@ def columns_of(samples: Sequence[dict[str, Any]]) -> list[Column]:
 
 
 def keyed_in(samples: Sequence[dict[str, Any]]) -> dict[str, list[dict[str, Any]]]:
-    """The members of each object that holds only objects of a similar shape, by the value of `each` that reads them."""
+    """Find objects that map IDs to similar records. Return the records, keyed by the `each` path that reads them."""
     found: dict[str, list[dict[str, Any]]] = {}
     for sample in samples:
         inner = [(name, box) for name, box in sample.items() if name.isprintable() and _PLAIN_STEP.fullmatch(name)]

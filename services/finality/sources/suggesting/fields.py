@@ -41,7 +41,7 @@ _TEXTS = {
 _MESSAGE = re.compile("messages?$|exception|traceback|stacktrace|additionalinfo")
 _ATTEMPTS = {"attempt": 0, "attemptnumber": 0, "attempts": 0, "trynumber": 0, "try": 0, "retries": 1, "retrycount": 1}
 _PRIVATE = re.compile("secret|token|password|passwd|credential|auth|key|email")
-_COUNTERS = re.compile("((build|run)number|revision|generation)$")  # These number a run, and measure nothing.
+_COUNTERS = re.compile("((build|run)number|revision|generation)$")  # These are sequence numbers, not measurements.
 _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]*)(?:[.,][0-9]+)?(?:[eE][-+]?[0-9]+)?")
 _DURATION = re.compile("(?:run|job|total)?(?:duration|elapsed(?:time)?|runtime|executiontime|took)(?:in)?(.*)")
 _DURATION_UNITS = {
@@ -56,7 +56,7 @@ _QUALIFIER = re.compile("(id|key|num|number|no|index|seq|date|day|partition|shar
 
 
 class Guess:
-    """What some samples suggest. `id` and `status` are None if no column looks like them."""
+    """The mapping inferred from some samples. `id` and `status` are None if no column looks like them."""
 
     def __init__(self, samples: Sequence[dict[str, Any]]) -> None:
         self._count = len(samples)
@@ -84,12 +84,15 @@ class Guess:
         return other
 
     def subject_of(self, row: int) -> str:
-        """All that a sample says about its job, or "" if a part is missing. The endings of one run agree on it."""
+        """Return the values that name a sample's job, or "" if one is missing.
+
+        All outcomes of one run must agree on them.
+        """
         parts = [column.text(row) for column in self._subjects]
         return "\n".join(parts) if all(parts) else ""
 
     def has_unread_ending(self, row: int) -> bool:
-        """Whether a sample has ended, in records whose statuses are all unknown, such as numeric codes."""
+        """Return whether a sample has ended although no status can be mapped, as with numeric status codes."""
         return row in self._ended and (self.status is None or "  # map:" in self.status.lines)
 
     def alternatives(self) -> tuple[list[str], ...]:
@@ -134,7 +137,10 @@ class Guess:
         return (rank + 4 * repeats * (name not in _IDS)) * len(column.values) / self._count
 
     def lines(self, is_csv: bool, merged: int = 0) -> list[str]:
-        """The fields of the spec, as YAML without indentation. merged: the ids that name several runs. Call it once."""
+        """Return the spec's fields as unindented YAML lines. Call it only once.
+
+        `merged` is the number of IDs that cover several runs.
+        """
         assert self.id is not None
         self._take(*self._key)
         others = ", ".join(column.path for column in self._ids[1:4] if column.name not in _WEAK_IDS)
@@ -277,7 +283,9 @@ class Guess:
         return lines
 
     def _life(self, has_attempts: bool) -> list[str]:
-        """What the order of one run's statuses shows: that failed runs start again, and when an attempt starts."""
+        """Infer from the order of each run's statuses whether ended runs restart, and which status starts an
+        attempt.
+        """
         clock: Clock | None = self._clocks.get("at")
         if clock is None or self.status is None or self.id is None or len(clock.formats) > 1:
             return []

@@ -1,4 +1,4 @@
-"""Finds job keys that seem to stand for several runs, which shows that an id is not unique."""
+"""Finds job keys that seem to cover several runs, which shows that an ID is not unique."""
 
 from __future__ import annotations
 
@@ -9,13 +9,16 @@ from finality.core.event import ENDED, Event, is_time
 
 __all__ = ["RunIdentity"]
 
-_MOST_FACTS = 16  # that are kept for each job
+_MOST_FACTS = 16  # the maximum number of observations kept per job
 _SLACK = 60 * 10**9  # Clocks differ, and some systems correct a time afterwards.
 _REPEATED = 3_600 * 10**9  # A second report of a success within this time is taken for the same one.
 
 
 class _Fact(NamedTuple):
-    """start, end: 0 if unknown. is_stated: the end was reported as such, and is not only the record's time."""
+    """One observation of a job. `start` and `end` are 0 if unknown.
+
+    `is_stated` means that the end time was reported explicitly, rather than taken from the record's timestamp.
+    """
 
     attempt: int
     phase: str
@@ -26,13 +29,13 @@ class _Fact(NamedTuple):
 
 
 class RunIdentity:
-    """Takes events in any order."""
+    """Collects events, in any order, to check whether each job key identifies a single run."""
 
     def __init__(self) -> None:
         self._facts: dict[str, set[_Fact]] = {}
 
     def take(self, event: Event) -> None:
-        """Note one event."""
+        """Record one event."""
         facts, has_ended = self._facts.setdefault(event.job, set()), event.phase in ENDED
         if (has_ended or event.phase == "RUNNING") and len(facts) < (2 if has_ended else 1) * _MOST_FACTS:
             at = 0 if event.snapshot or event.deleted else _time(event.at)
@@ -46,11 +49,11 @@ class RunIdentity:
         return len(self._facts)
 
     def unfinished(self) -> int:
-        """The number of jobs without an ending. It grows if an id splits the records of one run."""
+        """Count the jobs that never ended. The count grows if the chosen ID splits the records of one run."""
         return sum(not any(fact.phase in ENDED for fact in facts) for facts in self._facts.values())
 
     def merged(self) -> dict[str, str]:
-        """Each key that probably names several runs, with what shows it."""
+        """Return each key that probably covers several runs, with the evidence."""
         found = (
             (key, next(filter(None, map(_sign, permutations(sorted(facts), 2))), ""))
             for key, facts in self._facts.items()

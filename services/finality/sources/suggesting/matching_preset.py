@@ -20,7 +20,7 @@ _PROBE = 50  # records
 
 
 def preset_for(samples: Sequence[Any]) -> str:
-    """The preset that reads a known phase from some samples, and has no problem with most of the others, or ""."""
+    """Return the first preset that maps more samples cleanly than it has problems with, or ""."""
     for name in preset_names():
         source = compile_source(load_source_documents(preset_text(name), name)[0])
         good = bad = 0
@@ -38,7 +38,7 @@ def preset_for(samples: Sequence[Any]) -> str:
 
 
 def preset_advice(readings: Iterable[Reading]) -> str:
-    """What to tell a user whose file no built-in source reads, or "" if no preset reads it either."""
+    """Return a hint that names a preset for a file that no built-in source reads, or "" if no preset matches."""
     samples = []
     for reading in islice(readings, _PROBE):
         with suppress(Rejected):

@@ -39,7 +39,7 @@ _OTHER_STATUSES = "  # Add the statuses that the samples lack. Finality counts a
 
 
 class _Proof(NamedTuple):
-    """A column beside the status, and its texts for a run that succeeded."""
+    """A second column that shows a run's outcome, and its values that mean success."""
 
     column: Column
     successes: list[str]
@@ -81,7 +81,7 @@ class Status(NamedTuple):
 
 
 def _word(text: str) -> str:
-    """The known word in a status such as `in-progress`, `job.completed` or `JOB_STATE_DONE`, or ""."""
+    """Return the known keyword in a status such as `in-progress`, `job.completed` or `JOB_STATE_DONE`, or ""."""
     word = plain_name(text[:100])
     while word not in _PHASES:
         prefix = _PREFIX.match(word)
@@ -100,7 +100,7 @@ def _score(column: Column, count: int) -> float:
 
 
 def _distance(column: Column) -> int:
-    """How many objects lie between a record and the column. One such as `project` has a status of its own."""
+    """Count the unrelated objects that the column is nested in. An object such as `project` has its own status."""
     steps = re.sub(r"\[.*?\]", "", column.path).split(".")[:-1]
     return sum(not _OWN_STEP.search(step.lower()) for step in steps)
 
@@ -144,7 +144,7 @@ def _only_ends(word: str) -> bool:
 
 
 def _proof_of_success(columns: list[Column]) -> _Proof | None:
-    """An exit code, a flag or an error that tells the runs apart that have the same final status."""
+    """Find an exit code, flag or error column that separates successes from failures with the same final status."""
     for column in columns:
         if column.name in _EXIT_CODES:
             return _Proof(column, ["0"])
@@ -159,7 +159,7 @@ def _proof_of_success(columns: list[Column]) -> _Proof | None:
 
 
 def _with_proof(state: Column, meanings: dict[str, str], phases: dict[int, str], proof: _Proof) -> Status:
-    """The status for a system in which a word such as `DONE` says only that a run has ended."""
+    """Build the status mapping for a system in which a status such as `DONE` means only that a run has ended."""
     entries = []
     for text, word in list(meanings.items())[:_MAX_WORDS]:
         if "*" in text or not word:

@@ -11,7 +11,7 @@ __all__ = ["is_subject", "name_column", "series_columns"]
 
 _KINDS = ("job", "task", "pipeline", "workflow", "dag", "flow", "process", "package", "script", "statemachine")
 _SUBJECT = re.compile(rf"({'|'.join(_KINDS)})(?:definition)?(name|id|key|arn|code|slug|)$")
-# Some systems have no word for a job, and name only what it works on.
+# Some systems have no job name, and identify only the thing that the job works on.
 _OTHER_SUBJECT = re.compile(
     "(connection|connector|dataset|definition|template|app|application|report|function)(name|id)"
 )

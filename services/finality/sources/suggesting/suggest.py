@@ -90,8 +90,11 @@ def suggest_source(
     cluster: str = "",
     registry: str = "",
 ) -> str:
-    """A valid Source document as YAML. records: JSON bytes, or values that are already decoded; at most `MAX_SAMPLES`
-    are used, and tombstones and broken ones are skipped. Raises `UsageError` if they have no field like an id."""
+    """Return a valid Source document as YAML. Raises `UsageError` if no field looks like an ID.
+
+    `records` are JSON bytes or decoded values. At most `MAX_SAMPLES` are used, and tombstones and malformed records are
+    skipped.
+    """
     samples = _objects(records)
     if not samples:
         raise NoSuggestion("no sample is a JSON object or a CSV row; provide records that describe job runs")

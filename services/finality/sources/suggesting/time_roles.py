@@ -1,4 +1,7 @@
-"""Gives the times their roles in a run. A name proposes a role, and the samples must not contradict it."""
+"""Assigns timestamp columns to roles such as start and end.
+
+A name suggests a role, which the samples must not refute.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +16,13 @@ __all__ = ["TimeRoles", "assign_roles"]
 _SECOND = 10**9
 _SLACK = 60 * _SECOND  # Clocks differ, and schedulers may start a run a little early.
 _ZONE_SLACK = 14 * 3_600 * _SECOND
-_RARE = 0.1  # of the samples, at most, may have wrong times
-_DATA_TIME = re.compile("executiondate|logicaldate|datainterval")  # These date the data of a run, and not the run.
+_RARE = 0.1  # the largest share of samples that may have inconsistent times
+# These describe the data that a run processes, not when it ran.
+_DATA_TIME = re.compile("executiondate|logicaldate|datainterval")
 _NOT_OF_THIS_RUN = re.compile("next|prev|expected|estimated|deadline|expir|decision|(schedul|plan).*(end|finish|stop)")
 _OF_ANOTHER_OBJECT = re.compile(r"(creator|user|owner|author|actor|project|repository|organization|commit)\.")
-_LIKE_A_START = re.compile("executed|launch|^r[au]nat$")  # Beside an end, such a time is the start.
+# If there is also an end time, such a column is the start time.
+_LIKE_A_START = re.compile("executed|launch|^r[au]nat$")
 _EVENT_TIMES = ("at", "ts", "timestamp", "time", "eventtime", "occurredat", "occurred", "updatedat")
 # For each role, the roles that it must not follow and those that it must not precede.
 _ORDER = {
@@ -30,7 +35,11 @@ _NOUNS = {"startedAt": "start", "endedAt": "end"}
 
 
 class TimeRoles(NamedTuple):
-    """clocks: by field. doubts: by field, why the samples do not confirm it. refusals: on the guesses that failed."""
+    """The result of assigning roles.
+
+    `clocks` maps each field to its column, and `doubts` maps a field to why the samples do not confirm it. `refusals`
+    explains the guesses that were rejected.
+    """
 
     clocks: dict[str, Clock]
     doubts: dict[str, str]
@@ -38,14 +47,14 @@ class TimeRoles(NamedTuple):
 
 
 def assign_roles(clocks: list[Clock]) -> TimeRoles:
-    """The clock for each field that has one."""
+    """Choose the timestamp column for each field that has one."""
     own = [clock for clock in clocks if not _DATA_TIME.search(clock.name) and not _NOT_OF_THIS_RUN.search(clock.name)]
     own = [clock for clock in own if not _OF_ANOTHER_OBJECT.search(clock.column.path.lower())]
     candidates: defaultdict[str, list[Clock]] = defaultdict(list)
     for clock in sorted(own or clocks, key=_preference):
         candidates[next((role for role, words in ROLES.items() if re.search(words, clock.name)), "at")].append(clock)
     if list(candidates) == ["createdAt"]:
-        return TimeRoles({"at": candidates["createdAt"][0]}, {}, [])  # In a log of changes, it dates the record.
+        return TimeRoles({"at": candidates["createdAt"][0]}, {}, [])  # In a change log, this is the time of the record.
     if "endedAt" in candidates and "startedAt" not in candidates:
         candidates["startedAt"] = [clock for clock in candidates.get("at", []) if _LIKE_A_START.search(clock.name)]
     found = TimeRoles({}, {}, [])
@@ -59,7 +68,7 @@ def assign_roles(clocks: list[Clock]) -> TimeRoles:
 
 
 def _preference(clock: Clock) -> tuple[bool, int, int]:
-    """Among equally complete times, one of the record itself comes before one of an object in it."""
+    """Rank candidates. Among equally complete columns, a top-level one comes before a nested one."""
     return clock.name not in _EVENT_TIMES, -len(clock.column.values), clock.column.path.count(".")
 
 

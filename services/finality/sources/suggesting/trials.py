@@ -14,8 +14,9 @@ from finality.sources.suggesting.identity import RunIdentity
 
 __all__ = ["tested_lines"]
 
-_MOST_PARTS = 4  # of an id
-_OFTEN = 0.2  # of the ids must be reused before a time becomes part of the id, because a few runs are restarted
+_MOST_PARTS = 4  # the maximum number of columns in a composite ID
+# This share of IDs must be reused before a time is added to the ID, because a few reuses are just restarts.
+_OFTEN = 0.2
 
 
 class _Trial(NamedTuple):
@@ -29,7 +30,7 @@ class _Trial(NamedTuple):
 def tested_lines(
     guess: Guess, samples: Sequence[dict[str, Any]], is_csv: bool, compiled: Callable[[list[str]], Declared]
 ) -> list[str]:
-    """The fields of the spec, with the best id. compiled: gives the source for such lines, which reads `samples`."""
+    """Return the spec's YAML lines with the best ID. `compiled` compiles such lines into a source for the trials."""
 
     def tried(paths: tuple[str, ...]) -> _Trial:
         source, identity, rejected = compiled(guess.with_id(paths).lines(is_csv)), RunIdentity(), 0
@@ -46,7 +47,9 @@ def tested_lines(
     best = first = tried((guess.id.path,))
 
     def best_of(options: list[tuple[str, ...]]) -> _Trial | None:
-        """A finer id must separate runs. One that separates the records of a run leaves many jobs unfinished."""
+        """Pick the best finer ID. It must separate runs, but not one run's records, which leaves many jobs
+        unfinished.
+        """
         found = []
         for trial in map(tried, options):
             is_whole = trial.unfinished - first.unfinished <= max(1, (trial.jobs - first.jobs) // 4)

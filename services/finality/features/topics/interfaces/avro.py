@@ -30,7 +30,7 @@ _LOGICAL: dict[tuple[str, str], dict[str, str]] = {
 
 
 def avro_node(schema: Any, references: Iterable[Any] = ()) -> Node:
-    """references: schemas that define the named types which it uses, dependencies first."""
+    """Convert an Avro schema. `references` define the named types that it uses, dependencies first."""
     named: dict[str, Any] = {}
     for other in references:
         _convert(other, "", named)

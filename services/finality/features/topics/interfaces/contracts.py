@@ -38,7 +38,7 @@ _CEL_NAME = re.compile(
 
 
 class Affected(NamedTuple):
-    """term: the part of the contract that needs the finding's field."""
+    """A contract that a finding affects. `term` is the part of the contract that needs the finding's field."""
 
     contract: str
     term: str

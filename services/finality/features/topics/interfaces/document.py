@@ -19,7 +19,10 @@ _JSON_FORMATS = ("application/vnd.aai.asyncapi", "application/schema+", "applica
 
 
 class Message(NamedTuple):
-    """channel: its topic, webhook or path. rank: without any other hint, the messages of the lowest rank are used."""
+    """One message of an interface. `channel` is its topic, webhook or path.
+
+    Without any other hint, the messages with the lowest `rank` are used.
+    """
 
     name: str
     payload: Node
@@ -30,7 +33,7 @@ class Message(NamedTuple):
 
 
 class Interface(NamedTuple):
-    """format: asyncapi, openapi, avro or json-schema. title and version: as the document states them, or ""."""
+    """A producer's interface. `format` is asyncapi, openapi, avro or json-schema. `title` and `version` may be ""."""
 
     format: str
     title: str
@@ -81,7 +84,7 @@ def _followed(node: Node) -> Node:
 
 
 def _at(node: Node, *names: str) -> Node:
-    """A member of a part of the document, behind any references. What is inside an unchecked part is unchecked."""
+    """Return a nested field of the document, following `$ref`s. Anything inside an unchecked part is unchecked."""
     for name in names:
         if not isinstance(node.schema, Unchecked):
             node = _followed(Node(box(node.schema).get(name), node.scope))
@@ -104,7 +107,8 @@ def _asyncapi(root: Node, is_3: bool) -> Iterator[Message]:
             for key, message in _members(_at(channel, "messages")):
                 yield _message(key or name, message, topic, int(id(channel.schema) not in sent))
             continue
-        for rank, verb in enumerate(("subscribe", "publish")):  # In version 2, others subscribe to what it sends.
+        # In AsyncAPI 2, `subscribe` lists what the application sends.
+        for rank, verb in enumerate(("subscribe", "publish")):
             node = _at(channel, verb, "message")
             written = box(_at(channel, verb).schema).get("message") if node.schema is not None else None
             for one in items(box(node.schema).get("oneOf")) or ([written or node.schema] if node.schema else []):

@@ -18,7 +18,10 @@ _ORDER = (BREAK, UNCHECKED, WARNING)
 
 
 class Finding(NamedTuple):
-    """field: of the mapping. path: in the record. kinds: of the jobs that it concerns; "" stands for all."""
+    """A problem with one `field` of the mapping, which reads `path` in the record.
+
+    `kinds` lists the affected job kinds, where "" means all.
+    """
 
     field: str
     path: str
@@ -31,7 +34,10 @@ class Finding(NamedTuple):
 
 
 class Impact(NamedTuple):
-    """messages: the names of those that were compared. supplied: each field and path that the new version has."""
+    """The result of a comparison.
+
+    `messages` names the messages that were compared. `supplied` has each (field, path) that the new version provides.
+    """
 
     findings: list[Finding]
     messages: list[str]
@@ -85,8 +91,11 @@ class _Comparison:
             yield from (one._replace(kinds=frozenset({self._layers[at].kind})) for one in results[at])
 
     def _applying(self, results: dict[int, list[Finding]]) -> list[int]:
-        """A schema often describes only one of several record types without showing which, as for Debezium's tables.
-        Of such types, those count whose id the old version has, or without one those that fit best."""
+        """Return the indexes of the record types that the schema applies to.
+
+        A schema often describes only one of several record types without showing which, as with Debezium's tables. In
+        that case, use the types whose ID is in the old version or, without an old version, the types that fit best.
+        """
         records = self._old or self.new
         doubtful = [at for at in results if records.by_layer[at] and all(v.is_doubtful for v in records.by_layer[at])]
 
@@ -115,7 +124,7 @@ class _Comparison:
         yield from self._statuses(layer, before, now)
 
     def _lost(self, layer: Layer) -> Iterator[Finding]:
-        """Why no record has this type any more."""
+        """Yield findings that explain why no record matches this type any more."""
         assert self._old is not None
         paths = [path for use in layer.uses if use.field == "where" for path in use.paths]
         gone = [path for path in paths if self.new.at(self.new.starts, path).is_absent] if self.new.starts else []

@@ -1,4 +1,4 @@
-"""Says what a path of a Source document can find in the records that a schema allows."""
+"""Determines which values a path of a Source document can find in the records that a schema allows."""
 
 from __future__ import annotations
 
@@ -25,8 +25,12 @@ class Start(NamedTuple):
 
 @dataclass(frozen=True)
 class Found:
-    """shapes: the values other than null. gaps: the steps of the path at which the value can be missing.
-    is_undescribed: the schema allows anything there. unchecked: why the schema could not be read."""
+    """The possible results of following a path.
+
+    `shapes` describes the non-null values. `gaps` has the path steps at which the value can be missing.
+    `is_undescribed` means that the schema allows anything there. `unchecked` is the reason why the schema could not be
+    read.
+    """
 
     shapes: tuple[Shape, ...] = ()
     gaps: frozenset[int] = frozenset()
@@ -56,7 +60,7 @@ class Found:
 
 
 def union(parts: Iterable[Found]) -> Found:
-    """What any of several alternatives can have."""
+    """Combine the results for several alternatives."""
     found = list(parts)
     return Found(
         tuple(shape for one in found for shape in one.shapes),
@@ -104,7 +108,7 @@ def _follow(expander: Expander, shapes: list[Shape], steps: list[Step]) -> Found
 
 
 def _step(expander: Expander, shape: Shape, step: Step) -> tuple[list[Shape], bool]:
-    """The alternatives behind one step, and whether the step always finds something."""
+    """Follow one path step. Return the possible shapes, and whether the step always finds a value."""
     is_name = isinstance(step, str)
     if isinstance(step, str) and step in shape.members and shape.type == "object":
         return expander.shapes(shape.members[step]), step in shape.required

@@ -29,7 +29,9 @@ _MAX_STATUSES = 10_000
 
 
 class Problem(NamedTuple):
-    """change: a fixed word for scripts. text: continues a sentence that starts with the path."""
+    """A problem with one value. `change` is a stable keyword for scripts, and `text` continues a sentence after the
+    path.
+    """
 
     severity: str
     change: str
@@ -125,7 +127,7 @@ def unmapped(records: Sorted, variants: list[Variant], take: Take) -> tuple[set[
     is_open = False
     for variant in variants if parts else ():
         values = [records.values(variant, paths) for paths in parts]
-        # A part without listed values stands as *, which only a pattern of the map can match.
+        # A part without listed values is represented by *, which only a pattern in the map can match.
         options = [sorted({"*"} if one is None else one) for one in values]
         if prod(map(len, options)) > _MAX_STATUSES:
             is_open = True

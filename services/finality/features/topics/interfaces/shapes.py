@@ -28,14 +28,17 @@ class TooComplex(Exception):
 
 
 class Unchecked(NamedTuple):
-    """Stands for a schema that cannot be read."""
+    """A placeholder for a schema that cannot be read."""
 
     reason: str
 
 
 class Scope(NamedTuple):
-    """roots: what `#` can mean, innermost first. others: the documents that a registry supplied, by name.
-    has_siblings: keywords beside `$ref` apply, as they do since draft 2019-09."""
+    """The context for resolving `$ref`.
+
+    `roots` lists what `#` can refer to, innermost first. `others` has the documents that a registry supplied, by name.
+    `has_siblings` means that keywords next to `$ref` apply, as they do since draft 2019-09.
+    """
 
     roots: tuple[Any, ...]
     others: dict[str, Any]
@@ -54,8 +57,12 @@ Nodes = tuple[Node, ...]  # All of them apply.
 
 @dataclass(frozen=True)
 class Shape:
-    """One alternative. values: as text, None if they are not listed. rest: the schema of other members or of items.
-    content: the schema of JSON inside a string. unchecked: why a part of the schema could not be read."""
+    """One alternative of a schema, with a single type.
+
+    `values` has the allowed values as text, or is None if they are not listed. `rest` is the schema of array items or
+    of additional properties. `content` is the schema of JSON inside a string. `unchecked` is the reason why part of the
+    schema could not be read.
+    """
 
     type: str = ANY
     format: str = ""
@@ -187,7 +194,7 @@ def _own(schema: dict[str, Any], scope: Scope) -> list[Shape]:
 
 
 def _merged(one: Shape, other: Shape) -> Shape | None:
-    """What satisfies both, or None if nothing does."""
+    """Return the intersection of two shapes, or None if it is empty."""
     types = {one.type, other.type} - {ANY}
     if types == {"integer", "number"}:
         types = {"integer"}

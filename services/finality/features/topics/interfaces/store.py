@@ -23,7 +23,11 @@ MAX_STORED_BYTES = 131_072  # compressed; every service that follows the notes k
 
 
 class Registered(msgspec.Struct, frozen=True):
-    """A note. at: when it was added, in ms. messages: those that the user chose. packed: JSON, zlib and Base64."""
+    """A registered interface, stored as a note.
+
+    `at` is when it was added, in ms. `messages` lists the messages that the user chose. `packed` is the document as
+    JSON, compressed with zlib and encoded in Base64.
+    """
 
     tenant: str
     source: str

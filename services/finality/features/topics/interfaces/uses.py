@@ -22,8 +22,11 @@ _CEL_PATH = re.compile(
 
 
 class Use(NamedTuple):
-    """One value that a mapping reads. paths: the first of them with a value counts. how: `value` if it becomes the
-    field, `part` in a join, template or condition, `cel` in an expression, and `guarded` if it may be missing."""
+    """One value that a mapping reads. The first of `paths` that has a value is used.
+
+    `how` is `value` if it becomes the field, `part` in a join, template or condition, `cel` in an expression, and
+    `guarded` if it may be missing.
+    """
 
     field: str
     paths: tuple[str, ...]

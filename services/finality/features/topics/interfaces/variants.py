@@ -21,8 +21,11 @@ _Values = dict[str, frozenset[str]]
 
 
 class Variant(NamedTuple):
-    """One form of record. name: pairs it with its other version. values: what conditions leave of the listed values,
-    by path. is_doubtful: the schema does not show whether the record type applies to it."""
+    """One possible form of a record.
+
+    `name` pairs it with the same variant in the other version. `values` has, by path, the enum values that remain after
+    the conditions. `is_doubtful` means that the schema does not show whether the record type applies.
+    """
 
     start: Start
     name: str
@@ -59,7 +62,7 @@ class Sorted:
             self._sort(start, layers)
 
     def found(self, variants: list[Variant], paths: tuple[str, ...]) -> Found:
-        """What the first of some paths that has a value finds in any of the variants."""
+        """Return what the paths find in any of the variants. In each variant, the first path with a value is used."""
         return union(self._first(one.start, paths) for one in variants)
 
     def at(self, starts: list[Start], path: str) -> Found:

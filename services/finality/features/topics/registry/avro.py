@@ -37,7 +37,7 @@ LOGICAL_READERS.update(
 
 
 def avro_decoder(schema: Schema) -> Callable[[bytes], object]:
-    """A function that decodes one datum. Both raise the library's errors, or `Rejected`."""
+    """Build a function that decodes one datum. Building and decoding raise the library's errors or `Rejected`."""
     named: _Named = {}
     for text in schema.references.values():
         parse_schema(_essential(_loaded(text)), named)
@@ -69,7 +69,10 @@ def _loaded(text: str) -> Any:
 
 
 def _essential(node: Any) -> Any:
-    """A schema or a field with only what determines its bytes. A logical type that fails gives the raw value."""
+    """Strip a schema or field to what determines its encoding.
+
+    A logical type that fails to convert gives the raw value.
+    """
     if isinstance(node, list):
         return [_essential(inner) for inner in node]
     if not isinstance(node, dict):

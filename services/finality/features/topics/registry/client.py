@@ -19,7 +19,7 @@ from finality.outbound.route import Route
 __all__ = ["RegistryClient", "Schema"]
 
 _TIMEOUT_S = 5.0
-_MAX_BYTES = 2_000_000  # of one answer
+_MAX_BYTES = 2_000_000  # the maximum size of one response
 _MAX_REFERENCES = 100
 _MAX_ID = 2**31 - 1  # A registry stores its numbers as signed 32-bit integers.
 _NOT_FOUND = (40401, 40402, 40403)  # no such subject, version or schema
@@ -29,7 +29,7 @@ _ACCEPT = "application/vnd.schemaregistry.v1+json, application/json"
 
 
 class Schema(NamedTuple):
-    """kind: AVRO, PROTOBUF or JSON. references: the text of each by its name, dependencies first."""
+    """A fetched schema. `kind` is AVRO, PROTOBUF or JSON. `references` maps names to texts, dependencies first."""
 
     kind: str
     text: str
@@ -58,7 +58,7 @@ class _Error(msgspec.Struct):
 
 
 class RegistryClient:
-    """One configured registry. A working registry that lacks a schema blames the record; an outage is `Retry`."""
+    """A client for one schema registry. A missing schema raises `Rejected`, and an outage raises `Retry`."""
 
     def __init__(self, name: str, options: RegistryOptions) -> None:
         self._name = name
@@ -66,9 +66,10 @@ class RegistryClient:
         self._route = Route(options.proxy, options.ca_file, cert_file=options.cert_file, key_file=options.key_file)
 
     def schema(self, ident: int | str, serialized: bool = False, subject: str = "") -> Schema:
-        """The schema with a number or a GUID. serialized: ask for Protobuf descriptors in place of text.
+        """Fetch a schema by numeric ID or GUID. With `serialized`, request Protobuf descriptors instead of text.
 
-        subject: the record's subject. Numbers repeat in each context, and the registry finds the context by it.
+        `subject` is the record's subject. Numeric IDs are unique only within a context, which the registry finds from
+        the subject.
         """
         form = {"format": "serialized"} if serialized else {}
         hint = {"subject": subject} if subject and isinstance(ident, int) else {}
@@ -117,7 +118,7 @@ class RegistryClient:
             found[reference.name] = inner.schema
 
     def _get(self, path: str, query: dict[str, str]) -> _Answer | None:
-        """None if the registry works and has no such schema."""
+        """Fetch one schema. Return None if the registry works but has no such schema."""
         response = self._send(path, query)
         if response.is_success:
             if len(response.body) >= _MAX_BYTES:
@@ -131,7 +132,9 @@ class RegistryClient:
         raise self._away(f"it answered with status {response.status} and no schema")
 
     def _works(self) -> bool:
-        """Tells a registry that does not know a route, such as that of GUIDs, from a wrong URL or a failing proxy."""
+        """Probe the registry, to distinguish an unsupported route (such as GUIDs) from a wrong URL or a
+        failing proxy.
+        """
         response = self._send("schemas/types", {})
         return response.is_success and bool(_decoded(response, list[str]))
 

@@ -21,7 +21,8 @@ __all__ = ["Decoder"]
 _KEPT = 1_000  # schemas
 _REFUSED_S = 60.0  # how long an unknown or invalid schema is not requested again
 _AWAY_S = 1.0
-_SPARED = 4  # A registry that times out may take a fifth of the time that the other topics need.
+# Wait this multiple of a failed request's duration, so that a slow registry takes at most a fifth of ingest's time.
+_SPARED = 4
 _Decode = Callable[[bytes, bytes | None], object]
 
 
@@ -34,9 +35,9 @@ class Decoder:
         self._away = (0.0, "")
 
     def decode(self, form: str, data: bytes, header: bytes | None = None, subject: str = "") -> object:
-        """The value of an `avro` or `protobuf` record. header: the header with its schema id, if it has one.
+        """Decode an `avro` or `protobuf` record.
 
-        subject: tells the registry in which context to look.
+        `header` is the header with the schema ID, if the record has one. `subject` selects the registry's context.
         Raises `Rejected` if the record is at fault, and `Retry` if the registry is.
         """
         framed = data if header is None else header
@@ -68,7 +69,7 @@ class Decoder:
                 self._away = (monotonic() + _AWAY_S + _SPARED * (monotonic() - began), str(error))
                 raise
             if len(self._schemas) >= _KEPT:
-                # Refusals go first, so that records with random ids cannot push out the schemas in use.
+                # Evict cached errors first, so that records with random IDs cannot push out the schemas in use.
                 refused = (key for key, value in self._schemas.items() if isinstance(value, tuple))
                 del self._schemas[next(refused, next(iter(self._schemas)))]
             self._schemas[ident, form, subject] = known

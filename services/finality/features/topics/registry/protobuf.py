@@ -41,7 +41,10 @@ _BUILT_IN = {
 
 
 def protobuf_decoder(schema: Schema) -> Callable[[list[int], bytes], object]:
-    """A function that decodes the message type at the given indexes. Both raise the library's errors, or `Rejected`."""
+    """Build a function that decodes the message type at given indexes.
+
+    Both steps raise library errors or `Rejected`.
+    """
     texts = {**schema.references, _ROOT: schema.text}
     if not all(map(_FILE_NAME.fullmatch, texts)):
         raise Rejected("BAD_SCHEMA", "the name of a referenced schema is not a relative path")
@@ -56,7 +59,7 @@ def protobuf_decoder(schema: Schema) -> Callable[[list[int], bytes], object]:
         pool.Add(known[name])
 
     def decode(indexes: list[int], data: bytes) -> object:
-        # A descriptor lists the entry type of each map as its producer counted it. In text, a map declares no type.
+        # A serialized descriptor counts map entry types as its producer did. In `.proto` text, a map declares no type.
         file, counts_entries = known[_ROOT], _ROOT in given
         name = _type_at(file, indexes, counts_entries) or _type_at(file, indexes, not counts_entries)
         if not name:

@@ -1,6 +1,6 @@
-"""Compares each schema that ingest meets with the mapping that reads it, once and in the background.
+"""Compares each schema that ingest encounters with the mapping that reads it, once and in the background.
 
-Ingest only notes the schema id of a record. A thread fetches and compares the schema, so that neither a slow registry
+Ingest only records the schema ID of a record. A thread fetches and compares the schema, so that neither a slow registry
 nor a complex schema delays a record, and no result changes what ingest does.
 """
 
@@ -57,7 +57,7 @@ class _Seen:
 
 
 class SchemaWatch:
-    """The schemas of one cluster. `meet` is called by ingest's thread, and `breaks` by any."""
+    """Tracks the schemas of one cluster. Only ingest's thread calls `meet`, and any thread may call `breaks`."""
 
     def __init__(self, registries: Mapping[str, RegistryOptions], clock: Callable[[], float] = monotonic) -> None:
         self._registries, self._clock = registries, clock
@@ -84,7 +84,10 @@ class SchemaWatch:
             self._start()
 
     def breaks(self, current: Iterable[Applied]) -> dict[tuple[str, str], int]:
-        """By Source and topic, how many values the schemas in use break. current: the Sources' latest versions."""
+        """Count, by Source and topic, the mapped values that the schemas in use break.
+
+        `current` has the latest versions.
+        """
         versions = {(row.title, row.version.number) for row in current}
         rows = [row for row in self._seen.copy().values() if (row.source, row.number) in versions]
         now = self._clock()
@@ -118,7 +121,7 @@ class SchemaWatch:
                             waiting.due = self._clock() + _RETRY_S
                     _log(row, "schema_unchecked", "its registry cannot be used; the check is repeated in a minute")
                     break
-                except Exception as error:  # No schema may end the checks of the others.
+                except Exception as error:  # An error in one schema must not stop the checks of the others.
                     reason = str(error) if isinstance(error, FinalityError) else f"unexpected {type(error).__name__}"
                     _log(row, "schema_unchecked", f"it was not checked: {reason}")
                 row.due = None
@@ -145,7 +148,7 @@ class SchemaWatch:
 
 
 def _broken(row: _Seen, others: list[_Seen]) -> list[Finding]:
-    """A Source may read several record types, so a field that another type has is not missing."""
+    """Return a schema's breaking findings. A field that another record type of the Source provides is not missing."""
     found = [one for one in row.findings if one.problem.severity == BREAK]
     peers = [one for one in others if found and one.source == row.source and not one.is_version_of(row)]
     elsewhere = {pair for one in peers for pair in one.supplied if pair[0] not in ("id", "phase")}
