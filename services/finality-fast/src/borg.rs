@@ -1,9 +1,9 @@
-//! Maps the rows of `sources/google_borg.py` that stand as the trace has them.
+//! Maps rows of the Google Borg trace in their original format, as `sources/google_borg.py` does.
 
 use crate::event::{rank_of, Event};
 use crate::json::{decimal, is_plain, NO_TIME};
 
-/// The word, the phase and the reason of each code.
+/// The source status, the phase and the reason of each code.
 const CODES: [(&str, &str, &str); 9] = [
     ("SUBMIT", "PENDING", ""),
     ("SCHEDULE", "RUNNING", ""),

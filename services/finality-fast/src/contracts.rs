@@ -1,4 +1,4 @@
-//! Asks Python about contracts, and remembers the answers. The selection of a contract is never repeated here.
+//! Looks up contracts in Python and caches the results. Contract selection is not reimplemented here.
 
 use crate::description::{NAME, SERIES};
 use crate::event::Event;
@@ -38,7 +38,7 @@ fn remember(answers: &mut HashMap<String, Known>, question: &str, answer: Bound<
 }
 
 impl Contracts {
-    /// A command may have changed which contract a new job gets.
+    /// Clears the cached selections, because a command may have changed which contract a new job gets.
     pub fn forget_choices(&mut self) {
         self.selectors.clear();
         self.choices.clear();
@@ -67,7 +67,7 @@ impl Contracts {
         Ok(())
     }
 
-    /// Whether an event tells something new about its job that a selector looks at.
+    /// Whether an event changes a field of its job that a selector uses.
     pub fn may_select_again(&mut self, oracle: &Bound<PyAny>, job: &Job, event: &Event) -> PyResult<bool> {
         let known = &job.description;
         let gains_name = !event.name.is_empty() && known.text(NAME).is_empty();

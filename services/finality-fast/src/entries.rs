@@ -26,7 +26,7 @@ impl Statement<'_> {
         known.iter().filter(|row| !self.job.description.text(row.0).is_empty()).map(|row| row.1).collect()
     }
 
-    /// It is equal for two deltas that say the same.
+    /// The signature is equal for two deltas with the same content.
     pub fn signature(&self, class: &str) -> String {
         let mut out = String::with_capacity(128);
         out.raw(class).raw(" ").raw(self.job.phase);

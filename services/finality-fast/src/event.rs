@@ -1,4 +1,4 @@
-//! Usual events: a subset of what `core/event.py` accepts.
+//! Parses and encodes events of the common form, a subset of what `core/event.py` accepts.
 
 use crate::json::{is_plain, Reader, Writer, NO_TIME, OBJECT};
 

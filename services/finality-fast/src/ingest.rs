@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 const HISTORY_HEADER: &str = "fn-history";
 const PROMPT_MS: i64 = 60_000;
 
-/// The twin of `Kernel` in `sources/event_rules.py`.
+/// The Rust counterpart of `Kernel` in `sources/event_rules.py`.
 #[derive(FromPyObject)]
 pub struct Kernel {
     /// How the keys of Borg's jobs and tasks begin. None means the source `canonical`.
@@ -30,7 +30,7 @@ fn is_spelled_plainly(key: &str) -> bool {
     key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._~:@!$'()*+,;=-".contains(&byte))
 }
 
-/// Whether no time of an event can be meant in another unit than nanoseconds.
+/// Whether all of an event's timestamps are unambiguously in nanoseconds.
 fn has_nanoseconds(event: &Event) -> bool {
     let times = [event.at, event.start, event.end, event.created, event.slot];
     event.precision == "ns" || times.into_iter().all(|time| time == NO_TIME || time >= 10i64.pow(18))

@@ -1,5 +1,5 @@
-//! A plain open job: one without rival claims, flags other than IMPORTED, or rare fields other than numbered attempts,
-//! metrics and a slot.
+//! A plain open job: one without conflicting outcomes, flags other than IMPORTED, or rare fields other than numbered
+//! attempts, metrics and a slot.
 //!
 //! The store keeps each job as the body of its state item. This module reads one, merges an event into it as
 //! `core/jobs/job.py` does, and writes it again.

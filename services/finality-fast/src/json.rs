@@ -1,7 +1,7 @@
-//! Reads and writes the subset of JSON that usual events and state items have.
+//! Reads and writes the subset of JSON that common events and state items use.
 //!
 //! A text is never unescaped. The reader accepts only the escapes that the canonical encoder writes, so a text can be
-//! copied to an entry as it stands.
+//! copied to an entry unchanged.
 
 use std::cmp::Ordering;
 

@@ -1,7 +1,7 @@
 //! The optional accelerator of Finality.
 //!
-//! Every function here has a twin in Python, which is the reference. A function that meets anything unusual changes
-//! nothing and says so, and Python then does the work. `None` has that meaning throughout this crate.
+//! Every function here has a counterpart in Python, which is the reference. On unusual input, a function changes
+//! nothing and falls back to Python. Throughout this crate, `None` signals that fallback.
 
 mod borg;
 mod chain;

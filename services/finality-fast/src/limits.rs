@@ -22,7 +22,7 @@ pub fn first_wait(deadline: i128, job: &Job, event: &Event) -> i128 {
     }
 }
 
-/// How long a waiting timer for a run's ending runs from this tick on.
+/// The duration of a timer for a run's end that starts at this tick. It is shortened after a pause in processing.
 pub fn wait_after_pause(job: &Job, wait: i128, previous: i128, now: i128) -> i128 {
     let seen = job.stored.max(job.latest.into());
     let was_unread = job.earliest() == job.latest && seen < now - ENDING_WAIT - PAUSE;
@@ -91,7 +91,7 @@ pub fn lacks_schedule(job: &Job, shape: &Shape) -> bool {
         && ((shape.reports_end && job.earliest() == NO_TIME) || ended_late(job, shape))
 }
 
-/// For how long an ended job settles.
+/// The length of an ended job's settle window.
 pub fn settle_time(job: &Job, shape: &Shape) -> i128 {
     if shape.settle < SCHEDULE_WAIT && lacks_schedule(job, shape) {
         SCHEDULE_WAIT

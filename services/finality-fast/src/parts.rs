@@ -9,7 +9,7 @@ use pyo3::types::{PyBool, PyDict, PyList, PyString};
 /// Up to this many names, comparing all pairs is quicker than sorting.
 const FEW_NAMES: usize = 24;
 
-/// What is wanted of an object. A member without a `Wanted` is wanted whole.
+/// The members to decode from an object. A member without a nested `Wanted` is decoded completely.
 struct Wanted {
     members: Vec<(String, Py<PyString>, Option<Wanted>)>,
     keeps_names: bool,

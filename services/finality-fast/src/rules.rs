@@ -1,4 +1,4 @@
-//! What follows from an event or from the end of the settle window, as in `core/jobs/job_rules.py`.
+//! Computes how an event or the end of the settle window changes a job, as in `core/jobs/job_rules.py`.
 //!
 //! These functions only compute a change. The store applies it, so a job that is left to Python is untouched.
 

@@ -1,4 +1,4 @@
-//! What the accelerator knows of a contract, and the evaluation of a job, as in `core/contracts/evaluate.py`.
+//! The accelerator's view of a contract, and the evaluation of a job, as in `core/contracts/evaluate.py`.
 
 use crate::job::Job;
 use crate::json::{Writer, NO_TIME};
@@ -25,7 +25,7 @@ pub struct Requirement {
     unit: String,
 }
 
-/// The twin of `Shape` in `core/jobs/fast/shapes.py`.
+/// The Rust counterpart of `Shape` in `core/jobs/fast/shapes.py`.
 #[derive(FromPyObject)]
 pub struct Shape {
     pub name: String,

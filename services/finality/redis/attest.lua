@@ -1,12 +1,12 @@
--- Row of one voter in one partition: its clock and the facts that it attests.
--- KEYS[1] the voter's own row.
+-- Stores a voter's clock and votes for one partition.
+-- KEYS[1]: the voter's own row.
 -- ARGV: time to live in ms, votes to keep, boot id, clock, then for each vote: index, chain, position, input chain,
--- signature. A vote is stored as {index, chain, position, input chain, signature, boot id}, all text.
+-- signature. A vote is stored as {index, chain, position, input chain, signature, boot id}, all as strings.
 --
--- Sticky: a different earlier fact at the same index stays, and both are kept as the conflict (the one at the lowest
--- index). Votes are kept by when they were last written, not by index: a leader that is behind proposes low indices,
--- and the votes for those must live long enough to be read.
--- Numbers are decimal text: Lua's are doubles. Text compares by length, then by digits.
+-- A vote never overwrites a different one at the same index. Both are recorded as a conflict, and the conflict with
+-- the lowest index is kept. Votes are evicted by write time, not by index, because a lagging leader proposes low
+-- indices and the votes for those must survive long enough to be read.
+-- Numbers are decimal strings, because Lua's numbers are doubles. They are compared by length, then by digits.
 local ttl, keep, boot, clock = ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4]
 
 local function below(one, other)
@@ -59,7 +59,7 @@ end
 local present = redis.pcall('GET', KEYS[1])
 local readable, text = pcall(build, type(present) == 'string' and present or nil)
 if not readable then
-  text = build(nil) -- what lay there was no row
+  text = build(nil) -- The stored value was not a valid row.
 end
 redis.call('SET', KEYS[1], text, 'PX', ttl)
 return 1

@@ -1,8 +1,8 @@
--- Rows of the read model of one partition, taken only if they follow on the mark that stands.
--- KEYS[1] hash of jobs; its field `mark` says up to where it is true, `dropped` how many finished jobs had to leave.
--- ARGV: mark before, mark after, begin with nothing (1 or 0), jobs to keep, then for each row: job, places, word.
--- A row is stored as places of the log (offsets with commas, or + when they are many), then the word, a JSON list that
--- begins with the index of its entry, the phase and the outcome.
+-- Updates the read model of one partition, but only if the stored mark matches the expected one (compare-and-set).
+-- KEYS[1]: the hash of jobs. Its field `mark` is the log position that it reflects, and `dropped` counts evicted jobs.
+-- ARGV: expected mark, new mark, clear first (1 or 0), jobs to keep, then for each row: job, places, word.
+-- A row is stored as `places` (comma-separated log offsets, or + if there are too many) followed by `word`, a JSON list
+-- that begins with the index of the job's entry, its phase and its outcome.
 local stands = redis.pcall('HGET', KEYS[1], 'mark')
 if type(stands) ~= 'string' then
   stands = ''
@@ -29,7 +29,7 @@ for at = 5, #ARGV, 3 do
 end
 redis.call('HSET', KEYS[1], 'mark', ARGV[2])
 
--- Too many: of a handful drawn by chance the finished ones that were spoken of longest ago leave. Open jobs stay.
+-- Over the limit, sample random jobs and evict the finished ones with the oldest entries. Open jobs are never evicted.
 local over = redis.call('HLEN', KEYS[1]) - tonumber(ARGV[4]) - 2
 while over > 0 do
   local drawn = redis.call('HRANDFIELD', KEYS[1], 64, 'WITHVALUES')

@@ -1,10 +1,10 @@
--- Lease of one partition: who may try to lead it. A hint that spares duels; it decides nothing.
--- KEYS[1] the lease.  ARGV: verb (acquire, renew, release), owner, boot id, time to live in ms.
+-- Manages the leader lease of one partition. The lease only avoids competing leaders; safety does not depend on it.
+-- KEYS[1]: the lease. ARGV: verb (acquire, renew, release), owner, boot id, time to live in ms.
 -- The boot id is part of the ownership: a second process of the same replica does not hold the first one's lease.
 local mine = ARGV[2] .. ' ' .. ARGV[3]
 local held = redis.pcall('GET', KEYS[1])
 if ARGV[1] == 'acquire' then
-  -- Anything that is no lease of ours in form (another type, no expiry) would block for ever: it counts as free.
+  -- A malformed lease (the wrong type, or no expiry) would block forever, so it counts as free.
   local free = type(held) ~= 'string' or held == mine or redis.call('PTTL', KEYS[1]) == -1
   if free then
     redis.call('SET', KEYS[1], mine, 'PX', ARGV[4])

@@ -1,7 +1,7 @@
--- Proposal of one partition's leader: where voters should attest. Replaced freely, but not by a lower term.
--- KEYS[1] the proposal.  ARGV: time to live in ms, term, index, chain, position, input chain.
--- It expires, so that a term out of a broken process does not stand in the way for longer than that.
--- Numbers are decimal text: Lua's are doubles. Text compares by length, then by digits.
+-- Stores a partition leader's proposal: the point that voters should attest. A lower term cannot replace it.
+-- KEYS[1]: the proposal. ARGV: time to live in ms, term, index, chain, position, input chain.
+-- The proposal expires, so that a bogus term from a broken process blocks others only for that long.
+-- Numbers are decimal strings, because Lua's numbers are doubles. They are compared by length, then by digits.
 local function above(one, other)
   if #one ~= #other then
     return #one > #other

@@ -1,4 +1,4 @@
-// The audit trail of the visitor's tenants, newest first.
+// The audit trail of the user's tenants, newest first.
 
 import { ask, contractPath, pathOf, query } from './shared/api.js'
 import { element, notice, table, users } from './shared/elements.js'

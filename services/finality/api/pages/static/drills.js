@@ -5,7 +5,7 @@ import { element, section, table, users } from './shared/elements.js'
 import { run } from './shared/run.js'
 import { count, duration, plural, time } from './shared/words.js'
 
-const SHOWN = 40 // of the newest, in the drawing
+const SHOWN = 40 // the number of recent drills in the chart
 const HIGH = 120 // pixels
 
 const FIGURES = {
@@ -18,7 +18,7 @@ const FIGURES = {
   lost: 'records lost',
 }
 
-/** Bars from the oldest to the newest; a dashed outline stands for a drill that certified nothing. */
+/** A bar for each drill, oldest first. A dashed outline marks a drill that certified nothing. */
 function trend(scenario, drills) {
   const rows = drills.filter((drill) => drill.scenario === scenario).slice(0, SHOWN).reverse()
   const most = Math.max(...rows.map((row) => row.certified_ms ?? 0), 1)

@@ -1,4 +1,4 @@
-// Fleets of workers: how many there should be, the share of met contracts that this follows from, and each decision.
+// Worker fleets: the target size, the share of satisfied contracts that determines it, and each scaling decision.
 
 import { askAll, query, Refused } from './shared/api.js'
 import { element, facts, section, table, users } from './shared/elements.js'
@@ -42,7 +42,7 @@ const fleet = (row, decisions) => element('figure', { class: 'card', 'data-key':
     element('span', {}, `${MODES[row.mode] ?? row.mode} since `, time(row.since))),
   sizes(decisions.filter((one) => one.fleet === row.name)))
 
-/** What was seen, the rules that were asked, and what followed: from left to right. */
+/** One scaling decision from left to right: the measurements, the rules that were evaluated, and the result. */
 function decision(row) {
   const seen = [['Running jobs', count(row.busy)], ['Queued jobs', count(row.waiting)], ['Contracts met', percent(row.percent)], ['Workers needed', count(row.needed)],
     row.there === null ? null : ['Workers present', count(row.there)]]

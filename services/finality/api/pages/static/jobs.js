@@ -1,4 +1,4 @@
-// All jobs: one search box, filters that lie in the address, pages by cursor.
+// The job list, with a search box, filters that are stored in the URL, and cursor pagination.
 
 import { ask, query } from './shared/api.js'
 import { element } from './shared/elements.js'
@@ -18,7 +18,7 @@ const filters = Object.fromEntries(FILTERS.map((name) => [name, asked.get(name) 
 filters.label = asked.getAll('label').filter(Boolean)
 const some = Object.values(filters).some((value) => value.length)
 
-/** A time of the address as a field of a form has it, in the reader's zone. */
+/** Converts a time from the URL to the value of a form field, in the user's time zone. */
 function local(text) {
   const at = Date.parse(text)
   return Number.isNaN(at) ? '' : new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString().slice(0, 16)

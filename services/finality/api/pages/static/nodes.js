@@ -15,7 +15,7 @@ const percent = (share) => (share === null || share === undefined ? 'unknown' : 
 const span = (seconds) => (seconds === null ? 'unknown' : duration(1000 * seconds))
 const note = (...parts) => element('span', { class: 'place' }, parts)
 
-/** Its rank, with the most urgent first, its state and its word. */
+/** A node's sort rank (most urgent first), its state and its label. */
 function stateOf(node) {
   if (node.is_stale) return [1, 'unproven', 'Not reporting']
   if (node.is_short_of_memory) return [0, 'failed', 'Short of memory']

@@ -40,7 +40,7 @@ function health({ summary }) {
   return isKnown ? ['succeeded', 'Finality itself is healthy'] : ['unproven', 'Finality’s own health is unknown']
 }
 
-/** The worst that is true. The page is green only if everything is known to be well. */
+/** The most severe current status. The page is green only if everything is known to be healthy. */
 function headline(data) {
   const { list, others } = data
   const alerts = data.alerts.filter((alert) => !alert.recovered)

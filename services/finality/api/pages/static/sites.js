@@ -38,7 +38,7 @@ function site(row) {
     voters.length ? table('Replicas, with their lag in log entries', ['Replica', 'State', 'Leader of', '#Lag'], voters, 'figures') : null)
 }
 
-/** A part of the page; in place of one that was refused, why. */
+/** A part of the page, or the error if its request failed. */
 const part = (rows, drawn, none) => {
   if (rows instanceof Refused) return notice(rows.message, rows.detail)
   return rows.length ? drawn(rows) : element('p', {}, none)

@@ -1,4 +1,4 @@
-// A heat map of failed writes, with a row for each node and a column for each series. A cell leads to its latest run.
+// A heat map of failed writes, with a row for each node and a column for each series. A cell links to its latest run.
 
 import { pathOf } from '../shared/api.js'
 import { element, users } from '../shared/elements.js'

@@ -38,7 +38,7 @@ export const receiverNotice = (summary) => (summary.has_receivers === false
 export const isAbout = (alert, { tenant, contract, group }) =>
   alert.tenant === tenant && (alert.affected.includes(group) || (alert.series ? alert.series === group : alert.contract === contract))
 
-/** Whether the visitor may acknowledge and silence. */
+/** Whether the user may acknowledge and silence alerts. */
 export const isOperator = (session) => ['operator', 'admin'].includes(session.role)
 
 /** A button for one of the page's actions. `dataOf` gives its data back. */
@@ -50,14 +50,14 @@ export const silenceButton = ({ tenant, contract, series }) => button('silence',
 
 const isOver = (alert) => Boolean(alert.recovered || alert.ended)
 
-/** An alert on misses has the word of its root run, so that a run that never started is "Missed" on every page. */
+/** An alert on misses uses its root run's label, so that a run that never started is "Missed" on every page. */
 function alertBadge({ cause, root, closable, summary, recovered, ended, why }) {
   if (recovered || ended) return badge(...ENDINGS[why || 'recovered'])
   if (closable && !summary && cause !== 'NOT_JUDGED' && Object.hasOwn(STATES, root?.state ?? '')) return badge(root.state)
   return badge(CAUSES[cause]?.[0] ?? 'failed', causeWord(cause))
 }
 
-/** What was wrong, once it is over. */
+/** Describes the problem of an alert that has recovered or ended. */
 function pastProblem({ cause, root, closable, error }) {
   if (!closable || !root?.what || cause === 'NOT_JUDGED') return ['Earlier: ', causeWord(cause).toLowerCase()]
   return ['Earlier, it ', users(root.what.replace(/^is /, 'was ')), error || root.miss ? [': ', users(error || root.miss)] : null]

@@ -1,11 +1,11 @@
-// Asks the HTTP API, as any other program would.
+// The client for the HTTP API, and helpers that build the dashboard's URLs.
 
 import { prefixed, unprefixed } from './prefix.js'
 import { showAge } from './stale.js'
 
-const PATIENCE = 30_000 // milliseconds for an answer that should take a few
+const PATIENCE = 30_000 // the default request timeout in milliseconds
 
-/** An answer that is none. status: 0 when nobody answered. detail: what, where, what to do. */
+/** A failed request. `status` is 0 if there was no response, and `detail` is the error message. */
 export class Refused extends Error {
   constructor(status, title, detail = '') {
     super(title)
@@ -14,7 +14,7 @@ export class Refused extends Error {
   }
 }
 
-/** What the API says to a path under /api/v1. Throws `Refused`. */
+/** Requests a path under /api/v1 and returns the response's data. Throws `Refused`. */
 export async function ask(path, { method = 'GET', body, patience = PATIENCE } = {}) {
   const headers = { accept: 'application/json', ...(body && { 'content-type': 'application/json' }) }
   const signal = patience ? AbortSignal.timeout(patience) : undefined
@@ -38,7 +38,7 @@ export async function ask(path, { method = 'GET', body, patience = PATIENCE } = 
   return said
 }
 
-/** The same for a page of several parts: what one of them refuses does not hide the others. Gives a `Refused` there. */
+/** Requests several paths. A failed request yields a `Refused` in its position and does not affect the others. */
 export async function askAll(...paths) {
   const answers = await Promise.allSettled(paths.map((path) => ask(path)))
   const refused = answers.filter((one) => one.status === 'rejected').map((one) => one.reason)
@@ -47,26 +47,26 @@ export async function askAll(...paths) {
   return answers.map((one) => one.value ?? one.reason)
 }
 
-/** The address of a job, for ever. A key is percent-encoded already, so its `%` is written `%25`. A part `..` would be a step
- * between folders: it is written `%2E%2E` before. */
+/** The permanent URL of a job. A key is already percent-encoded, so its `%` becomes `%25`. A `..` segment would be
+ * resolved as a parent directory, so it is first written as `%2E%2E`. */
 export const pathOf = (key) => {
   const parts = key.split('/').map((part) => (/^\.\.?$/.test(part) ? part.replaceAll('.', '%2E') : part))
   return `/jobs/${parts.join('/').replaceAll('%', '%25')}`
 }
 
-/** The address of a series. */
+/** The URL of a series. */
 export const seriesPath = (tenant, name) => `/series${query({ tenant, name })}`
 
-/** The address of a contract. */
+/** The URL of a contract. */
 export const contractPath = (tenant, name) => `/contract${query({ tenant, name })}`
 
-/** The key in the address of a job. */
+/** Extracts the job key from a job's URL. */
 export const keyIn = (path) => {
   const parts = unprefixed(path).slice('/jobs/'.length).replaceAll('%25', '%').split('/')
   return parts.map((part) => (/^(%2E){1,2}$/i.test(part) ? decodeURIComponent(part) : part)).join('/')
 }
 
-/** The five parts of a key as people wrote them. */
+/** The five parts of a job key, percent-decoded. */
 export function partsOf(key) {
   const [tenant, source, instance, kind, id] = key.split('/').map((part) => {
     try {
@@ -78,7 +78,7 @@ export function partsOf(key) {
   return { tenant, source, instance, kind, id: id ?? key }
 }
 
-/** A question of those members that say something. A list repeats its name for each value. */
+/** Builds a query string from the non-empty fields. A list repeats its name for each value. */
 export function query(members) {
   const said = Object.entries(members).flatMap(([name, value]) => [value].flat().map((one) => [name, one]))
     .filter(([, value]) => value !== '' && value !== null && value !== undefined)

@@ -1,5 +1,5 @@
-// Elements of a page, and the one way by which text gets into them: as text. No markup is ever parsed.
-// Characters that nobody sees, or that turn the direction of what stands around them, are shown as codes.
+// Builds DOM elements. Text is only ever inserted as text, and no markup is parsed.
+// Invisible characters and bidirectional control characters are shown as escape codes.
 
 import { prefixed } from './prefix.js'
 
@@ -7,11 +7,11 @@ const ADDRESSES = new Set(['href', 'action'])
 const DRAWN = new Set(['svg', 'rect', 'line', 'path', 'text', 'g', 'circle'])
 const HIDDEN = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u00ad\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\uffff]|\p{Cs}/gu
 
-/** The text with a code such as \u202e for each character that would not be seen, or would change others. */
+/** Replaces each invisible or text-reordering character with an escape code such as \u202e. */
 export const plain = (text) =>
   String(text).replaceAll('\r\n', '\n').replace(HIDDEN, (found) => '\\u' + found.charCodeAt(0).toString(16).padStart(4, '0'))
 
-/** An element. Attributes that are null, undefined or false are left out; parts may be lists, texts, elements, null. */
+/** Creates an element, omitting null, undefined and false attributes. `parts` are lists, strings, elements or null. */
 export function element(name, attributes = {}, ...parts) {
   const made = DRAWN.has(name) || name.startsWith('svg:')
     ? document.createElementNS('http://www.w3.org/2000/svg', name.replace('svg:', ''))
@@ -25,7 +25,7 @@ export function element(name, attributes = {}, ...parts) {
   return made
 }
 
-/** Text that a user chose, whose direction of writing ends with it. */
+/** Wraps user-supplied text, so that its writing direction cannot affect the surrounding text. */
 export const users = (text) => element('bdi', {}, text)
 
 /** The URL if the text is a plain HTTP or HTTPS address, or else null. Only these become links. */
@@ -34,7 +34,7 @@ export function safeUrl(text) {
   return url?.username || url?.password ? null : url
 }
 
-/** A section with its heading. name: for links to it. parts: what stands below. */
+/** A section with a heading. `name` is its anchor, and `parts` is its content. */
 export const section = (name, title, ...parts) =>
   element('section', { id: name, 'aria-labelledby': `${name}-title` }, element('h2', { id: `${name}-title` }, title), ...parts)
 
@@ -49,15 +49,15 @@ export function heading(name, below) {
 /** A warning that something on the page is missing or out of date. */
 export const notice = (title, detail) => element('p', { class: 'notice' }, element('strong', {}, title), detail ? [': ', detail] : null)
 
-/** Pairs of a term and what it is, as the first thing to see. */
+/** A summary list of terms and their values. */
 export const facts = (pairs, kind = '') =>
   element('dl', { class: `facts ${kind}` }, pairs.filter(Boolean).map(([term, ...said]) =>
     element('div', {}, element('dt', {}, term), element('dd', {}, ...said))))
 
 /**
- * A table. kind: `cards` becomes a list on narrow screens, `figures` is short enough to stay. heads: a `#` before one
- * means numbers. rows: [key, cells, state]; the first cell is the header of its row. Roles are said in full, since browsers
- * forget them with the layout.
+ * A table. `kind` is `cards` for one that becomes a list on narrow screens, or `figures` for one that stays a table.
+ * A `#` before a heading marks a numeric column. Each row is [key, cells, state], and its first cell is the row header.
+ * ARIA roles are explicit, because browsers drop the implicit ones when CSS changes the layout.
  */
 export function table(caption, heads, rows, kind = 'cards') {
   const names = heads.map((head) => head.replace('#', ''))

@@ -1,4 +1,4 @@
-// The form that filters a list. Its values become part of the page's address.
+// The form that filters a list. Its values become part of the page's URL.
 
 import { element } from './elements.js'
 

@@ -1,4 +1,4 @@
-// The miss rate of each value of a label over time. A cell with misses leads to its runs.
+// The miss rate of each value of a label over time. A cell with misses links to its runs.
 
 import { element, users } from './elements.js'
 import { count, minute, plural } from './words.js'
@@ -8,7 +8,7 @@ const STEPS = [[0.5, '50% or more'], [0.25, '25–50%'], [0.1, '10–25%'], [0, 
 const levelOf = (missed, jobs) => (missed ? STEPS.length - STEPS.findIndex(([least]) => missed / jobs >= least) : 0)
 const sum = (numbers) => numbers.reduce((total, one) => total + one, 0)
 
-/** pathOf(value, since, until) gives the address of the runs. Keyboard users reach them through the row's link. */
+/** pathOf(value, since, until) gives the URL of the runs. Keyboard users reach them through the row's link. */
 export function heatMap({ label, times, rows, more }, pathOf) {
   if (!rows.length) return element('p', {}, 'No run with a known end has the label ', users(label), '.')
   const cell = (row, at) => {

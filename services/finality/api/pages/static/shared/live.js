@@ -1,5 +1,5 @@
-// The stream of changed jobs. It is closed while nobody looks: a browser has few connections to one server, and
-// forgotten tabs would use them up.
+// Subscribes to the stream of changed jobs. The stream is closed while the tab is hidden, because a browser allows few
+// connections to one server and background tabs would use them up.
 
 import { prefixed } from './prefix.js'
 
@@ -7,8 +7,8 @@ const FIRST_WAIT = 1000
 const LONGEST_WAIT = 30_000
 
 /**
- * Calls `changed(job)` for each changed job, `state(true)` when the stream runs, `state(false)` when it does not. After
- * a pause it runs again by itself; what changed meanwhile is then for the caller to ask. Gives what ends it for good.
+ * Calls `changed(job)` for each changed job, and `state(true)` or `state(false)` when the stream connects or stops. It
+ * reconnects automatically, and the caller must then fetch what it missed. Returns a function that unsubscribes.
  */
 export function follow(changed, state) {
   let stream = null

@@ -1,4 +1,4 @@
-// Shows the links to the optional pages that this site uses. Every page stays reachable at its address.
+// Shows the links to the optional pages that this site uses. Every page stays reachable at its URL.
 
 import { ask, Refused } from './api.js'
 

@@ -1,5 +1,5 @@
-// Brings a drawn tree to what a fresh one says without making it anew: focus, selection, opened details and the place
-// where somebody reads stay as they are. Rows are known again by their `data-key`.
+// Updates a DOM tree in place to match a newly rendered one, which preserves focus, selection, open details and the
+// scroll position. Rows are matched by their `data-key`.
 
 const keyOf = (node) => node.dataset?.key
 
@@ -9,7 +9,7 @@ export function sameRows(old, fresh) {
   return keys(old) === keys(fresh)
 }
 
-/** Only what the rows that both trees have say now; no row comes, goes or moves. */
+/** Updates the content of the rows that both trees have. No row is added, removed or moved. */
 export function patchRows(old, fresh) {
   const rows = new Map([...fresh.querySelectorAll('[data-key]')].map((row) => [keyOf(row), row]))
   for (const row of old.querySelectorAll('[data-key]')) {
@@ -17,8 +17,8 @@ export function patchRows(old, fresh) {
   }
 }
 
-/** Makes `old` say what `fresh` says. Both have the same name. A row is marked as changed if its `data-state` differs or,
- * without one, its text. */
+/** Updates `old` to match `fresh`, which has the same tag name. A row is marked as changed if its `data-state` differs
+ * or, without one, its text. */
 export function patch(old, fresh) {
   if (old.isEqualNode(fresh)) return
   if (old.nodeType !== Node.ELEMENT_NODE) {

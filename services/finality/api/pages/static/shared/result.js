@@ -7,7 +7,7 @@ import { excuseNote } from './series_controls.js'
 import { isProblem, runBadge, STATES } from './states.js'
 import { count, time } from './words.js'
 
-const CHILDREN = 3 // failed ones that a result names
+const CHILDREN = 3 // the number of failed children that a result lists
 const ACTION_STATES = {
   begun: 'is running',
   done: 'succeeded',
@@ -41,7 +41,7 @@ export function errorText({ error, message }) {
     text ? element('pre', { class: 'message', tabindex: '0', dir: 'auto' }, element('code', {}, text)) : null]
 }
 
-/** A parent such as a DAG run often reports only that a task failed, so the errors of its children stand beside it. */
+/** A parent such as a DAG run often reports only that a task failed, so its children's errors are shown too. */
 function failedChildren(children) {
   const failed = children.filter((child) => isProblem(child.state)).toReversed().sort((one, other) => !one.error - !other.error)
   if (!failed.length) return null

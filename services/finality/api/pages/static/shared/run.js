@@ -1,4 +1,4 @@
-// Runs a page: asks for its data, draws it, keeps it true while somebody looks, and says so when it cannot.
+// The page lifecycle: fetches a page's data, renders it, refreshes it while it is visible, and reports errors.
 
 import { Refused } from './api.js'
 import { element } from './elements.js'
@@ -8,18 +8,18 @@ import { patch, patchRows, sameRows } from './patch.js'
 import { signIn, offerSignOut } from './sign_in.js'
 import { now } from './words.js'
 
-const QUIET = 10_000 // milliseconds without a touch of the reader, after which rows may come and go
-const LEAST = 2000 // between two questions
-const EVERY = 15_000 // so often without any news: not all that a page shows is a job
+const QUIET = 10_000 // milliseconds without user input, after which rows may be added or removed
+const LEAST = 2000 // the minimum milliseconds between two requests
+const EVERY = 15_000 // Refresh this often even without job changes, because pages also show other data.
 
 const content = document.getElementById('content')
 const navigation = showNavigation()
 const live = document.getElementById('live')
 
 /**
- * Fills the page. load: gives its data; draw: makes elements of them; concerns: whether a changed job may change them;
- * holds: new rows always wait for the reader; actions: what its buttons do, by their `data-do`. Returns `redraw`,
- * which draws the last data again, and `reload`, which fetches new data first.
+ * Runs a page. `load` fetches its data, `draw` renders it, and `concerns` tests whether a changed job affects it. With
+ * `holds`, new rows appear only when the user requests them. `actions` maps each button's `data-do` to its handler.
+ * Returns `redraw`, which renders the last data again, and `reload`, which fetches new data first.
  */
 export function run({ load, draw, concerns = () => true, holds = false, actions = {} }) {
   const newer = element('button', { type: 'button', class: 'newer', hidden: true }, 'Show updates')
@@ -101,7 +101,7 @@ export function run({ load, draw, concerns = () => true, holds = false, actions 
   return { redraw: () => show(true), reload: () => ask(false) }
 }
 
-/** What is wrong, and what to do. */
+/** Describes an error and its remedy. */
 function trouble(error) {
   const known = error instanceof Refused
   return element('div', { class: 'result card overdue' },

@@ -96,7 +96,7 @@ export function seriesActions(current, done) {
   }
 }
 
-/** The excuse that stands beside a run's outcome, or null. */
+/** The excuse shown next to a run's outcome, or null. */
 export const excuseNote = ({ excuse }) => (excuse ? element('p', { id: 'excuse' }, element('strong', {}, 'Excused: '), decision(excuse)) : null)
 
 /** The button that excuses a miss or withdraws its excuse, or null. */
@@ -107,7 +107,7 @@ export function excuseButton(job, session) {
 
 export const excuseActions = (done) => ({
   excuse: (pressed) => {
-    const job = dataOf(pressed) // The button may stand for a newer run by the time the dialog is submitted.
+    const job = dataOf(pressed) // The button may refer to a newer run by the time the dialog is submitted.
     dialog('Excuse this run?', [element('p', {}, 'Its alert closes unless other runs keep it open. The outcome does not change, and your name and reason are shown beside it.'), reasonField()],
       'Excuse', ({ reason }) => post('/excuses', { job, reason }), twice(done))
   },

@@ -1,4 +1,4 @@
-// The way in, at the address that was asked for: who has signed in sees that very page.
+// The sign-in form. It appears at the requested URL, so that the user sees that page after signing in.
 
 import { ask, Refused } from './api.js'
 import { element } from './elements.js'
@@ -6,7 +6,7 @@ import { prefixed } from './prefix.js'
 
 const out = document.getElementById('sign-out')
 
-/** Asks for a token in place of the content. */
+/** Replaces the content with a form that prompts for a token. */
 export function signIn(content) {
   const said = element('p', { class: 'said', role: 'alert' })
   const input = element('input', { id: 'token', type: 'password', autocomplete: 'current-password', required: true, spellcheck: 'false' })
@@ -14,7 +14,7 @@ export function signIn(content) {
   const form = element('form', { class: 'sign-in card', 'aria-labelledby': 'sign-in-title' },
     element('h2', { id: 'sign-in-title' }, 'Sign in'),
     element('p', {}, 'This dashboard requires authentication.'),
-    element('input', { type: 'text', autocomplete: 'username', value: 'token', hidden: true }), // for keepers of passwords
+    element('input', { type: 'text', autocomplete: 'username', value: 'token', hidden: true }), // for password managers
     element('label', { for: 'token' }, 'Token'), input, said, button,
     element('p', { class: 'note' }, 'An administrator can create a token with ', element('code', {}, 'finality api token add'), '.'))
   form.addEventListener('submit', async (event) => {
@@ -36,10 +36,10 @@ export function signIn(content) {
   offerIssuer(form)
 }
 
-/** Adds the way by an issuer, where there is one: it leads back to this page. */
+/** Adds the single sign-on link if an issuer is configured. Signing in returns to this page. */
 async function offerIssuer(form) {
   const { issuer } = await ask('/sign-in/ways').catch((error) => {
-    if (error instanceof Refused) return {} // tokens are taken all the same
+    if (error instanceof Refused) return {} // Token sign-in still works.
     throw error
   })
   if (!issuer) return
@@ -47,7 +47,7 @@ async function offerIssuer(form) {
   form.querySelector('h2').after(element('p', {}, element('a', { class: 'button', href: `/api/v1/sign-in/begin?to=${to}` }, `Sign in with ${issuer}`)))
 }
 
-/** Shows the way out to who came in by a session. */
+/** Shows the sign-out button to users who have a session. */
 export function offerSignOut() {
   out.hidden = !document.cookie.includes('finality_signed_in=')
 }

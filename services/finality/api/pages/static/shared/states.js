@@ -1,8 +1,8 @@
-// The states of runs and series. Each has a word and a shape of its own, so that none depends on colour.
+// The states of runs and series. Each has its own label and shape, so that none depends on colour.
 
 import { element } from './elements.js'
 
-/** By the API's `state`, worst first: the word, and a sentence that explains it. */
+/** The label and explanation for each of the API's `state` values, worst first. */
 export const STATES = {
   failed: ['Failed', 'This run did not meet its contract.'],
   expired: ['Timed out', 'This run did not finish before its deadline.'],
@@ -30,7 +30,7 @@ const ICONS = {
 /** Whether a run in this state needs somebody's attention. */
 export const isProblem = (state) => ['failed', 'expired', 'missed', 'overdue', 'unproven'].includes(state)
 
-/** An icon with a word. */
+/** An icon with a label. */
 export const badge = (state, word = STATES[state][0]) => element('span', { class: `badge ${state}` },
   element('svg', { viewBox: '0 0 16 16', 'aria-hidden': 'true' }, element('circle', { cx: 8, cy: 8, r: 8 }), element('path', { d: ICONS[state] })), word)
 
