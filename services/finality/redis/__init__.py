@@ -1,1 +1,4 @@
-"""Redis: votes, leases of leaders, and the table of jobs. It may lose everything; Kafka holds what must last."""
+"""Stores votes, leader leases and the job table in Redis.
+
+Redis may lose all of it, because Kafka has the durable data.
+"""

@@ -1,13 +1,13 @@
-"""The table of jobs in Redis: a hash of jobs for each partition, with the mark up to which it is true in it.
+"""Stores the job table in Redis, as one hash per partition that holds the jobs and their checkpoint.
 
-Rows and mark lie under one key, so that Redis can lose or bring back both only together. Whatever it holds is a copy
-of the log (I7): readers that find nothing, or too little, read the log itself.
+Rows and checkpoint share one key, so that Redis can only lose or restore them together. The content is derived from the
+log (I7), so a reader that finds it missing or incomplete reads the log itself.
 
-Only the first of several addresses keeps it. Every call touches little, since voters wait for the same server: a write
-takes one block's jobs or 500, a reader asks for a thousand rows at a time.
+Only the first of several Redis addresses stores the table. Voters use the same server, so every call is small: a write
+has one block's jobs or 500, and a reader requests a thousand rows at a time.
 
-A row takes 125 bytes for a job key of 42 (Valkey 9, all 54,042 jobs of the sample). Beyond `jobs` rows in a partition
-the finished jobs that were spoken of longest ago leave, and `dropped` says how many did.
+A row takes 125 bytes for a job key of 42 (Valkey 9, all 54,042 jobs of the sample). Beyond `jobs` rows in a partition,
+the least recently updated finished jobs are evicted, and `dropped` counts them.
 """
 
 from __future__ import annotations
@@ -31,15 +31,17 @@ _MARK, _DROPPED = b"mark", b"dropped"
 
 
 class Head(NamedTuple):
-    """What stands above a partition's rows. mark b"": there is no model. dropped: finished jobs that had to leave."""
+    """A partition's metadata. `mark` is its checkpoint, or b"" without a table. `dropped` counts evicted jobs."""
 
     mark: bytes
     dropped: int
 
 
 class RedisReadModel:
-    """A `ReadModelStore`, and the reading side. url: as for the vote store. jobs: rows kept in each partition at
-    most."""
+    """The Redis implementation of `ReadModelStore`, with the read operations.
+
+    `url` has the same form as for the vote store. `jobs` is the maximum number of rows in each partition.
+    """
 
     def __init__(
         self,
@@ -70,7 +72,7 @@ class RedisReadModel:
         return {partition: bytes(mark or b"") for partition, mark in zip(wanted, answers, strict=True)}
 
     def heads(self, partitions: Iterable[int]) -> dict[int, Head]:
-        """What stands above the rows. Raises `DependencyError` or `UsageError` when the server does not say."""
+        """Return each partition's metadata. Raises `DependencyError` or `UsageError` if the request fails."""
         wanted = list(partitions)
         answers = self._ask([("HMGET", self._key(partition), "mark", "dropped") for partition in wanted])
         return {
@@ -79,7 +81,7 @@ class RedisReadModel:
         }
 
     def rows(self, partition: int) -> Iterator[tuple[bytes, bytes]]:
-        """Every (job, stored row), some perhaps twice. Raises as `heads` does."""
+        """Yield every (job, stored row), possibly with duplicates. Raises as `heads` does."""
         cursor = b"0"
         while True:
             cursor, found = self._ask([("HSCAN", self._key(partition), cursor.decode(), "COUNT", str(_SCAN))])[0]
@@ -95,12 +97,12 @@ class RedisReadModel:
         return {partition: row for partition, row in zip(wanted, answers, strict=True) if row is not None}
 
     def forget(self, partitions: Iterable[int]) -> None:
-        """Drop the model; writers begin it anew. Raises as `heads` does."""
+        """Delete the table, so that writers rebuild it. Raises as `heads` does."""
         self._ask([("UNLINK", self._key(partition)) for partition in partitions])
 
     @property
     def trouble(self) -> FinalityError | None:
-        """Why the last exchange failed, None while all is well."""
+        """The error of the last exchange, or None if it succeeded."""
         return self._server.trouble
 
     def close(self) -> None:

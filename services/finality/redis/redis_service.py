@@ -1,15 +1,15 @@
-"""One Redis as its address names it, whichever servers are behind that. It is asked like a single server.
+"""Presents a standalone Redis, a Sentinel deployment or a Redis Cluster as if it were a single server.
 
-| address | behind it |
+| address | meaning |
 | --- | --- |
-| `redis://HOST:PORT/0` | one server, or a name that leads to the one in charge |
-| `redis://HOST,HOST:PORT/0` | servers of which one is in charge; or nodes of a cluster |
-| `sentinel://HOST,HOST:PORT/NAME/0` | Sentinels, who say which server is in charge of `NAME` |
+| `redis://HOST:PORT/0` | one server, or a name that resolves to the primary |
+| `redis://HOST,HOST:PORT/0` | servers of which one is the primary, or nodes of a cluster |
+| `sentinel://HOST,HOST:PORT/NAME/0` | Sentinels, which report the primary of the service `NAME` |
 
-Who answers that it is not in charge, or does not answer at all, is left, and the next one is asked. A server that says
-`MOVED` is one of a cluster. Where each key lies is learnt from such answers alone, so no further right is needed; a
-node that is lost is forgotten, and the others say who took over. While one node is away, the exchange as a whole fails,
-as it does with a single server: whoever votes waits for some seconds, and loses nothing.
+If a server is not the primary or does not respond, the next one is tried. A `MOVED` response identifies a cluster. The
+slots' locations are learned from such responses alone, so no further permission is needed. A lost node is forgotten,
+and the others redirect to its successor. While one node is unavailable, the whole exchange fails, as it does with a
+single server. Voters then wait for some seconds, and lose nothing.
 
 `rediss://` and `sentinels://` use TLS. A node that another server names needs a certificate for that address, or for
 one of the configured hosts.
@@ -35,14 +35,14 @@ _SENTINEL_PORT = 26379
 
 
 class Reads(NamedTuple):
-    """Commands that read, and how they go over the wire. Each names its key first."""
+    """Read commands and their wire encoding. Each command's first argument is its key."""
 
     commands: tuple[tuple[str, ...], ...]
     packed: list[bytes]
 
 
 class _Address(NamedTuple):
-    """An address taken apart. service: the name that Sentinels know, "" without them."""
+    """A parsed Redis address. `service` is the Sentinel service name, or "" without Sentinels."""
 
     urls: tuple[str, ...]
     service: str
@@ -74,14 +74,17 @@ class _Address(NamedTuple):
 
 
 class RedisService:
-    """See the module's head. Not thread-safe. clock: monotonic seconds."""
+    """A client for one Redis service in any of these topologies.
+
+    It is not thread-safe. `clock` is in monotonic seconds.
+    """
 
     def __init__(self, url: str, options: RedisOptions, clock: Callable[[], float]) -> None:
         self._address = _Address.of(url)
         self._options = options
         self._clock = clock
         self._servers: dict[str, Server] = {}
-        self._slots: dict[int, str] = {}  # of a cluster: slot -> address, as far as it was told
+        self._slots: dict[int, str] = {}  # the known cluster slots and their addresses
         self._turn = 0
         self._sentinels: list[Server] = []
         self._home: str | None = self._address.urls[0]
@@ -92,30 +95,30 @@ class RedisService:
         else:
             for one in self._address.urls:
                 self._server(one)
-        self._left: Server | None = None  # whom Sentinels named last, and who did not serve
-        self._asked: list[tuple[Server, list[int] | None]] = []  # with the reads that it got; None: all of them
+        self._left: Server | None = None  # the primary that the Sentinels last reported, after it failed
+        self._asked: list[tuple[Server, list[int] | None]] = []  # each with the indexes of its reads; None means all
         self._request: tuple[Sequence[Call], Reads] = ((), Reads((), []))
         self.trouble: FinalityError | None = None
 
     @property
     def place(self) -> str:
-        """Where it is, for messages."""
+        """The service's location, for messages."""
         return (
             self._servers[self._home].place if self._home else f"{self._address.service} of {self._sentinels[0].place}"
         )
 
     @property
     def tries(self) -> int:
-        """How many servers there are to ask before one may say that none is there."""
+        """The number of attempts after which the service counts as unreachable."""
         return len(self._address.urls) + bool(self._sentinels)
 
     def pack(self, commands: Sequence[tuple[str, ...]]) -> Reads:
-        """Commands for `begin`; the same for every service."""
+        """Encode read commands for `begin`. The result is valid for every service."""
         packer = next(iter(self._servers.values()), None) or self._sentinels[0]
         return Reads(tuple(commands), packer.pack(commands))
 
     def begin(self, calls: Sequence[Call], reads: Reads) -> bool:
-        """Send calls and reads. False when nobody could be asked."""
+        """Send script calls and reads. Return False if they could not be sent."""
         self._request = (calls, reads)
         self._asked = []
         home = self._in_charge()
@@ -130,7 +133,7 @@ class RedisService:
         return self._begin_by_slot(home)
 
     def finish(self) -> list[Any] | None:
-        """The answers to the reads, or None when one of all the answers failed or did not come in time."""
+        """Return the responses to the reads, or None if any command failed or timed out."""
         for _ in range(_HOPS):
             answers = self._collect()
             if answers is not None:
@@ -153,7 +156,7 @@ class RedisService:
         return self._servers[url]
 
     def _in_charge(self) -> Server | None:
-        """The server to ask first; where nobody knows, a Sentinel says it."""
+        """Return the current primary, and query a Sentinel if it is unknown."""
         if self._home is None:
             if self._left is not None and self._left.is_left_alone:
                 return None
@@ -172,7 +175,7 @@ class RedisService:
         return self._server(self._home)
 
     def _leave(self, server: Server) -> None:
-        """Ask another one next time, and forget what this one held."""
+        """Switch to another server for the next request, and forget this one's slots."""
         self.trouble = server.trouble
         url = next(url for url, one in self._servers.items() if one is server)
         self._slots = {slot: place for slot, place in self._slots.items() if place != url}
@@ -185,7 +188,7 @@ class RedisService:
         self._home = others[(others.index(url) + 1) % len(others)]
 
     def _begin_by_slot(self, home: Server) -> bool:
-        """A share of the batch for each node that holds some of its keys."""
+        """Send each cluster node the part of the batch whose keys it holds."""
         calls, reads = self._request
         shares: dict[str, tuple[list[Call], list[int]]] = defaultdict(lambda: ([], []))
         first = next(url for url, one in self._servers.items() if one is home)
@@ -226,6 +229,6 @@ class RedisService:
         self.trouble = server.trouble
         own = server.place.rpartition(":")[0].strip("[]")
         for slot, (host, port) in server.moved.items():
-            url = self._address.at(host or own, port)  # without a host: that of who answers
+            url = self._address.at(host or own, port)  # An empty host means the responding server's.
             self._server(url)
             self._slots[slot] = url

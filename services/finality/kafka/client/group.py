@@ -1,19 +1,21 @@
-"""Reads source topics as a member of a consumer group, for ingest.
+"""Reads source topics for ingest as a member of a consumer group.
 
-A partition that is assigned opens a *session* at its committed offset. Where nothing is committed (yet, or any more:
-brokers forget the offsets of a group that is away for a week), the owner is asked where it stood; who never was there
-begins where the partition does. If the partition begins later than that, records were never read, which is a named
-fault: a silent reset would be a silent loss. A command that names the gap closes it, and the session opens behind it.
+An assigned partition opens a *session* at its committed offset. There may be none, either yet or because brokers expire
+the offsets of a group that is inactive for a week. The reader then asks the caller for the last known position, and
+starts at the beginning if the partition was never read. If retention has deleted unread records, it raises
+RETENTION_OVERTOOK, because a silent reset would be a silent loss. A gap command accepts that loss, and the session then
+opens after the gap.
 
-A topic that is deleted and created again starts at offset 0 under a new id. The id is therefore requested at every
-assignment, is watched in between, and is stored with each committed offset. An offset of another id is ignored.
+A topic that is deleted and recreated starts at offset 0 under a new ID. The ID is therefore fetched at every
+assignment, watched in between, and stored with each committed offset. An offset with another ID is ignored.
 
-A batch that no reader can unpack (more than 100 MB, from a few kilobytes) would hold up its partition for ever; it is
-handed out as unreadable records, one for each offset. One whose checksum is wrong is damaged, and a named fault.
+A batch that no reader can decompress (a few kilobytes that expand to more than 100 MB) would block its partition for
+ever. It is returned as unreadable records, one for each offset. A batch with a wrong checksum raises an
+`IntegrityFault`.
 
-Rebalance callbacks run inside `poll` and must not raise (the fetched batch would vanish while the position moved on):
-they take notes, and `poll` acts on them before it hands out a record. Commits are synchronous. The caller must
-repeat one that the group refuses, as long as it holds the partition.
+Rebalance callbacks run inside `poll` and must not raise, because the fetched batch would be lost while the position
+advanced. They only record what happened, and `poll` acts on that before it returns any record. Commits are synchronous.
+The caller must retry a rejected commit for as long as it owns the partition.
 """
 
 from __future__ import annotations
@@ -40,7 +42,7 @@ from finality.kafka.client.watermarks import watermarks_of
 
 __all__ = ["GroupProgress", "KafkaGroupReader", "Stood", "committed_offset", "progress_of"]
 
-Stood = Callable[[str, int], int | None]  # the offset behind the last record read of (topic id, partition), None: never
+Stood = Callable[[str, int], int | None]  # the offset after the last record read from (topic ID, partition), or None
 
 _GROUP: dict[str, object] = {
     "partition.assignment.strategy": "cooperative-sticky",
@@ -49,7 +51,7 @@ _GROUP: dict[str, object] = {
     "enable.partition.eof": True,
 }
 _CALL_S = 10.0
-_GATHER_S = 0.005  # a record waits so long for others: each batch costs a request, and its acknowledgement
+_GATHER_S = 0.005  # how long a record waits for others, because each batch costs a request and its acknowledgement
 _MOVED_ON = (
     KafkaError.ILLEGAL_GENERATION,
     KafkaError.UNKNOWN_MEMBER_ID,
@@ -63,12 +65,13 @@ _WHERE = "ingest's source topics"
 
 
 class KafkaGroupReader:
-    """A `GroupReader` over the topics given, or over all whose names begin with `prefix`.
+    """A `GroupReader` over `topics`, or else over all topics whose names start with `prefix`.
 
-    over_gaps: where to go on for (topic id, partition, offset), behind gaps that commands have closed. session_ms:
-    after which a silent member's partitions go to others; brokers take 6,000 or more. stood: for partitions without a
-    committed offset. owed: offsets, by topic id and partition, from which on records have to be read again though
-    greater ones were committed; asked at each assignment, after those.
+    - `over_gaps` maps (topic ID, partition, offset) to the offset after any gaps that commands have closed.
+    - `session_ms` is the group's session timeout. Brokers accept 6,000 or more.
+    - `stood` returns the last known position of a partition that has no committed offset.
+    - `owed` returns, by topic ID and partition, offsets from which records must be read again although later ones were
+      committed. It is called at each assignment, after the committed offsets are fetched.
     """
 
     def __init__(
@@ -95,8 +98,8 @@ class KafkaGroupReader:
         self._closed: list[SourcePartition] = []
         self._held: dict[tuple[str, int], SourcePartition] = {}
         self._fault: FinalityError | None = None
-        self._error: KafkaException | None = None  # raised when some records were there already
-        self._next: dict[tuple[str, int], int] = {}  # offset behind the last record handed out
+        self._error: KafkaException | None = None  # a deferred error that followed some records
+        self._next: dict[tuple[str, int], int] = {}  # the offset after the last returned record
         self._ends: dict[SourcePartition, int] = {}
         self._polling = Lock()
         self._markers = TrailingMarkers()
@@ -106,12 +109,12 @@ class KafkaGroupReader:
         self._is_member = False
 
     def poll(self, limit: int, timeout_s: float) -> list[RawRecord]:
-        """Up to `limit` records of partitions held now.
+        """Return up to `limit` records of the currently assigned partitions.
 
-        Raises `IntegrityFault` (RETENTION_OVERTOOK) for a resume offset that is gone, `DependencyError` when the
-        cluster is out of reach.
+        Raises `IntegrityFault` (RETENTION_OVERTOOK) if a resume offset was deleted, and `DependencyError` if the
+        cluster is unreachable.
         """
-        if not self._is_member:  # not before: a member that does not read holds up its group
+        if not self._is_member:  # Join only now, because a member that does not poll blocks its group.
             self._is_member = True
             self._subscribe()
         with suppress(Retry):
@@ -141,9 +144,9 @@ class KafkaGroupReader:
         return records
 
     def _consume(self, limit: int, timeout_s: float) -> list[Message]:
-        """What comes first within the time, and what follows it in a moment.
+        """Wait for the first message, and add those that follow within a moment.
 
-        `consume` with a time waits until the whole batch is full, which would cost that time for every record.
+        `consume` with a timeout waits until the whole batch is full, which would delay every record by that timeout.
         """
         error, self._error = self._error, None
         if error is not None:
@@ -155,12 +158,12 @@ class KafkaGroupReader:
                 more = self._consumer.consume(limit - 1, min(timeout_s, _GATHER_S))
                 first = messages[0].topic(), messages[0].partition()
                 if first in [(place.topic, place.partition) for place, _ in self._opened[known:]]:
-                    messages = []  # its partition was taken away and given back meanwhile, and is read anew
+                    messages = []  # Its partition was revoked and reassigned meanwhile, and is read again.
                 messages += more
         except KafkaException as caught:
             if not messages:
                 raise translate(caught.args[0], _WHERE) from None
-            self._error = caught  # told next time: what was taken must not be lost
+            self._error = caught  # Raise it next time, so that the fetched messages are not lost.
         return messages
 
     def opened(self) -> list[tuple[SourcePartition, int]]:
@@ -169,15 +172,15 @@ class KafkaGroupReader:
         return opened
 
     def closed(self) -> list[SourcePartition]:
-        """Partitions that went away since the last call."""
+        """Return the partitions that were revoked or lost since the last call."""
         closed, self._closed = self._closed, []
         return closed
 
     def unread(self) -> dict[SourcePartition, int]:
-        """Records that were not handed out, of partitions whose end the client knows without asking.
+        """Return the lag in records of each partition whose end offset the client has cached.
 
         Any thread may call this. The client runs one call at a time, and a poll loop hardly ever leaves a gap, so
-        during a poll the ends are those from its start.
+        during a poll the end offsets are those from its start.
         """
         if self._polling.acquire(blocking=False):
             try:
@@ -201,7 +204,7 @@ class KafkaGroupReader:
             self._subscribe()
 
     def commit(self, offsets: Sequence[tuple[SourcePartition, int]]) -> None:
-        """Store resume offsets. Raises `Retry` when the group moved on or does not answer."""
+        """Commit resume offsets. Raises `Retry` if the group has rebalanced or does not respond."""
         if not offsets:
             return
         places = [TopicPartition(place.topic, place.partition, offset, place.topic_id) for place, offset in offsets]
@@ -234,8 +237,11 @@ class KafkaGroupReader:
         self._consumer.subscribe(self._wanted, on_assign=self._assigned, on_revoke=self._revoked, on_lost=self._revoked)
 
     def _give_up(self) -> FinalityError:
-        """The fault of an assignment. One that may pass is forgotten, and the group is joined anew: what was assigned
-        without its resume offset must not stay."""
+        """Return the error of a failed assignment.
+
+        After a transient error, the reader rejoins the group, because it must not keep partitions without their resume
+        offsets.
+        """
         fault = self._fault
         assert fault is not None
         if fault.disposition is Disposition.RETRY:
@@ -250,7 +256,10 @@ class KafkaGroupReader:
             return True
 
     def _step_over(self, place: SourcePartition, offset: int) -> RawRecord:
-        """The next record of a batch that cannot be unpacked. offset: where that batch begins."""
+        """Skip one record of a batch that cannot be decompressed, and return it as unreadable.
+
+        The batch starts at `offset`.
+        """
         at = max(offset, self._next.get((place.topic, place.partition), 0))
         self._next[place.topic, place.partition] = at + 1
         self._consumer.seek(TopicPartition(place.topic, place.partition, at + 1))
@@ -271,9 +280,9 @@ class KafkaGroupReader:
                 f"({problem.str()}); restart ingest, which will print the recovery steps",
             )
         if code in (KafkaError.UNKNOWN_TOPIC_OR_PART, KafkaError._UNKNOWN_TOPIC):
-            return  # a topic of the pattern was deleted
-        is_refusal = meaning(code).error is UsageError  # a right or setting that is missing
-        if problem.fatal() or is_refusal or code in _DAMAGED:  # behind a damaged batch the client would go on
+            return  # A topic that matched the pattern was deleted.
+        is_refusal = meaning(code).error is UsageError  # A permission or setting is missing.
+        if problem.fatal() or is_refusal or code in _DAMAGED:  # The client would skip a damaged batch.
             raise translate(problem, f"topic {message.topic()}, partition {message.partition()}")
 
     # -- called from inside poll ----------------------------------------------------------------
@@ -291,7 +300,7 @@ class KafkaGroupReader:
             return []
         starts = []
         committed = _committed(consumer, partitions)
-        owed = self._owed()  # whoever held these partitions before can only add what lies behind its offsets
+        owed = self._owed()  # The previous owner can only add offsets beyond those that it committed.
         topics = sorted({row.topic for row in partitions})
         ids = dict(zip(topics, map_concurrently(self._ids.ask_during_rebalance, topics), strict=True))
         watermarks = watermarks_of(self._settings, consumer, committed, _CALL_S)
@@ -343,7 +352,10 @@ class KafkaGroupReader:
 
 
 def _committed(consumer: Consumer, partitions: list[TopicPartition]) -> list[TopicPartition]:
-    """The group's offsets. A partition whose offset could not be had is an error, not one without an offset."""
+    """Return the group's committed offsets.
+
+    A failed lookup raises, so that it is never mistaken for a missing offset.
+    """
     rows = consumer.committed(partitions, timeout=_CALL_S)
     for row in rows:
         if row.error is not None:
@@ -352,7 +364,7 @@ def _committed(consumer: Consumer, partitions: list[TopicPartition]) -> list[Top
 
 
 def _standing(committed: int, first: int, topic_id: str, partition: int, stood: Stood) -> int:
-    """Where a group stands. What is there and may have been read already is read again; repeats are dropped."""
+    """Return a group's resume offset. Without a committed one, retained records are reread and duplicates dropped."""
     if committed >= 0:
         return committed
     known = stood(topic_id, partition) if first else None
@@ -360,7 +372,7 @@ def _standing(committed: int, first: int, topic_id: str, partition: int, stood: 
 
 
 class GroupProgress(NamedTuple):
-    """Where a group stands in a source partition. first: offset that is still there."""
+    """A group's position in a source partition. `first` is the first retained offset."""
 
     topic_id: str
     committed: int
@@ -374,9 +386,9 @@ def progress_of(
     partition: int,
     stood: Stood = lambda topic, partition: None,
 ) -> GroupProgress:
-    """Ask the brokers; stood: as for the reader.
+    """Fetch a group's position from the brokers. For `stood`, see `KafkaGroupReader`.
 
-    Raises `UsageError` for a topic that does not exist, `DependencyError` without an answer.
+    Raises `UsageError` if the topic does not exist, and `DependencyError` if the brokers do not respond.
     """
     topic_id, count = describe(settings, topic)
     if not 0 <= partition < count:
@@ -388,7 +400,8 @@ def progress_of(
 
 def committed_offset(settings: KafkaSettings, group: str, topic: str, topic_id: str, partition: int) -> int:
     """A group's offset in a partition of the topic with this id. It is negative if there is none."""
-    consumer, _ = open_consumer(settings, group, {**CONSUMER, "group.id": group})  # it asks, and joins no group
+    # It reads offsets, but joins no group.
+    consumer, _ = open_consumer(settings, group, {**CONSUMER, "group.id": group})
     try:
         row = _committed(consumer, [TopicPartition(topic, partition)])[0]
     except KafkaException as error:

@@ -116,10 +116,10 @@ def borrowed(settings: KafkaSettings, topic: str, isolation: Isolation) -> Itera
 
 
 def quick_metadata(settings: KafkaSettings, topic: str | None, timeout_s: float) -> ClusterMetadata | None:
-    """Current metadata of one topic or of all, requested over an open connection.
+    """Fetch the current metadata of one topic or of all over an already open connection.
 
-    Return None if no consumer is idle or it gets no answer. The caller then asks with a new client, whose errors say
-    what is wrong.
+    Returns None if no consumer is idle or the request fails. The caller then retries with a new client, whose errors
+    give the cause.
     """
     if (row := _POOL.take(settings, None)) is None:
         return None

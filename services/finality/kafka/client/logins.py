@@ -17,7 +17,7 @@ LoginKey = tuple[tuple[str, str], ...]
 
 
 class LoginRefused(Retry):
-    """A login has failed in a way that a service waits out."""
+    """A login has failed, possibly only temporarily, so a service retries it."""
 
 
 def login_key(options: Mapping[str, str]) -> LoginKey:
@@ -26,7 +26,7 @@ def login_key(options: Mapping[str, str]) -> LoginKey:
 
 
 class Logins:
-    """Any thread may use this. is_service: the process runs until it is stopped."""
+    """Tracks which credentials have worked. It is thread-safe. `is_service` is true in a long-running process."""
 
     def __init__(self) -> None:
         self.is_service = False
@@ -39,16 +39,16 @@ class Logins:
         return self.is_service and bool(self._accepted)
 
     def note_connection(self, key: LoginKey) -> None:
-        """A connection with these credentials is open, so a broker has accepted them at some time."""
+        """Record that a connection with these credentials is open, so a broker has accepted them at some time."""
         self._accepted.add(key)
 
     def note_login(self, key: LoginKey) -> None:
-        """A broker has just accepted these credentials."""
+        """Record that a broker has just accepted these credentials."""
         self._accepted.add(key)
         self._refusals.pop(key, None)
 
     def note_refusal(self, key: LoginKey, reason: str) -> None:
-        """A client could not log in."""
+        """Record that a client could not log in."""
         if key in self._accepted:
             self._refusals[key] = reason
 

@@ -1,7 +1,7 @@
-"""Login at Amazon MSK by IAM: the mechanism `AWS_MSK_IAM`, as Amazon's Java library names it.
+"""Implements IAM authentication for Amazon MSK, the mechanism that Amazon's Java library calls `AWS_MSK_IAM`.
 
-To Kafka's client it is OAUTHBEARER with tokens that are signed with AWS credentials. Amazon's own signer makes them
-(the extra `finality[msk]`) and finds the credentials as all of AWS's tools do; they are renewed by themselves.
+For the Kafka client, it is OAUTHBEARER with tokens that are signed with AWS credentials. Amazon's own signer (the extra
+`finality[msk]`) creates them and finds the credentials as all AWS tools do. Tokens are renewed automatically.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Looks up offsets through consumers, because the admin client's lookup can crash the process (ADR 37).
 
 `Consumer.offsets_for_times` sends the same ListOffsets request, with the consumer's isolation level. It blocks, it
-fails as a whole if one leader does not answer, and a consumer serves one call at a time. Each leader therefore has a
-thread of its own. These threads share one consumer, and open more only while a call is slow. Requests that wait
-for a leader together are sent as one, if they ask the same about the same topics.
+fails as a whole if one leader does not respond, and a consumer serves one call at a time. Each leader therefore has a
+thread of its own. These threads share one consumer, and open more only while a call is slow. Queued requests for one
+leader are sent as one if they have the same parameters and topics.
 """
 
 from __future__ import annotations
@@ -92,7 +92,10 @@ class _Request(NamedTuple):
 
     @property
     def question(self) -> tuple[int, float, set[str]]:
-        """A call fails as a whole, so a missing topic or a short timeout must not affect another caller."""
+        """The key by which requests are merged.
+
+        A call fails as a whole, so one caller's missing topic or short timeout must not affect another caller.
+        """
         return self.timestamp, self.timeout_s, {topic for topic, _ in self.answers}
 
 
@@ -163,14 +166,19 @@ class _LeaderQueue:
 
 
 def _refresh(consumer: Consumer, topics: Iterable[str]) -> None:
-    """If a frozen broker got the request for the leaders, librdkafka asks no other until the socket times out."""
+    """Refresh the metadata. If a frozen broker got that request, librdkafka tries no other until the socket
+    times out.
+    """
     with suppress(KafkaException):
         for topic in topics:
             consumer.list_topics(topic, timeout=_BUSY_S)
 
 
 def _retriable(error: Exception) -> Exception:
-    """librdkafka calls the partitions unknown if none has a leader. Only a topic's description proves its absence."""
+    """Make an unknown-partition error retriable.
+
+    librdkafka also reports it if no partition has a leader. Only a topic's description proves its absence.
+    """
     if isinstance(error, KafkaException) and error.args[0].code() == KafkaError._UNKNOWN_PARTITION:
         return KafkaException(KafkaError(KafkaError.LEADER_NOT_AVAILABLE))
     return error

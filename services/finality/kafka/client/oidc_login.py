@@ -92,7 +92,7 @@ def _fetch(own: Mapping[str, str], route: Route) -> Token:
 
 
 def _expiry_of(answer: _Answer) -> float:
-    """The broker goes by the token's own claim, which an opaque token does not have."""
+    """Return a token's expiry. The broker uses the token's own claim, which an opaque token does not have."""
     try:
         claims = base64.urlsafe_b64decode(answer.access_token.split(".")[1] + "==")
         return msgspec.json.decode(claims, type=_Claims).exp

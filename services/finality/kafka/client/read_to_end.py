@@ -1,12 +1,12 @@
-"""Reads a partition once, up to where it ended when it was asked: for verification, listings, checkers, recovery.
+"""Reads a partition once, up to its end offset at the time of the call. Verification, listings and recovery use this.
 
-The end is taken first, then read up to. It is reached when the next offset to come is at or above it, which either a
-record shows or, where the last offsets hold transaction marks or aborted records, an end-of-partition event does.
+The end offset is fetched first. It is reached when the next offset is at or above it, which a record shows or, if the
+last offsets are transaction markers or aborted records, an end-of-partition event.
 
-A short read uses a consumer that is already connected. If anything goes wrong there, a new consumer repeats the read,
-so that an error never comes from an old connection or from what a consumer remembers of a topic.
+A short read uses a consumer that is already connected. If that fails, a new consumer repeats the read, so that no error
+comes from an old connection or from stale metadata.
 
-`read_committed` readers take the last stable offset as the end: what an open transaction still holds back is not there.
+With `read_committed`, the end is the last stable offset, so records behind an open transaction are not included.
 """
 
 from __future__ import annotations
@@ -50,9 +50,10 @@ _described: WeakKeyDictionary[AdminClient, set[str]] = WeakKeyDictionary()
 
 
 def describe(settings: KafkaSettings, topic: str, timeout_s: float = _TIMEOUT_S) -> tuple[str, int]:
-    """What a topic is known by, and its number of partitions. Raises `UsageError` when it is absent.
+    """Return a topic's identifier and its number of partitions. Raises `UsageError` if it does not exist.
 
-    That is Kafka's id (22 characters), or the name where the cluster gives no ids: two topics must never be one.
+    The identifier is Kafka's topic ID (22 characters), or the name if the cluster has no IDs, so that two topics never
+    share one.
     """
     topic_id, partitions = describe_patiently(
         shared_admin(settings), topic, f"topic {topic} at {settings.servers}", timeout_s
@@ -67,16 +68,19 @@ def end_offsets(
     isolation: Isolation = "read_uncommitted",
     timeout_s: float = _TIMEOUT_S,
 ) -> dict[int, int]:
-    """First unwritten offset (`read_committed`: last stable offset) of the partitions, of all when none are named."""
+    """Return the end offsets of the given partitions, or of all.
+
+    With `read_committed`, they are the last stable offsets.
+    """
     return _offsets(settings, topic, partitions, "end", isolation, timeout_s)
 
 
 def offsets_at(settings: KafkaSettings, topic: str, partitions: Iterable[int], time_ms: int) -> dict[int, int]:
-    """The first record at or after a time, by partition; its end where there is none."""
+    """Return each partition's first offset at or after a time, or its end offset if there is none."""
     wanted = list(partitions)
     ends = end_offsets(settings, topic, wanted)
     where = f"topic {topic} at {settings.servers}"
-    admin = shared_admin(settings)  # answers come while it is held
+    admin = shared_admin(settings)  # The reference keeps the client alive for the responses.
     asked = list_offsets(admin, topic, wanted, time_ms, "read_uncommitted", _TIMEOUT_S)
     found = {partition: int(ask(future, where, _TIMEOUT_S + 1).offset) for partition, future in asked.items()}
     return {partition: offset if offset >= 0 else ends[partition] for partition, offset in found.items()}
@@ -85,7 +89,7 @@ def offsets_at(settings: KafkaSettings, topic: str, partitions: Iterable[int], t
 def start_offsets(
     settings: KafkaSettings, topic: str, partitions: Iterable[int] | None = None, timeout_s: float = _TIMEOUT_S
 ) -> dict[int, int]:
-    """First offset that is still there, of the partitions, of all when none are named."""
+    """Return the first retained offsets of the given partitions, or of all."""
     return _offsets(settings, topic, partitions, "start", "read_uncommitted", timeout_s)
 
 
@@ -99,10 +103,10 @@ def read_to_end(
     upto: int | None = None,
     silence_s: float = 30.0,
 ) -> Iterator[Record]:
-    """The records from `start` to the end as it was at the first step, in order. upto: an end that the caller took.
+    """Yield the records from `start` up to `upto`, which defaults to the end offset when iteration starts.
 
-    Raises `DependencyError` when nothing comes for `silence_s`, `UsageError` when topic or partition are absent,
-    `IntegrityFault` when the log does not reach to `start` (RETENTION_OVERTOOK when it begins behind it).
+    Raises `DependencyError` if nothing arrives for `silence_s`, and `UsageError` if the topic or partition does not
+    exist. Raises `IntegrityFault` if the log does not contain `start` (RETENTION_OVERTOOK if it was deleted).
     """
     for messages in messages_to_end(settings, topic, partition, start, isolation, upto=upto, silence_s=silence_s):
         for message in messages:
@@ -150,7 +154,7 @@ def messages_to_end(
 
 
 class RecordPicker:
-    """Single records of one partition, at any offset, over one connection."""
+    """Fetches single records of one partition by offset, over one connection."""
 
     def __init__(self, settings: KafkaSettings, topic: str, partition: int) -> None:
         self._where = f"topic {topic} at {settings.servers}, partition {partition}"
@@ -159,18 +163,18 @@ class RecordPicker:
         self._consumer, _ = open_consumer(settings, f"{topic}.picker", config)
 
     def read(self, offset: int) -> Record:
-        """The record at an offset that is there. Raises `DependencyError` when it does not come."""
+        """Return the record at an existing offset. Raises `DependencyError` if it does not arrive."""
         self._consumer.assign([TopicPartition(*self._place, offset)])
         message = next(filter(None, _until(self._consumer, self._where, offset + 1, _TIMEOUT_S)))[0]
         return record_of(message, self._place[1], message.offset() or 0)
 
     def close(self) -> None:
-        """Free the connection."""
+        """Close the connection."""
         self._consumer.close()
 
 
 def first_record(settings: KafkaSettings, topic: str, partition: int) -> Record | None:
-    """The first record that is still there (offset 0 unless retention took it), None for an empty partition."""
+    """Return the first retained record, or None if the partition is empty."""
     while True:
         first = start_offsets(settings, topic, (partition,))[partition]
         end = end_offsets(settings, topic, (partition,))[partition]
@@ -181,7 +185,7 @@ def first_record(settings: KafkaSettings, topic: str, partition: int) -> Record 
             return found or next(read_to_end(settings, topic, partition, first, upto=end), None)
         except IntegrityFault:
             if start_offsets(settings, topic, (partition,))[partition] == first:
-                raise  # else it went while it was asked for
+                raise  # Otherwise retention deleted it during the read.
 
 
 def last_records(
@@ -191,7 +195,7 @@ def last_records(
     count: int,
     isolation: Isolation = "read_uncommitted",
 ) -> list[Record]:
-    """The last `count` records, fewer if there are fewer. Steps further back where offsets hold no record."""
+    """Return up to `count` last records. It searches further back if some offsets hold no record."""
     end = end_offsets(settings, topic, (partition,), isolation)[partition]
     first = start_offsets(settings, topic, (partition,))[partition]
     reach = count

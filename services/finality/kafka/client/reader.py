@@ -1,14 +1,16 @@
-"""Reads fixed partitions of one topic and keeps its own position.
+"""Reads fixed partitions of one topic, and tracks its own positions.
 
-Partitions are assigned by hand, never by a group, and a position that does not exist is an error, never a jump. The
-position is ours: the last record handed out, plus one. So whatever goes wrong between librdkafka and the caller (an
-exception passing through `consume` frees a fetched batch though the client's position has moved), the reader assigns
-its partitions again at its own positions, and nothing is lost or handed out twice.
+Partitions are assigned manually, not by a group, and an out-of-range offset is an error, never a reset. The position is
+the offset after the last returned record. librdkafka's own position can run ahead of it, for example when an exception
+in `consume` frees a fetched batch. The reader then reassigns its partitions at its own positions, so no record is lost
+or returned twice.
 
-In a *dense* topic (no transactions, no compaction: `input`, `log`) offsets have no holes; one is a lost record.
-A fault is final: every later `poll` raises it again. A client that has stopped fetching is replaced.
+A *dense* topic (`input` and `log`, without transactions or compaction) has no offset gaps, so a gap there means a lost
+record.
 
-What can vanish below a position, and how it shows, is told by `kafka.watch`.
+An integrity fault is permanent: every later `poll` raises it again. A client that has stopped fetching is replaced.
+
+`watch.py` detects truncated, deleted and recreated topics.
 """
 
 from __future__ import annotations
@@ -52,7 +54,7 @@ _DIAGNOSE_S = 5.0
 
 
 def record_of(message: Message, partition: int, offset: int) -> Record:
-    """Our record of a message without error."""
+    """Convert a message that has no error to a `Record`."""
     kind, timestamp = message.timestamp()
     epoch = message.leader_epoch()
     return Record(
@@ -72,11 +74,11 @@ def _close_quietly(consumer: Consumer) -> None:
 
 
 class KafkaReader:
-    """A `RecordReader`. starts: first offset to hand out of each partition.
+    """The Kafka implementation of `RecordReader`. `starts` has the first offset to return for each partition.
 
-    ignored: records below the position that were dropped (0 unless the client repeats itself). topic_id: Kafka's id of
-    the topic, 22 characters. events: what the client reported beside its records. gather_s: how long a record that
-    ends a wait is held back, so that the records just behind it come in the same batch. A backlog is never delayed.
+    `ignored` counts dropped records below the position, which occur only if the client repeats itself. `events` has the
+    client's errors. `gather_s` is how long a record that ends a wait is held back, so that the records just after it
+    join its batch. A backlog is never delayed.
     """
 
     def __init__(
@@ -90,8 +92,10 @@ class KafkaReader:
         dense: bool = False,
         timeout_s: float = 15.0,
     ) -> None:
-        """Waits at most about `timeout_s` for the cluster. Raises `UsageError` if the topic is not there,
-        `DependencyError` if no broker answers."""
+        """Connect within about `timeout_s`.
+
+        Raises `UsageError` if the topic does not exist, and `DependencyError` if no broker responds.
+        """
         self._where = f"topic {topic} at {settings.servers}"
         self._topic = topic
         self._dense = dense
@@ -104,7 +108,7 @@ class KafkaReader:
         self._error: KafkaError | None = None  # reported by the client, not yet acted upon
         self._error_at = -1
         self._fault: FinalityError | None = None
-        self._stale = True  # the client's position is not ours; assign again before reading on
+        self._stale = True  # The client's position differs from this reader's, so reassign before reading.
         self._closed = False
         config = {**CONSUMER, **LASTING, "isolation.level": isolation}
         self._open_consumer = partial(open_consumer, settings, f"{topic}.reader", config)
@@ -118,14 +122,14 @@ class KafkaReader:
 
     @property
     def trouble(self) -> str:
-        """Why the brokers' last answer was none, "" while they answer."""
+        """The reason why the last request for end offsets failed, or ""."""
         return self._watch.trouble
 
     def poll(self, limit: int, timeout_s: float) -> list[Record]:
-        """Up to `limit` records; an empty list when none came within `timeout_s`.
+        """Return up to `limit` records, or an empty list if none arrive within `timeout_s`.
 
-        Raises `IntegrityFault` (LOG_SHRUNK, RETENTION_OVERTOOK, TOPIC_RECREATED), the same again at every later call;
-        `DependencyError` when the cluster is out of reach, after which the next call goes on at the same position.
+        Raises `IntegrityFault` (LOG_SHRUNK, RETENTION_OVERTOOK or TOPIC_RECREATED), and then again at every later call.
+        Raises `DependencyError` if the cluster is unreachable, and the next call then resumes at the same position.
         """
         if self._fault is None:
             self._fault = self._watch.tick(self._positions)
@@ -139,26 +143,26 @@ class KafkaReader:
         return records
 
     def position(self, partition: int) -> int:
-        """The next offset that `poll` would hand out."""
+        """Return the offset of the next record that `poll` will return."""
         return self._positions[partition]
 
     def end(self, partition: int) -> End | None:
-        """The newest end offset known, None before the first answer. The time is that of the question."""
+        """Return the latest known end offset with the time of its request, or None before the first response."""
         return self._watch.ends.get(partition)
 
     def hurry(self) -> None:
-        """Ask for the ends soon."""
+        """Refresh the end offsets soon."""
         self._watch.hurry()
 
     def seek(self, partition: int, offset: int) -> None:
-        """Go on from `offset`; what was fetched and not handed out is dropped. Never waits."""
+        """Continue reading at `offset`, and discard any prefetched records. Never blocks."""
         self._positions[partition] = offset
         self._epochs[partition] = -1
         self._error = None
         self._stale = True
 
     def close(self) -> None:
-        """Free the connection. Never raises."""
+        """Close the connection. Never raises."""
         if self._closed:
             return
         self._closed = True
@@ -187,9 +191,9 @@ class KafkaReader:
         return {p: first[p] if start == "beginning" else int(start) for p, start in starts.items()}
 
     def _consume(self, limit: int, timeout_s: float) -> list[Message]:
-        """What is there at once, else what comes first within the time.
+        """Return the buffered messages, or else wait for the first one.
 
-        `consume` with a time waits until the whole batch is full, which would cost that time for every record.
+        `consume` with a timeout waits until the whole batch is full, which would delay every record by that timeout.
         """
         try:
             if self._stale:
@@ -203,7 +207,7 @@ class KafkaReader:
             self._stale = True
             raise translate(error, self._where) from None
         except BaseException:
-            self._stale = True  # the batch is gone, our positions are not
+            self._stale = True  # The batch is lost, but this reader's positions are still correct.
             raise
         return messages
 
@@ -260,9 +264,9 @@ class KafkaReader:
                 self._fault = translate(error, self._where)
             if self._fault is not None:
                 raise self._fault
-            return  # the position does exist: a replica that had just become leader did not know it yet
+            return  # The offset exists. A replica that had just become leader did not have it yet.
         if error.code() in GONE:
-            return  # the watch asks twice before it says so
+            return  # The watch reports a deleted topic after a second check.
         found = translate(error, self._where)
         if found.disposition is not Disposition.RETRY:
             self._fault = found

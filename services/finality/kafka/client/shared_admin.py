@@ -1,8 +1,8 @@
-"""One admin client per cluster for the short questions of a whole process: offsets and topic ids.
+"""Shares one admin client per cluster for a process's short requests: offsets and topic IDs.
 
-A client of its own for each question costs two connections and their handshakes. One for each reader costs four threads
-and a metadata request every second. Slow requests, such as creating topics, must not use this client, because a broker
-answers the requests of one connection in order.
+A new client for each request costs two connections and their handshakes. One for each reader costs four threads and a
+metadata request every second. Slow requests, such as creating topics, must not use this client, because a broker
+processes the requests of one connection in order.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ __all__ = ["shared_admin"]
 _KEEP_S = 5.0
 _Key = tuple[tuple[str, str], ...]
 _in_use: WeakValueDictionary[_Key, AdminClient] = WeakValueDictionary()
-_recent: dict[_Key, tuple[float, AdminClient]] = {}  # keeps a client open between two questions
+_recent: dict[_Key, tuple[float, AdminClient]] = {}  # keeps a client open between two requests
 
 
 def shared_admin(settings: KafkaSettings) -> AdminClient:

@@ -31,7 +31,10 @@ class SharedRounds:
         self._latest = Round(0, {})
 
     def take(self, subjects: Collection[Hashable], since: int, is_due: bool, ask: Ask) -> Round | None:
-        """Return a round that began after `since`. If there is none, a caller that is due starts one for everyone."""
+        """Return a round that started after `since`.
+
+        If there is none and the caller is due, start one for all watches.
+        """
         with self._lock:
             now = monotonic_ns()
             self._wanted_at |= dict.fromkeys(subjects, now)
@@ -42,7 +45,8 @@ class SharedRounds:
                 return None
             self._wanted_at = {subject: at for subject, at in self._wanted_at.items() if now - at < _FORGOTTEN_NS}
             wanted = list(self._wanted_at)
-        self._latest = latest = Round(now, ask(wanted))  # Asking can block briefly, which must not hold up the others.
+        # The request can block briefly, which must not delay the other watches.
+        self._latest = latest = Round(now, ask(wanted))
         return latest
 
     def leave(self, subjects: Collection[Hashable]) -> None:

@@ -20,21 +20,24 @@ __all__ = ["SharedToken", "Token", "distrust_token", "shared_token"]
 _FETCH_S = 30.0  # A caller without a valid token waits this long. The fetch continues, and a later caller can use it.
 _RENEWAL_S = 1.0  # Callers that have a valid token wait only during this first part of a renewal.
 _PAUSE_S = 2.0  # after a fetch that has failed
-# A client asks again after four fifths of the lifetime that it was told. It must soon drop a token that was refused.
+# A client requests a new token after four fifths of the lifetime that it was given. It must soon drop a rejected token.
 _MIN_TOLD_S = 5.0
 _MAX_TOLD_S = 60.0
 _VALID = re.compile(r"[!-~]+")
 
 
 class Token(NamedTuple):
-    """expires_s: seconds since the epoch."""
+    """An OAUTHBEARER token. `expires_s` is in seconds since the epoch."""
 
     value: str
     expires_s: float
 
 
 class SharedToken:
-    """It is also librdkafka's `oauth_cb`. origin: who makes the tokens, for messages. `fetch` may raise anything."""
+    """A shared token that also serves as librdkafka's `oauth_cb`.
+
+    `origin` names the token's issuer in messages. `fetch` may raise anything.
+    """
 
     def __init__(
         self,

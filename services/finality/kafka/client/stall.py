@@ -16,16 +16,19 @@ _LONGEST_PATIENCE_NS = 640 * 10**9
 
 
 class StallCheck:
-    """Its patience doubles with each stall at the same position, so that a slow or throttled fetch can finish."""
+    """Detects a stalled consumer.
+
+    The timeout doubles with each stall at one position, so that a slow fetch can finish.
+    """
 
     def __init__(self) -> None:
-        self._waiting: dict[int, tuple[int, int, int]] = {}  # by partition: the position, since when, and the patience
+        self._waiting: dict[int, tuple[int, int, int]] = {}  # by partition: the position, since when, and the timeout
 
     def is_stalled(self, positions: Mapping[int, int], ends: Mapping[int, End], skipped: Callable[[int], int]) -> bool:
-        """Call it when the consumer has handed out all that it had.
+        """Whether the consumer is stalled. Call this when it has returned all of its buffered records.
 
-        Time is measured between the brokers' answers, so an outage alone is no stall. `skipped` returns the offset up
-        to which the consumer has passed transaction markers and aborted records in a partition.
+        Time is measured between the brokers' responses, so an outage alone is not a stall. `skipped` returns the offset
+        up to which the consumer has passed transaction markers and aborted records in a partition.
         """
         is_stalled = False
         for partition, end in ends.items():

@@ -1,12 +1,12 @@
-"""Chooses how soon a thread that waits for the interpreter's lock asks for it again.
+"""Tunes Python's thread switch interval, which sets how often a thread that waits for the GIL requests it again.
 
-A loop gives the lock away at each short call for records or votes, and then waits for the threads that make the records
-of a flush. Beside four of them, six calls took 128 ms at Python's usual 5 ms, and 23 ms at 0.5 ms. Loops therefore want
-a short interval.
+A loop releases the GIL at each short call for records or votes, and then waits for the threads that build the records
+of a flush. With four such threads, six calls took 128 ms at Python's default of 5 ms, and 23 ms at 0.5 ms. Loops
+therefore need a short interval.
 
-But every waiting thread wakes once in each interval. With tokens, each Kafka client has a thread that needs the lock,
-so a hundred of them can queue behind one garbage collection. At a short interval, their wake-ups then take nearly all
-CPU time from the thread that holds the lock, and the process stalls for minutes.
+But every waiting thread wakes once in each interval. With tokens, each Kafka client has a thread that needs the GIL, so
+a hundred of them can queue behind one garbage collection. At a short interval, their wake-ups then take nearly all CPU
+time from the thread that holds the GIL, and the process stalls for minutes.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ class SwitchInterval:
         self._has_tokens = False
 
     def shorten(self) -> None:
-        """A loop begins to run."""
+        """Shorten the interval because a loop is starting, unless clients use tokens."""
         sys.setswitchinterval(_USUAL_S if self._has_tokens else _SHORT_S)
 
     def expect_token_threads(self) -> None:
-        """Kafka clients will call into Python from their own threads."""
+        """Record that Kafka clients will call into Python from their own threads, which rules out a short interval."""
         self._has_tokens = True
         sys.setswitchinterval(_USUAL_S)
 

@@ -24,7 +24,7 @@ _REQUEST_S = 10.0
 
 
 class TopicIds:
-    """On a cluster without topic ids, a topic's name takes the place of its id."""
+    """Fetches and caches topic IDs. On a cluster without them, a topic's name serves as its ID."""
 
     def __init__(self, settings: KafkaSettings) -> None:
         self._settings = settings

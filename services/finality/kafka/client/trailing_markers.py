@@ -20,7 +20,7 @@ class TrailingMarkers:
         self._empty: dict[SourcePartition, range] = {}
 
     def reached_end(self, place: SourcePartition, next_offset: int, end: int) -> None:
-        """The reader found no record from `next_offset` to the partition's end."""
+        """Record that the reader found no record from `next_offset` to the partition's end."""
         if next_offset < end:
             self._empty[place] = range(next_offset, end)
 
@@ -29,6 +29,6 @@ class TrailingMarkers:
         self._committed.update(offsets)
 
     def due(self, held: Iterable[SourcePartition]) -> list[tuple[SourcePartition, int]]:
-        """The ends to commit, because only markers lie between the committed offsets and them."""
+        """Return the end offsets to commit, where only markers remain after the committed offset."""
         found = [(place, self._empty[place]) for place in held if place in self._empty] if self._empty else []
         return [(place, empty.stop) for place, empty in found if self._committed.get(place, -1) in empty]

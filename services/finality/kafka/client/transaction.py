@@ -1,21 +1,25 @@
-"""The transaction sink: exactly once for readers that know nothing of us.
+"""A transactional sink that gives ordinary `read_committed` consumers exactly-once delivery.
 
 One thread owns one transactional producer for one target partition, because commits block (librdkafka releases the GIL
-while they do). The loop that feeds it never waits. Rules, each with a reason that cost somebody data:
+meanwhile). The loop that feeds the sink never waits. Breaking any of these rules can lose or duplicate data:
 
-T1 one transactional id per (namespace, generation, link, target topic, partition), shared by all processes: whoever
-   comes later fences whoever was there. T2 no tail read from before `init_transactions` counts. T3 fenced, or anything
-   unexpected: discard the producer, begin again at the tail; never rebuild and resend. T4 never abort, never `close()`,
-   never `with`: both send an abort at once, and a delayed abort can hit a later transaction; a producer in doubt is
-   purged and dropped, and the next init ends what it left open. T5 one partition per transaction, one thread each.
-T6 the deadline is ours: when it is over, the thread is left to finish, and its producer is never used again.
+- T1: there is one transactional ID per (namespace, generation, link, target topic, partition), shared by all processes,
+  so that a new process fences the previous one.
+- T2: the target's last record (its tail) is valid only if it was read after `init_transactions`.
+- T3: after being fenced or any unexpected error, discard the producer and restart at the tail. Never rebuild the
+  producer and resend.
+- T4: never abort, call `close()` or use `with`. The last two also send an abort, and a delayed abort can hit a later
+  transaction. A producer in an unknown state is purged and dropped, and the next init ends its open transaction.
+- T5: each transaction covers one partition, and each partition has its own thread.
+- T6: the sink enforces its own deadline. When that passes, the thread is left to finish and its producer is never used
+  again.
 
-Who hands over batches without waiting for reports (`ahead`) has all that waits written by the next transaction, which
-begins as soon as the last one is committed. Why not all topics of a partition in one transaction: a tail is sound only
-behind the init of the id that writes there (T2), and another process, of an older release too, inits an id for each
-topic, each at a moment of its own.
+If the caller submits batches without waiting for reports (`ahead`), the next transaction writes all queued batches, and
+starts as soon as the last one is committed. One transaction cannot cover all topics of a partition: a tail is valid
+only after the init of the ID that writes there (T2), and another process, possibly of an older release, initializes
+each topic's ID at a different time.
 
-Leaves out: what the records are. `read_tail` tells what the target holds.
+The sink does not interpret the records. `read_tail` returns how far the target is written.
 """
 
 from __future__ import annotations
@@ -41,18 +45,21 @@ __all__ = ["KafkaTransactionSink"]
 
 _INIT_S = 30.0
 _BACKOFF_S = (0.1, 0.3, 1.0, 3.0)
-_TOGETHER = 2_000  # records, after which a transaction takes no further batch
+_TOGETHER = 2_000  # A transaction takes no further batch after this many records.
 
 
 class _Attempt:
-    """One thread with its producer, from init to the first doubt. `left`: the sink no longer listens to it."""
+    """One thread with its producer, from init until the first failure. `left` means that the sink has abandoned it."""
 
     def __init__(self) -> None:
         self.jobs: queue.Queue[Iterable[Out] | None] = queue.Queue()
         self.left = False
 
     def take(self) -> list[Iterable[Out]]:
-        """Wait for a batch, and take those that wait behind it, up to a size. Nothing: it is over."""
+        """Wait for a batch, and add the queued ones up to a size limit.
+
+        An empty list means that the attempt is over.
+        """
         found: list[Iterable[Out]] = []
         while not found or (sum(map(length_hint, found)) < _TOGETHER and not self.jobs.empty()):
             job = self.jobs.get()
@@ -63,7 +70,7 @@ class _Attempt:
 
 
 class _Said(NamedTuple):
-    """What an attempt has to say. batches: how many were committed."""
+    """A report or an error from an attempt's thread. `batches` is the number of batches that it committed."""
 
     attempt: _Attempt
     report: SinkReport | FinalityError
@@ -71,12 +78,15 @@ class _Said(NamedTuple):
 
 
 class KafkaTransactionSink:
-    """A `Sink`, one transaction at a time. deadline_s: of one. ahead: batches that it takes before the first of them is
-    committed. failures: attempts that ended in doubt, for metrics.
+    """A `Sink` that writes one transaction at a time.
 
-    read_tail: the greatest place that the target holds, read by committed records only. rest_s: after this long without
-    a batch, the sink drops its producer, whose threads and connections use CPU time even when idle. The next batch is
-    then not written. It makes the sink begin again at the tail, and the caller submits it again, as after any doubt.
+    - `read_tail` returns the highest position among the target's committed records.
+    - `deadline_s` is the time limit of one transaction.
+    - `ahead` is how many batches it accepts before the first of them is committed.
+    - After `rest_s` without a batch, the sink drops its producer, whose threads and connections use CPU time even when
+      idle. The next batch is then not written. It makes the sink reopen at the tail, and the caller resubmits it as
+      after any failure.
+    - `failures` counts failed attempts, for metrics.
     """
 
     def __init__(
@@ -113,7 +123,10 @@ class KafkaTransactionSink:
         self._begin(0.0)
 
     def poll(self) -> list[SinkReport]:
-        """What happened since the last call; begins again after a doubt or a deadline. Raises named faults."""
+        """Return the reports since the last call, and reopen after a failure or a missed deadline.
+
+        Raises fatal errors.
+        """
         found: list[SinkReport] = []
         while not self._reports.empty():
             attempt, report, batches = self._reports.get()
@@ -125,7 +138,7 @@ class KafkaTransactionSink:
             self._open = True
             self._under_way -= batches
             self._heard_at = monotonic()
-            self._due = self._heard_at + self._deadline_s  # of the next one
+            self._due = self._heard_at + self._deadline_s  # the deadline of the next transaction
             found.append(report)
         if self._under_way and monotonic() > self._due:
             self._leave("its transaction was not committed in time")
@@ -135,7 +148,7 @@ class KafkaTransactionSink:
         return found
 
     def submit(self, records: Iterable[Out]) -> None:
-        """Write a batch within one transaction. The records are taken on the sink's thread, one by one."""
+        """Write a batch within one transaction. The sink's thread consumes the iterable."""
         assert self.ready
         if self._is_resting:
             self._is_resting, self.last_error = False, ""
@@ -149,12 +162,12 @@ class KafkaTransactionSink:
 
     @property
     def ready(self) -> bool:
-        """Willing to take another batch."""
+        """Whether the sink can accept another batch."""
         return self._is_resting or (self._open and self._under_way < self._ahead)
 
     @property
     def trouble(self) -> str:
-        """Why it does not come to write, "" while it does or was closed."""
+        """The reason why the sink currently cannot write, or "" if it is working or closed."""
         return self.last_error if self.failures and self._attempt is not None and not self._open else ""
 
     def close(self) -> None:
@@ -172,7 +185,7 @@ class KafkaTransactionSink:
         self._leave(str(error))
 
     def _leave(self, why: str) -> None:
-        """Never use this attempt again; begin a new one (T3, T6)."""
+        """Abandon the current attempt for good, and start a new one after a backoff (T3, T6)."""
         self.failures += 1
         self.last_error = why
         self.close()
@@ -198,7 +211,7 @@ class KafkaTransactionSink:
             self._reports.put(_Said(attempt, found))
         except FinalityError as error:
             self._reports.put(_Said(attempt, error))
-        except Exception as error:  # a thread must never die in silence
+        except Exception as error:  # The thread must not die silently.
             found = FinalityError(f"sink of {self._topic}: {type(error).__name__}: {error}")
             self._reports.put(_Said(attempt, found))
 
@@ -210,7 +223,7 @@ class KafkaTransactionSink:
                 "transactional.id": self._id,
                 "transaction.timeout.ms": max(30_000, int(self._deadline_s * 1000)),
                 "compression.type": "lz4",
-                "linger.ms": 1_000,  # a commit sends at once
+                "linger.ms": 1_000,  # A commit flushes immediately.
                 "message.max.bytes": self._max_bytes,
                 "queue.buffering.max.messages": 1_000_000,
                 "queue.buffering.max.kbytes": 1_048_576,
@@ -226,14 +239,15 @@ class KafkaTransactionSink:
             producer.purge()  # T4: dropped, never closed
 
     def _commit(self, producer: Producer, records: Iterable[Out]) -> int:
-        """Write the records; the place of the last one."""
+        """Write the records in one transaction, and return the position of the last one."""
         producer.begin_transaction()
         produce, topic, partition, place = producer.produce, self._topic, self._partition, -1
         for record in records:
             headers = record.headers if type(record.headers) is list else list(record.headers)
             while True:
                 try:
-                    produce(topic, record.value, record.key, partition, None, None, 0, headers)  # quicker than by name
+                    # Positional arguments are faster.
+                    produce(topic, record.value, record.key, partition, None, None, 0, headers)
                     break
                 except BufferError:
                     producer.poll(0.05)
@@ -243,8 +257,7 @@ class KafkaTransactionSink:
 
 
 def _in_doubt(error: FinalityError) -> FinalityError:
-    """Whatever a transactional call answers, the remedy is the same: begin again at the tail. Only a right or setting
-    that is missing does not come back by itself."""
+    """Make a transactional error restart the sink at the tail. Only a missing permission or setting stays fatal."""
     if type(error) is not UsageError:
         error.disposition = Disposition.DROP_BATCH
     return error

@@ -1,16 +1,15 @@
-"""Watches a topic from the side: where its partitions end, and whether it is still the same topic.
+"""Watches a topic independently of its consumer: its partitions' end offsets, and whether it was deleted or recreated.
 
-A consumer cannot say this about itself. Its cached end offset comes with the records it fetches, so a stuck consumer
-would believe itself at the end; and librdkafka follows a topic that was deleted and created again without a word, from
-the old offset, when the new one is long enough. So other clients ask the brokers: ends about every second, the topic
-id about every two. The watches of a process share these requests, but one that gets an error asks alone for a while,
-because the error may be about another topic. Nothing here blocks except `open` and `diagnose`, which take a bound.
+A consumer cannot detect this itself. Its cached end offset comes with the records that it fetches, so a stuck consumer
+would appear to be at the end. librdkafka also silently continues at the old offset in a recreated topic if that is long
+enough. Other clients therefore query the brokers: end offsets about every second, and the topic ID about every two. The
+watches of a process share these requests. One that gets an error sends its own for a while, because the error may
+concern another topic. Only `open` and `diagnose` block, and both take a timeout.
 
-An answer accuses only when it is repeated: one that was asked after the first accusation must say the same, since a
-broker that is just coming up may know less than the truth.
+A fault is raised only if a second, later request confirms it, because a broker that is starting up may have stale data.
 
-Leaves out: a topic that is re-created *and* filled past our position between two questions; its first records may be
-handed out for up to two seconds before the fault.
+If a topic is recreated *and* filled past the reader's position between two requests, its first records may be returned
+for up to two seconds before the fault.
 """
 
 from __future__ import annotations
@@ -51,10 +50,10 @@ _IDS_EVERY_NS = 2_000_000_000
 _PATIENCE_NS = 2_000_000_000
 _ALONE_NS = 30_000_000_000
 _NO_ID = "A" * 22  # sixteen bytes of zero
-_ENDS_REQUEST_S = 1.0  # one dead leader holds up the answer for all partitions, and a leader must show that it lives
+_ENDS_REQUEST_S = 1.0  # short, because one dead leader delays the response for all partitions
 _REFRESH_S = 0.2
 _ID_REQUEST_S = 5.0
-_TRY_S = 2.0  # of one question among several, so that the next one can go to a new leader
+_TRY_S = 2.0  # the timeout of one attempt, so that a retry can reach a new leader
 GONE = (KafkaError.UNKNOWN_TOPIC_OR_PART, KafkaError._UNKNOWN_TOPIC, KafkaError.UNKNOWN_TOPIC_ID)
 
 Offsets = dict[int, "Future[Any]"]
@@ -62,7 +61,7 @@ Edge = Literal["start", "end"]
 
 
 def ask(future: Future[Any], where: str, timeout_s: float) -> Any:
-    """The answer to one admin request, our error, or `Retry` when none came in time."""
+    """Return the result of one admin request. Raises the translated error, or `Retry` on a timeout."""
     try:
         return future.result(timeout_s)
     except KafkaException as error:
@@ -80,10 +79,10 @@ def ask_offsets(
     where: str,
     timeout_s: float,
 ) -> dict[int, int]:
-    """Start or end offsets now. Asks again while leaders move; after `timeout_s` raises the last answer's error.
+    """Fetch the current start or end offsets. Retries while leaders move, and raises the last error after `timeout_s`.
 
-    A partition that does not exist answers like one without a leader; so the topic is described before the next try.
-    Absence must be said for two seconds: a broker may hear of a new topic later than its neighbour.
+    A missing partition gives the same error as one without a leader, so the topic is described before each retry. A
+    topic counts as missing only after two seconds, because brokers learn of a new topic at different times.
     """
     wanted = list(partitions)
     deadline = monotonic() + timeout_s
@@ -119,7 +118,7 @@ def describe_topic(admin: AdminClient, topic: str, timeout_s: float) -> Future[A
 def _describe_topics(admin: AdminClient, topics: Sequence[str], timeout_s: float) -> dict[str, Future[Any]]:
     if isinstance(admin, Admin) and admin.offsets.leaders.has_timed_out:
         admin.offsets.leaders.has_timed_out = False
-        with suppress(KafkaException):  # Without new metadata, the client asks a frozen broker for a whole minute.
+        with suppress(KafkaException):  # Without new metadata, the client waits a whole minute for a frozen broker.
             admin.list_topics(topics[0], timeout=_REFRESH_S)
     futures: dict[str, Future[Any]] = admin.describe_topics(TopicCollection(list(topics)), request_timeout=timeout_s)
     if isinstance(admin, Admin):
@@ -129,7 +128,7 @@ def _describe_topics(admin: AdminClient, topics: Sequence[str], timeout_s: float
 
 
 def describe_patiently(admin: AdminClient, topic: str, where: str, timeout_s: float) -> tuple[str, int]:
-    """Id and partition count of a topic. Raises `TopicAbsent` when it is not there, said for two seconds."""
+    """Return a topic's ID and partition count. Raises `TopicAbsent` if it is reported missing for two seconds."""
     patience = monotonic() + _PATIENCE_NS / 1e9
     while True:
         try:
@@ -143,8 +142,10 @@ def describe_patiently(admin: AdminClient, topic: str, where: str, timeout_s: fl
 def list_offsets(
     admin: AdminClient, topic: str, partitions: Iterable[int], edge: Edge | int, isolation: str, timeout_s: float
 ) -> Offsets:
-    """Ask for the start or end offsets, or for those of the first records at or after a time, ms UTC (-1 = none); one
-    future for each partition. isolation: as for a consumer."""
+    """Request the start or end offsets, or the first offsets at or after a time in ms UTC (-1 if there is none).
+
+    Returns one future for each partition. `isolation` is the consumer isolation level.
+    """
     futures = _list_places(admin, [(topic, partition) for partition in partitions], edge, isolation, timeout_s)
     return {partition: future for (_, partition), future in futures.items()}
 
@@ -183,17 +184,20 @@ def _list_with_foreign_client(
 
 
 def topic_ids(description: Any) -> tuple[str, int]:
-    """Topic id as Kafka writes it (22 characters; "": the cluster gives none) and partition count of a description.
+    """Return a description's topic ID (22 characters, or "" if the cluster has none) and partition count.
 
-    Brokers below 2.8, and some that only speak Kafka's protocol, answer with an id of zeros for every topic.
+    Brokers before 2.8, and some Kafka-compatible ones, return an all-zero ID for every topic.
     """
     text = str(description.topic_id).replace("+", "-").replace("/", "_").rstrip("=")
     return "" if text == _NO_ID else text, len(description.partitions)
 
 
 class TopicWatch:
-    """Ends and identity of one topic. ends: newest known end offsets. topic_id: of the topic that was opened, "" while
-    the cluster gives none."""
+    """Watches the end offsets and the identity of one topic.
+
+    `ends` has the latest known end offsets. `topic_id` is the ID of the opened topic, or "" while the cluster provides
+    none.
+    """
 
     def __init__(
         self,
@@ -211,7 +215,7 @@ class TopicWatch:
         self._isolation = isolation
         self.ends: dict[int, End] = {}
         self.topic_id = ""
-        self.trouble = ""  # why the last question for ends had no answer
+        self.trouble = ""  # why the last request for end offsets failed
         self._asked_ends: tuple[int, Mapping[int, int], Offsets] | None = None
         self._asked_id: Future[Any] | None = None
         self._asked_at = self._next_ends = 0
@@ -219,15 +223,15 @@ class TopicWatch:
         self._places = [(topic, partition) for partition in self._partitions]
         self._end_rounds = rounds_of(self._admin, isolation)
         self._id_rounds = rounds_of(self._admin, "ids")
-        self._shared_rounds: SharedRounds | None = None  # where its request for ends was, until `_alone_until`
+        self._shared_rounds: SharedRounds | None = None  # the shared rounds to rejoin at `_alone_until`
         self._alone_until = 0
         self._before_ends: tuple[int, Mapping[int, int]] | None = None  # a time, and the positions at that time
         self._id_since = 0
-        self._below: dict[int, int] = {}  # end offset that accused a partition, waiting to be confirmed
-        self._strange = ""  # what the last identity answer accused the topic of, waiting to be confirmed
+        self._below: dict[int, int] = {}  # end offsets below the position, awaiting confirmation
+        self._strange = ""  # a changed topic ID or "gone", awaiting confirmation
 
     def open(self, timeout_s: float) -> None:
-        """Learn the topic's id. Raises `TopicAbsent` when it is not there, `UsageError` when a partition is not."""
+        """Fetch the topic's ID. Raises `TopicAbsent` if the topic is missing, and `UsageError` if a partition is."""
         self.topic_id, count = describe_patiently(self._admin, self._topic, self._where, timeout_s)
         absent = [partition for partition in self._partitions if partition >= count]
         if absent:
@@ -241,12 +245,12 @@ class TopicWatch:
         return ask_offsets(self._admin, self._topic, self._partitions, edge, self._isolation, self._where, timeout_s)
 
     def hurry(self) -> None:
-        """Ask for the ends at the next tick, unless that was done a moment ago."""
+        """Request the end offsets at the next tick, unless they were just requested."""
         self._next_ends = min(self._next_ends, self._asked_at + _HURRY_NS)
         self._before_ends = None
 
     def tick(self, positions: Mapping[int, int]) -> FinalityError | None:
-        """Take in what was answered, ask again when it is time. The fault that the answers prove, if any."""
+        """Process finished requests, and send new ones when due. Return the fault that the responses prove, if any."""
         now = self._clock.monotonic_ns()
         if self._shared_rounds is not None and now >= self._alone_until:
             self._end_rounds = self._shared_rounds
@@ -300,9 +304,9 @@ class TopicWatch:
         return True
 
     def diagnose(self, partition: int, position: int, timeout_s: float) -> IntegrityFault | None:
-        """Why the broker says that `position` does not exist; None when it does exist after all.
+        """Return the fault that explains an out-of-range `position`, or None if that offset exists after all.
 
-        Raises `Retry` or `DependencyError` when the brokers do not answer.
+        Raises `Retry` or `DependencyError` if the brokers do not respond.
         """
         try:
             found, _ = topic_ids(ask(self._describe(timeout_s), self._where, timeout_s + 1))
@@ -342,7 +346,8 @@ class TopicWatch:
                 continue
             end = int(future.result().offset)
             if end < 0:
-                continue  # a broker died before it answered; librdkafka calls that offset -1001, not an error
+                # A broker died before responding, which librdkafka reports as offset -1001 and not as an error.
+                continue
             position = positions.get(partition, 0)
             if end < position:
                 if partition in self._below:
@@ -371,12 +376,12 @@ class TopicWatch:
         return fault if confirmed else None
 
     def _is_another(self, found: str) -> bool:
-        """Whether this id is one of another topic. A cluster that had no ids may get them by an upgrade."""
+        """Whether this ID belongs to a different topic. A cluster that had no IDs may get them in an upgrade."""
         self.topic_id = self.topic_id or found
         return found not in ("", self.topic_id)
 
     def _serious(self, error: BaseException) -> FinalityError | None:
-        """An answer that waiting will not mend. Absence is judged by the identity question alone."""
+        """Return the error if it is not retriable. A missing topic is left to the check of the topic ID."""
         if not isinstance(error, KafkaException):
             return None
         inner = error_of(error)

@@ -19,9 +19,9 @@ _BATCH_S = 2.0
 def watermarks_of(
     settings: KafkaSettings, consumer: Consumer, rows: Sequence[TopicPartition], timeout_s: float
 ) -> list[tuple[int, int]]:
-    """The offsets of each row, for a consumer that reads committed records only. Raises `KafkaException`.
+    """Return the first and end offsets of each row, for a `read_committed` consumer. Raises `KafkaException`.
 
-    The consumer asks for each partition that the batch has left out, and its error says why.
+    The consumer queries each partition that the batch has left out, and its error gives the reason.
     """
     places = [(row.topic, row.partition) for row in rows]
     starts: dict[tuple[str, int], int] = {}

@@ -1,1 +1,1 @@
-"""What happens when retention deletes records that a service still needs."""
+"""Handles retention that has deleted, or is about to delete, records that a service still needs."""

@@ -16,18 +16,21 @@ from finality.kafka.client.read_to_end import RecordPicker, read_to_end, start_o
 __all__ = ["InputRecords"]
 
 _SCAN = 100_000
-_NEAR = 1_000  # A record that should lie before the first retained one is looked for this much further on.
+_NEAR = 1_000  # A record expected before the first retained one is searched for this much further on.
 _EXPIRED = ((FAULT + "detail", b"retention deleted the record before this dead letter was written"),)
 
 
 class InputRecords:
-    """Accepted input records by position, found by the hash of their value: for dead letters, which come in bursts.
+    """Fetches accepted input records by position and value hash. It caches offsets, because dead letters come in
+    bursts.
 
-    Every accepted record takes an offset, so it lies at offset position - 1 or behind it, as far as ignored records
-    push it; how far is remembered, since it only grows. A site that began with a verified state holds no record of a
-    lower position than its first copy, which says where that lies. loss_of: the latest accepted loss of a partition,
-    which moves all later records. checkpoint_of: a partition's commit record, which shows how far its offsets are below
-    its positions if the site was restored, or if that first copy has expired.
+    Every accepted record has its own offset, so it is at offset position - 1, or later by the number of ignored
+    records. That shift only grows, so it is cached. A site that was seeded from a verified state has no record before
+    its first copied one, whose header gives the shift.
+
+    `loss_of` returns a partition's latest accepted loss, which shifts all later records. `checkpoint_of` returns its
+    commit record, which shows how far offsets are below positions if the site was restored or its first copied record
+    has expired.
     """
 
     def __init__(
@@ -67,7 +70,7 @@ class InputRecords:
         return record
 
     def _least_push(self, partition: int) -> int:
-        """By how much a record lies behind offset position - 1 at least; below 0 where a site began late."""
+        """Return the minimum of offset - (position - 1) in a partition. It is negative at a seeded site."""
         for record in read_to_end(self._settings, self._topic, partition):
             mark = decode_copy(dict(record.headers).get(COPY))
             if mark is not None:
@@ -80,7 +83,7 @@ class InputRecords:
         try:
             record = self._pickers[partition].read(offset)
         except FinalityError:
-            return None  # the search will say what is wrong
+            return None  # The search reports any real problem.
         return _named(record, digest)
 
     def _search(self, partition: int, position: int, digest: str) -> Record | None:
@@ -112,5 +115,5 @@ class InputRecords:
 
 
 def _named(record: Record, digest: str) -> Record | None:
-    """The record with this hash, where it lies: in a pack, perhaps."""
+    """Return the record, or the event within a pack, whose value has this hash."""
     return next((one for one in single_records((record,)) if sha256(one.value or b"").hexdigest() == digest), None)

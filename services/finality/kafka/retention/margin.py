@@ -71,7 +71,7 @@ def _line(here: Cluster, topic: str, partition: int, reader: str, remedy: str) -
 
 
 def _half_retention_ago(here: Cluster, topic: str) -> int | None:
-    """A time in ms, or None for a topic that keeps everything."""
+    """Return the time half a retention period ago in ms, or None for a topic that keeps everything."""
     retention = _DEFAULT_MS
     with suppress(UsageError):
         options = options_of(
@@ -95,7 +95,10 @@ def _saved_offset(here: Cluster, partition: int) -> int:
 
 
 def _is_unpublished(here: Cluster, partition: int) -> bool:
-    """The projector once ran, and has written nothing since a block that is now old. It needs that block's input."""
+    """Whether the projector has run, but has published nothing since a block that is now old.
+
+    It needs that block's input.
+    """
     settings = here.settings
     log = here.names.topic("log")
     moment = _half_retention_ago(here, here.names.topic("input"))
@@ -110,7 +113,7 @@ def _is_unpublished(here: Cluster, partition: int) -> bool:
 
 
 class RetentionWatch:
-    """Runs `look` on a thread while somebody asks for its result: every ten minutes, or each minute after a warning."""
+    """Runs `look` on a thread while its result is in use: every ten minutes, or each minute after a warning."""
 
     def __init__(self, look: Callable[[], Sequence[str]], first_s: float = _FIRST_S) -> None:
         self._look = look
@@ -125,7 +128,7 @@ class RetentionWatch:
         return self._lines
 
     def _run(self) -> None:
-        with suppress(FinalityError):  # Other alerts report an unreachable cluster, and the last answer stays.
+        with suppress(FinalityError):  # Other alerts report an unreachable cluster, so keep the last result.
             self._lines = self._look()
         if self._lines:
             self._due = time.monotonic() + _FIRST_S

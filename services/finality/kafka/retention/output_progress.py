@@ -1,7 +1,7 @@
-"""How far projectors have published, kept in a compacted topic that outlives the output topics.
+"""Records how far projectors have published, in a compacted topic that outlives the output topics.
 
-An output partition normally tells by its last record where to continue. After a long stop, retention has emptied it,
-and only its end offset is left. If that equals the end offset recorded here, the recorded index is exact. Otherwise the
+An output partition's last record normally shows where to continue. After a long stop, retention has emptied it, and
+only its end offset is left. If that equals the end offset recorded here, the recorded index is exact. Otherwise the
 projector was killed after its last report, and the index is a lower bound.
 """
 

@@ -1,1 +1,1 @@
-"""A site's topics: which there are, created, founded, with the least rights for each service."""
+"""Plans, creates and initializes a site's Kafka topics, and defines each service's minimal permissions."""

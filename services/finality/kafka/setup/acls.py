@@ -1,4 +1,4 @@
-"""Gives each service its rights, as access rules of Kafka."""
+"""Grants each service its permissions as Kafka ACLs."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _TIMEOUT_S = 30.0
 
 
 class Grant(NamedTuple):
-    """A right of a principal."""
+    """One permission of one principal."""
 
     principal: str
     right: Right
@@ -36,9 +36,9 @@ class Grant(NamedTuple):
 
 
 def grants_of(names: Names, principals: Mapping[str, str]) -> list[Grant]:
-    """All rights of all services. principals: of services that are called otherwise than `User:NAMESPACE-SERVICE`.
+    """Return the permissions of all services. `principals` overrides the default `User:NAMESPACE-SERVICE` by service.
 
-    Raises `UsageError` for a service that there is none of, and a principal that Kafka does not take.
+    Raises `UsageError` for an unknown service, or a principal that is not in Kafka's format.
     """
     known = services()
     for service, principal in principals.items():
@@ -51,13 +51,13 @@ def grants_of(names: Names, principals: Mapping[str, str]) -> list[Grant]:
         for service in known
         for right in rights_of(service, names)
     )
-    return list(dict.fromkeys(grants))  # several services may be one principal
+    return list(dict.fromkeys(grants))  # Several services may share a principal.
 
 
 def missing_grants(settings: KafkaSettings, wanted: list[Grant]) -> list[Grant]:
-    """Those that the cluster's rules do not hold. Needs DESCRIBE on the cluster."""
+    """Return the grants that the cluster's ACLs do not contain. This needs DESCRIBE on the cluster."""
     admin = open_admin(settings, "acls")
-    nothing: Any = None  # whatever it is
+    nothing: Any = None  # None matches any value.
     every = AclBindingFilter(
         ResourceType.ANY, nothing, ResourcePatternType.ANY, nothing, nothing, AclOperation.ANY, AclPermissionType.ANY
     )
@@ -71,7 +71,7 @@ def missing_grants(settings: KafkaSettings, wanted: list[Grant]) -> list[Grant]:
 
 
 def add_missing(settings: KafkaSettings, wanted: list[Grant]) -> list[Grant]:
-    """Grant what is missing; what this call added. Rules that are there already stay. Needs ALTER on the cluster."""
+    """Create the missing ACLs and return them. Existing ACLs are kept. This needs ALTER on the cluster."""
     missing = missing_grants(settings, wanted)
     bindings = [
         AclBinding(

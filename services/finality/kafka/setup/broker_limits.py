@@ -1,4 +1,4 @@
-"""Limits of the brokers that services would meet later."""
+"""Checks the brokers' configuration for limits that would make a service fail later."""
 
 from __future__ import annotations
 
@@ -16,19 +16,20 @@ from finality.kafka.setup.topic_plan import Difference
 __all__ = ["beyond_limits", "broker_limits"]
 
 _TIMEOUT_S = 10.0
-_SESSION_MS = 10_000  # of ingest's group
+_SESSION_MS = 10_000  # the session timeout of ingest's group
 _FLUSH_MS = 300_000  # a state is flushed in one transaction
-_LIMITS = {  # option: least and greatest value that will do
+_LIMITS = {  # option -> (lowest, highest) acceptable value
     "group.min.session.timeout.ms": (0, _SESSION_MS),
     "group.max.session.timeout.ms": (_SESSION_MS, 2**63),
     "transaction.max.timeout.ms": (_FLUSH_MS, 2**63),
 }
 
-_UNTIL_3, _SINCE_36 = "inter.broker.protocol.version", "log.message.timestamp.before.max.ms"  # brokers say no version
+# Brokers report no version, so it is inferred from which of these options they have.
+_UNTIL_3, _SINCE_36 = "inter.broker.protocol.version", "log.message.timestamp.before.max.ms"
 
 
 def broker_limits(settings: KafkaSettings, admin: AdminClient | None = None) -> list[Difference]:
-    """Options of a broker that would refuse a service; none where the cluster keeps them to itself."""
+    """Return the broker options that would break a service, or none if the cluster does not expose them."""
     admin = open_admin(settings, "setup") if admin is None else admin
     try:
         broker = min(admin.list_topics("__consumer_offsets", timeout=_TIMEOUT_S).brokers)
@@ -44,7 +45,7 @@ def broker_limits(settings: KafkaSettings, admin: AdminClient | None = None) -> 
 
 
 def beyond_limits(options: Mapping[str, str]) -> list[Difference]:
-    """What a broker's options would refuse. One that it does not tell is believed to do."""
+    """Return the options that are outside their acceptable range. An unreported option is assumed to be acceptable."""
     found = []
     if _UNTIL_3 in options and _SINCE_36 not in options:
         found.append(Difference("brokers", "version", "before 3.6", "3.6 or newer"))

@@ -1,7 +1,7 @@
-"""The topics of one site as its cluster has them: created where they are missing, described as they are.
+"""Creates a site's missing topics, and describes the existing ones.
 
-A cluster may refuse options that we would like, because its owner or provider fixes them. The topic is then created
-without exactly those, and each is reported. What the cluster uses instead is compared with the plan later.
+A cluster may reject some topic options, because its owner or provider fixes them. The topic is then created without
+exactly those, and each is reported. The values that the cluster uses instead are compared with the plan later.
 """
 
 from __future__ import annotations
@@ -35,10 +35,10 @@ _REFUSED = (KafkaError.INVALID_CONFIG, KafkaError.POLICY_VIOLATION, KafkaError.I
 
 
 class KafkaSite(NamedTuple):
-    """One site as set-up sees it: how to reach its cluster, and the names of its topic generation.
+    """A site's cluster connection and topic names, for setup.
 
-    brokers: how many the cluster has when all are up; 0 = as many as are known. creates: whether set-up makes topics
-    there; if not, somebody else does.
+    `brokers` is the cluster's broker count when all are up, or 0 to detect it. `creates` is false if the topics are
+    created outside Finality.
     """
 
     settings: KafkaSettings
@@ -48,9 +48,10 @@ class KafkaSite(NamedTuple):
 
 
 def create_missing(admin: AdminClient, site: KafkaSite, plans: list[TopicPlan], timeout_s: float) -> list[str]:
-    """Create what is missing; the names of what this call created. Asks again while brokers are just coming up.
+    """Create the missing topics, and return their names. It retries while brokers are starting.
 
-    Where topics are made by others, waits for them, and raises `DependencyError` with those that do not come.
+    If the topics are created outside Finality, it waits for them, and raises `DependencyError` for those that do not
+    appear.
     """
     names = [plan.name for plan in plans]
     if not site.creates:
@@ -91,9 +92,9 @@ def _create_once(
     reduced: dict[str, TopicPlan],
     timeout_s: float,
 ) -> None:
-    """Ask once for all that is missing, and add what was made to `created`. Raises the first error that remains.
+    """Request all missing topics once, and append the new ones to `created`. Raises the first error that remains.
 
-    A topic that is refused is requested again without the refused settings, and that plan is added to `reduced`.
+    A rejected topic is requested again without the rejected settings, and that plan is added to `reduced`.
     """
     trouble = _request(admin, site, missing, created, timeout_s)
     if refused := [plan for plan in missing if plan.name in trouble and _is_refusal(trouble[plan.name])]:
@@ -110,7 +111,7 @@ def _is_refusal(error: KafkaException) -> bool:
 
 
 def _accepts(admin: AdminClient, site: KafkaSite, timeout_s: float, plans: Sequence[TopicPlan]) -> set[str]:
-    """The topics that the cluster would create. Any error but a refusal is raised, so that it drops no setting."""
+    """Return the topics that the cluster would create. Other errors than a rejection raise, so they drop no setting."""
     trouble = _request(admin, site, plans, [], timeout_s, validate_only=True)
     for name, error in trouble.items():
         if not _is_refusal(error):
@@ -149,8 +150,10 @@ def _request(
 
 
 def _protect(admin: AdminClient, site: KafkaSite, plans: Sequence[TopicPlan], timeout_s: float) -> None:
-    """Where the cluster chose the number of copies, let enough of them have a record before it counts. A cluster that
-    fixes this option refuses; `setup apply` then names the difference."""
+    """Set `min.insync.replicas` on topics whose replication factor the cluster chose.
+
+    A cluster that fixes this option rejects the change, and `setup apply` then reports the difference.
+    """
     there = describe_topics(admin, site, [plan.name for plan in plans], timeout_s)
     for name, options in options_of(admin, site, list(there), timeout_s).items():
         plan = next(plan for plan in plans if plan.name == name)
@@ -162,8 +165,7 @@ def _protect(admin: AdminClient, site: KafkaSite, plans: Sequence[TopicPlan], ti
 
 
 def _await_leaders(admin: AdminClient, site: KafkaSite, names: list[str], timeout_s: float, advice: str) -> None:
-    """Until the cluster's metadata knows a leader for each partition of the topics. advice: what helps if it never
-    does."""
+    """Wait until every partition of the topics has a leader. `advice` is added to the timeout error."""
     deadline = monotonic() + timeout_s
     while True:
         missing = set(names) - set(describe_topics(admin, site, names, timeout_s, led=True))
@@ -180,7 +182,7 @@ def _await_leaders(admin: AdminClient, site: KafkaSite, names: list[str], timeou
 def describe_topics(
     admin: AdminClient, site: KafkaSite, names: list[str], timeout_s: float, *, led: bool = False
 ) -> dict[str, tuple[int, int]]:
-    """Partitions and least replica count of the topics that are there. led: only of those that can be written."""
+    """Return each existing topic's partition count and lowest replica count. `led` omits topics that lack a leader."""
     found = {}
     for name, future in admin.describe_topics(TopicCollection(names), request_timeout=timeout_s).items():
         try:
@@ -194,7 +196,7 @@ def describe_topics(
 
 
 def options_of(admin: AdminClient, site: KafkaSite, names: list[str], timeout_s: float) -> dict[str, dict[str, str]]:
-    """All options of these topics that the cluster tells."""
+    """Return all configuration options that the cluster reports for these topics."""
     resources = [ConfigResource(ConfigResource.Type.TOPIC, name) for name in names]
     if not resources:
         return {}

@@ -1,7 +1,7 @@
-"""How many copies of a topic a cluster can hold.
+"""Determines the replication factor that a cluster can support.
 
-Metadata lists the brokers that are up. One that is away for a moment must not halve the copies of everything, so the
-brokers that hold copies of any topic count as well, and what the cluster itself makes by default.
+Metadata lists only the running brokers, and a briefly unavailable one must not reduce the replication of every topic.
+Brokers that hold a replica of any topic therefore count too, as does the cluster's default replication factor.
 """
 
 from __future__ import annotations
@@ -21,8 +21,11 @@ _ENOUGH = 3
 
 
 def copies_of(admin: AdminClient, settings: KafkaSettings, timeout_s: float) -> int:
-    """The number of brokers that are known, or the cluster's default where that is higher; -1 when fewer than three are
-    known and the default is not told. Raises `DependencyError` when no broker answers."""
+    """Return the number of known brokers, or the cluster's default replication factor if that is higher.
+
+    Returns -1 if fewer than three brokers are known and the default is unreadable. Raises `DependencyError` if no
+    broker responds.
+    """
     try:
         cluster = admin.list_topics(timeout=timeout_s)
     except KafkaException as error:
@@ -38,5 +41,5 @@ def copies_of(admin: AdminClient, settings: KafkaSettings, timeout_s: float) -> 
             "default.replication.factor"
         ]
         return max(len(known), int(default.value))
-    except (FinalityError, KeyError, TypeError, ValueError):  # managed clusters keep these to themselves
+    except (FinalityError, KeyError, TypeError, ValueError):  # Managed clusters hide these settings.
         return CLUSTERS_OWN

@@ -1,15 +1,15 @@
-"""Sets sites up, and says what is not as it should be.
+"""Implements `setup apply` and `setup check`: creates the topics, writes the genesis, and reports differences.
 
-The genesis is written once and decides everything after it, so who sets up must not matter: the *control* topic of the
-first site by name is the arbiter. A candidate is appended there, the topic's first record is read back, and that one is
-the genesis, whoever wrote it. Only then is it written, byte for byte, to the other sites' control topics and to the
-input partitions of the site that begins. Every step looks before it writes and reads back after it; so running it
-twice, or two people running it at once, or a crash between any two steps, ends in the same place. A second genesis
-behind the first one is ignored by every reader.
+The genesis is written once and determines everything after it, so concurrent setups must agree on it. The *control*
+topic of the alphabetically first site is the arbiter. A candidate is appended there, and the topic's first record is
+the genesis, regardless of its writer. Only then is it copied, byte for byte, to the other sites' control topics and to
+the input partitions of the first active site. Every step checks before it writes and reads back afterwards, so
+repeated, concurrent and interrupted runs all reach the same result. Readers ignore a second genesis record.
 
-A standby's input stays empty: its copier fills it. A later topic generation is filled by a copier too.
+A standby's input stays empty until its copier fills it, and so does a later topic generation.
 
-Leaves out: changing topics that differ. `check` names them, and `apply` refuses them at a site that has no input yet.
+Existing topics are never changed. `check` reports their differences, and `apply` rejects them at a site that has no
+input yet.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ _T = TypeVar("_T")
 
 
 class GenesisRecord(NamedTuple):
-    """A genesis and the very bytes that are hashed."""
+    """A decoded genesis with its exact bytes, which are hashed."""
 
     genesis: Genesis
     value: bytes
@@ -76,9 +76,10 @@ class Applied(NamedTuple):
 
 
 def read_genesis(settings: KafkaSettings, names: Names) -> GenesisRecord:
-    """The genesis of a site, from its control topic, which is kept for ever.
+    """Read a site's genesis from its control topic, which is retained for ever.
 
-    Raises `UsageError` when the site was not set up, `IntegrityFault` (NO_GENESIS) when control begins otherwise.
+    Raises `UsageError` if the site is not set up, and `IntegrityFault` (NO_GENESIS) if the topic starts with another
+    record.
     """
     found = _genesis_in(settings, names.control)
     if found is None:
@@ -94,12 +95,13 @@ def apply(
     *,
     any_sites: bool = False,
 ) -> Applied:
-    """Create the topics that are missing at every site and write the genesis where it belongs. Safe to repeat.
+    """Create the missing topics at every site, and write the genesis. This is idempotent.
 
-    build: makes the genesis from the options, if there is none yet. sources: names of raw topics to create. Raises
-    `UsageError` when the genesis that is there contradicts the options, `IntegrityFault` (GENESIS_DIFFERS) when two
-    places begin with different ones, `DependencyError` when a site cannot be reached. any_sites: sites were added
-    or removed since the genesis, so they need not be those that it lists.
+    `build` creates the genesis from the options, for use if there is none yet. `sources` names the source topics to
+    create. `any_sites` allows sites that the genesis does not list, because sites were added or removed since.
+
+    Raises `UsageError` if the existing genesis contradicts the options, `IntegrityFault` (GENESIS_DIFFERS) if two
+    topics have different ones, and `DependencyError` if a site is unreachable.
     """
     order = sorted(sites)
     wanted = build()
@@ -159,9 +161,10 @@ def require_usable(admin: AdminClient, site: KafkaSite, plans: list[TopicPlan], 
 
 
 def require_inputs(site: KafkaSite, record: GenesisRecord) -> None:
-    """Every input partition begins with the genesis; what is written before it would never count.
+    """Check that every input partition starts with the genesis, because earlier records would never be accepted.
 
-    Raises `UsageError` for an empty one, `IntegrityFault` (GENESIS_DIFFERS) for one that begins otherwise.
+    Raises `UsageError` for an empty partition, and `IntegrityFault` (GENESIS_DIFFERS) for one with another first
+    record.
     """
     topic = site.names.topic("input")
     empty = _empty_partitions(site, topic, record)
@@ -170,9 +173,9 @@ def require_inputs(site: KafkaSite, record: GenesisRecord) -> None:
 
 
 def check(site: KafkaSite, sources: Iterable[str] = (), timeout_s: float = _TIMEOUT_S) -> list[Difference]:
-    """Everything at one site that is not as planned, topic by topic; empty when all is well.
+    """Return every difference between a site's topics and the plan.
 
-    Raises `UsageError` when the site was not set up at all.
+    Raises `UsageError` if the site is not set up.
     """
     record = read_genesis(site.settings, site.names)
     admin = open_admin(site.settings, "setup")
@@ -191,9 +194,9 @@ def check(site: KafkaSite, sources: Iterable[str] = (), timeout_s: float = _TIME
 
 
 def require_plan(site: KafkaSite, kinds: Iterable[str], partitions: int, timeout_s: float = _TIMEOUT_S) -> None:
-    """Raise `IntegrityFault` (SETTINGS_DIFFER) unless the topics of these kinds are as planned. A few round trips.
+    """Raise `IntegrityFault` (SETTINGS_DIFFER) unless the topics of these kinds match the plan.
 
-    partitions: how many the genesis fixes.
+    `partitions` is the count from the genesis. The check takes a few round trips.
     """
     admin = open_admin(site.settings, "setup")
     names = {site.names.topic(kind) for kind in kinds}
@@ -205,7 +208,10 @@ def require_plan(site: KafkaSite, kinds: Iterable[str], partitions: int, timeout
 
 
 def require_sizes(site: KafkaSite, kinds: Iterable[str], timeout_s: float = _TIMEOUT_S) -> None:
-    """Raise `UsageError` for a topic that takes smaller records than its writers make. Who may not ask is believed."""
+    """Raise `UsageError` if a topic's `max.message.bytes` is too small.
+
+    Skips the check without permission to read it.
+    """
     wanted = {site.names.topic(kind): write_limit(kind) for kind in kinds}
     try:
         found = options_of(open_admin(site.settings, "setup"), site, list(wanted), timeout_s)
@@ -239,7 +245,10 @@ def _settle(
     written: dict[str, list[int]],
     timeout_s: float,
 ) -> GenesisRecord:
-    """The one genesis: that of any control topic, else the first that lands in the arbiter's; then in all of them."""
+    """Agree on one genesis, and write it to every control topic.
+
+    It is that of any existing control topic, or else the first one written to the arbiter's.
+    """
     found: GenesisRecord | None = None
     for name in order:
         here = _control_of(sites[name], timeout_s)
@@ -259,7 +268,7 @@ def _settle(
                     f"topic {site.names.control}: the genesis was not confirmed; run 'finality setup apply' again"
                 )
         if found is None:
-            found = here  # the arbiter has spoken, for us or for somebody who was faster
+            found = here  # The arbiter's first record wins, even if another setup wrote it.
             value = here.value
         elif here.value != found.value:
             raise _differs(site.names.control, site.settings)
@@ -293,13 +302,13 @@ def _write_inputs(
 
 
 def _empty_partitions(site: KafkaSite, topic: str, record: GenesisRecord) -> list[int]:
-    """Partitions that never held a record. Raises if another one begins with something else than the genesis."""
+    """Return the partitions that never had a record. Raises if any other does not start with the genesis."""
     starts = start_offsets(site.settings, topic)
     empty = []
     for partition, end in end_offsets(site.settings, topic).items():
         if end == 0:
             empty.append(partition)
-        elif starts[partition] == 0:  # above 0, retention took the genesis and control has it
+        elif starts[partition] == 0:  # Above 0, retention has deleted the genesis, which the control topic still has.
             first = next(read_to_end(site.settings, topic, partition, 0, upto=1), None)
             if first is None or first.value != record.value:
                 raise _differs(f"{topic}, partition {partition}", site.settings)
@@ -307,7 +316,7 @@ def _empty_partitions(site: KafkaSite, topic: str, record: GenesisRecord) -> lis
 
 
 def _once_known(question: Callable[[], _T], timeout_s: float) -> _T:
-    """The answer about a topic that this set-up has just seen; a broker that does not know it yet is asked again."""
+    """Run a query about a topic that was just created or seen, and retry while a broker does not know it yet."""
     deadline = monotonic() + timeout_s
     while True:
         try:

@@ -1,9 +1,8 @@
-"""Generations of a site's topics: which one counts, and how the next one is made.
+"""Finds a site's current topic generation, and creates the next one.
 
-A takeover that left records behind ends a generation: its topics stay as they are, and the site goes on in new ones.
-No setting says which are in use. The cluster is asked for its topics, and the greatest generation whose `input` has all
-partitions is the site's. `input` is made after everything else, so whoever is stopped half way has changed nothing, and
-whoever comes next goes on.
+A failover that left unreplicated records ends a generation: its topics stay unchanged, and the site continues in new
+ones. The current generation is not configured. It is the highest one in the cluster whose `input` topic has all its
+partitions. `input` is created last, so an interrupted creation has no effect and the next run completes it.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ _QUICK_S = 2.0
 
 
 def newest_names(settings: KafkaSettings, names: Names, partitions: int, timeout_s: float = _TIMEOUT_S) -> Names:
-    """The names that a site's topics have now. partitions: how many the genesis fixes. One question to the cluster."""
+    """Return the topic names of a site's current generation, with one request. `partitions` comes from the genesis."""
     try:
         found = quick_metadata(settings, None, min(timeout_s, _QUICK_S))
         there = (found or open_admin(settings, "generations").list_topics(timeout=timeout_s)).topics
@@ -37,20 +36,20 @@ def newest_names(settings: KafkaSettings, names: Names, partitions: int, timeout
 
 
 def names_there(settings: KafkaSettings, names: Names) -> Names:
-    """The same for a site that is perhaps not set up yet: then it begins with the first generation."""
+    """Like `newest_names`, but a site that is not set up yet gets the first generation."""
     if newest_names(settings, names, 1).generation == 1:
         return names
     try:
         return newest_names(settings, names, read_genesis(settings, names).genesis.partitions)
     except UsageError:
-        return names  # no genesis, or not for this login: whoever needs it says so
+        return names  # The genesis is missing or unreadable, which a caller that needs it reports.
 
 
 def create_generation(site: KafkaSite, partitions: int, timeout_s: float = _TIMEOUT_S) -> list[str]:
-    """Create the topics of the generation that `site.names` has, `input` last; the names of what this call created.
+    """Create the topics of the generation in `site.names`, with `input` last, and return the new topics' names.
 
-    Safe to repeat, and to be stopped anywhere. Raises `IntegrityFault` (SETTINGS_DIFFER) where a topic of that name is
-    there already and is not as planned: then `input` is not made.
+    This is safe to repeat or interrupt. Raises `IntegrityFault` (SETTINGS_DIFFER) if an existing topic does not match
+    the plan, and `input` is then not created.
     """
     admin = open_admin(site.settings, "setup")
     copies = site.brokers or copies_of(admin, site.settings, timeout_s)

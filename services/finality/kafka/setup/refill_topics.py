@@ -27,7 +27,7 @@ _BATCH_RECORDS = 10_000
 
 
 class Refill:
-    """The target site."""
+    """Writes restored records into the topics of the target site."""
 
     def __init__(self, settings: KafkaSettings, names: Names) -> None:
         self.settings = settings

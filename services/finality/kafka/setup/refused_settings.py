@@ -1,6 +1,7 @@
-"""Finds out which topic settings a cluster refuses, and says what is at risk without them.
+"""Finds out which topic settings a cluster rejects, and warns about the risks of omitting them.
 
-A policy's error is free text, so the cluster is asked to validate the topics with different subsets of their settings.
+A policy's error is free text, so this module has the cluster validate the topics with different subsets of their
+settings.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ _RISKS = {
 
 @cache
 def warn(text: str) -> None:
-    """Tell the operator, once in each process. A command prints this logger's warnings, and a service logs them."""
+    """Log a warning once per process. A command prints this logger's warnings, and a service logs them."""
     logging.getLogger("finality.setup").warning("%s", text)
 
 

@@ -1,8 +1,8 @@
-"""What each service may do in Kafka, and whether this login may do it.
+"""Defines the Kafka permissions that each service needs, and checks whether the current user has them.
 
-The list is data, `deploy/rights/kafka.toml`; the package holds it as well. Who is refused half way leaves a topic half
-filled, or waits for ever; so services ask when they start, and name what is missing. Brokers without access rules say
-that everybody may do everything; some say nothing, and are believed to allow it until they refuse.
+The list is in `deploy/rights/kafka.toml`, and a copy is packaged. A service that is denied access midway leaves a topic
+half filled or waits for ever, so services check at startup and report what is missing. Brokers without ACLs report that
+everything is allowed. Some report nothing, and are assumed to allow an operation until they reject it.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _WITHOUT_GENERATION = ("control", "alerts", "notes", "progress", "placement", "p
 
 
 class Right(NamedTuple):
-    """One operation on one resource, or on all whose names begin so. Words as Kafka has them, such as `topic`, READ."""
+    """Permission for one operation on one resource or name prefix, in Kafka's terms, such as `topic` and READ."""
 
     resource: str
     name: str
@@ -43,12 +43,12 @@ def _table() -> dict[str, dict[str, dict[str, list[str]]]]:
 
 
 def services() -> list[str]:
-    """Whose rights are listed."""
+    """Return the names of the services whose permissions are defined."""
     return list(_table())
 
 
 def rights_of(service: str, names: Names) -> list[Right]:
-    """All that a service needs, with the names of this namespace."""
+    """Return all permissions that a service needs in this namespace."""
     return [
         Right(resource, _name_of(resource, name.removesuffix("*"), names), name.endswith("*"), operation)
         for resource, operations in _table()[service].items()
@@ -72,13 +72,13 @@ def _name_of(resource: str, name: str, names: Names) -> str:
 
 
 def require_rights(settings: KafkaSettings, wanted: Mapping[str, Collection[str]]) -> None:
-    """The same for single topics. wanted: by topic, as Kafka names them (READ, DELETE, …)."""
+    """Raise `UsageError` unless this user has the `wanted` operations (READ, DELETE, …) on each topic."""
     listed = [Right("topic", topic, False, right) for topic, rights in wanted.items() for right in rights]
     refuse_missing(settings, missing_rights(settings, listed))
 
 
 def refuse_missing(settings: KafkaSettings, missing: list[Right]) -> None:
-    """Raise `UsageError` where rights are missing."""
+    """Raise `UsageError` with a list of the missing permissions, if there are any."""
     if missing:
         lacks = ", ".join(map(str, missing[:4])) + (f" and {len(missing) - 4} more" if len(missing) > 4 else "")
         raise UsageError(
@@ -87,9 +87,10 @@ def refuse_missing(settings: KafkaSettings, missing: list[Right]) -> None:
 
 
 def missing_rights(settings: KafkaSettings, wanted: Collection[Right]) -> list[Right]:
-    """Those on topics that the brokers do not grant to this login. Of names that begin alike, those that it sees.
+    """Return the topic permissions that the brokers do not grant to this user.
 
-    Where it sees none, one is asked for: a topic that may not be seen is refused, not called absent.
+    A prefix is checked against the visible topics that match it. If there are none, one name is probed, because a
+    forbidden topic gives an authorization error instead of appearing to be absent.
     """
     by_topic: dict[str, list[Right]] = {}
     admin = open_admin(settings, "rights")
@@ -112,7 +113,7 @@ def _refused(admin: Any, by_topic: Mapping[str, list[Right]]) -> Iterator[Right]
         try:
             operations = ask(future, f"topic {topic}", _TIMEOUT_S + 1).authorized_operations
         except TopicAbsent:
-            continue  # said by whoever needs it
+            continue  # A caller that needs the topic reports that.
         except UsageError:
             yield from by_topic[topic]
             continue

@@ -1,7 +1,7 @@
 """Copies the whole retained certified log to a new site, up to the block that certifies its first state.
 
-Only accepted records are copied, each with its place, so the copy is accepted like any other. The target is read before
-and after the copy: an interrupted copy continues where it stopped, and nothing counts unless it was read back.
+Only accepted records are copied, each with its position, so the copy is accepted like any other. The target is read
+before and after the copy: an interrupted copy continues where it stopped, and nothing counts unless it was read back.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _REPORT_S = 10.0
 
 
 class Side(NamedTuple):
-    """A site as seen from here."""
+    """The source or target site of a seed: its cluster, its topic names and its generation."""
 
     settings: KafkaSettings
     names: Names

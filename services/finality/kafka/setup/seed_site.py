@@ -1,22 +1,22 @@
-"""Begins a new site from a verified state, where its source no longer reaches back to the first record.
+"""Seeds a new site from a verified state, when retention has deleted the first records at the source.
 
-A copier cannot fill an empty site from a source whose beginning retention took. But the source's flushed state proves
-itself (`core/quorum/check_state.py`), and three things of it are enough for another site to go on as if it had folded
-everything: the state's items, the input record at which it was taken, and the retained log up to the block that
-certified it. They are put there as a copier would have left them, places and all; so recovery, copier and standby need
-to know nothing of seeds, and check this state as they check their own.
+A copier cannot fill an empty site from such a source. But the source's saved state is verifiable
+(`core/quorum/check_state.py`), and three things let another site continue as if it had folded everything: the state's
+items, the input record at which it was saved, and the retained log up to the block that certified it. They are written
+as a copier would have written them, including their positions. Recovery, the copier and the standby therefore need no
+special handling, and verify this state like any other.
 
-| step | so that |
+| step | purpose |
 | --- | --- |
-| 1. the source's state is read and checked | nothing is written unless it adds up |
-| 2. the flusher's transaction opens | one seed at a time counts; a state that is there already ends it |
-| 3. two `seed` records and the copied one go into `input` | a site that begins so is known to everybody |
-| 4. record 0, a `seed` record, is deleted | whoever reads from the beginning is told that it is gone |
-| 5. the retained log is copied, after the same `seed` records if its head is gone | the site has all history |
-| 6. items and commit record go into `state`, in one transaction | the site has a beginning, all at once |
+| 1. read and verify the source's state | nothing is written unless it is valid |
+| 2. open the flusher's transaction | only one seeding succeeds; an existing state ends the attempt |
+| 3. write two `seed` records and the copied one to `input` | every reader can recognize a seeded site |
+| 4. delete record 0, a `seed` record | a reader that starts at the beginning sees that it is gone |
+| 5. copy the retained log, after the same `seed` records if its start is gone | the site has all retained history |
+| 6. write the items and the commit record to `state` in one transaction | the site gets its state atomically |
 
-Killed anywhere, the next copier does it again; what the first one left does not count and harms nothing. A partition
-that holds anything else is never touched: no record but a `seed` record is ever deleted.
+If the process is killed at any step, the next copier repeats the seeding, and ignores the leftovers. A partition that
+contains anything else is never touched, and only `seed` records are ever deleted.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ _WRITE_S = 600.0  # a state may have millions of items
 
 
 class Seeder:
-    """See the module's head. open_state: the sink of flushes of a partition at the target."""
+    """Seeds the target site from the source. `open_state` opens the sink of a target's `state` partition."""
 
     def __init__(
         self,
@@ -73,10 +73,10 @@ class Seeder:
         self._log = log_of(log)
 
     def begin(self, partitions: Iterable[int]) -> None:
-        """Begin those partitions that no copier could begin, one after the other.
+        """Seed, one at a time, the partitions that ordinary replication cannot start.
 
-        Raises `IntegrityFault`: RETENTION_OVERTOOK when the source's state does not stand for what is gone, SITE_IN_USE
-        when somebody else writes at the target; `DependencyError` when it must be done again.
+        Raises `IntegrityFault` with RETENTION_OVERTOOK if the source's state does not cover the deleted records, and
+        with SITE_IN_USE if another process writes to the target. Raises `DependencyError` if it must be retried.
         """
         source, target = self._source.home.site, self._target.home.site
         for partition in self.needed(partitions):
@@ -89,8 +89,7 @@ class Seeder:
                 self._log.event("site_seeded", line, "info", partition=partition, position=position)
 
     def needed(self, partitions: Iterable[int]) -> list[int]:
-        """Partitions whose source lost its beginning, and whose target holds nothing, or no more than a seed that was
-        cut off."""
+        """Return the partitions whose source has lost its start, and whose target is empty or only partly seeded."""
         wanted = list(partitions)
         source, target = self._source, self._target
         starts = [start_offsets(source.settings, source.names.topic(kind), wanted) for kind in _KINDS]
@@ -105,7 +104,7 @@ class Seeder:
         ]
 
     def _seed(self, partition: int) -> int:
-        """The position that the target begins with, 0 when somebody else was faster."""
+        """Seed one partition, and return its starting position, or 0 if another process has already seeded it."""
         source, probe = self._source, self._probe
         found = verified_state(source.settings, source.names, self._genesis, source.home, partition)
         if isinstance(found, str):
@@ -140,7 +139,7 @@ class Seeder:
         return marker.position
 
     def _require_peace(self, partition: int) -> None:
-        """Two that begin a site fence each other; who sees the other one write lets him end."""
+        """Raise `Retry` if another process is writing the state, because two seeders would fence each other."""
         settings, topic = self._target.settings, self._target.names.topic("state")
         end = end_offsets(settings, topic, (partition,))
         if end[partition]:
@@ -151,7 +150,7 @@ class Seeder:
                 )
 
     def _plant(self, kind: str, partition: int, offset: int, place: int) -> int:
-        """Copy one record to where the target then begins; its offset there."""
+        """Copy the record with which the target partition starts, and return its offset there."""
         source, target = self._source, self._target
         record = next(read_to_end(source.settings, source.names.topic(kind), partition, offset, upto=offset + 1))
         headers = [*carried(record.headers), (COPY, encode_copy(CopyMark(place, offset)))]
@@ -160,7 +159,7 @@ class Seeder:
         _append(target.settings, kind, topic, [*_seeds(partition, end), replace(record, headers=headers)])
         landed = [
             row.offset
-            for row in read_to_end(target.settings, topic, partition, max(end, 1))  # record 0 may go meanwhile
+            for row in read_to_end(target.settings, topic, partition, max(end, 1))  # Record 0 may be deleted meanwhile.
             if (row.key, row.value, list(row.headers)) == (record.key, record.value, headers)
         ]
         if not landed:
@@ -169,7 +168,7 @@ class Seeder:
         return landed[-1]
 
     def _copy_log(self, partition: int, block: AcceptedBlock) -> int:
-        """Copy the retained log up to a block; the block's offset at the target."""
+        """Copy the retained log up to a block, and return the block's offset at the target."""
         source, target = self._source, self._target
         topic = target.names.topic("log")
         head = log_head(source.settings, source.names, self._genesis, source.home, partition)
@@ -200,7 +199,7 @@ class Seeder:
 
 
 def _await_place(sink: KafkaTransactionSink, partition: int, patience_s: float) -> int:
-    """What the sink's next report says that the topic holds. Raises `Retry` after the first doubt."""
+    """Wait for the sink's next report, and return the position in it. Raises `Retry` after the first failure."""
     deadline = monotonic() + patience_s
     while monotonic() < deadline:
         reports = sink.poll()

@@ -1,11 +1,12 @@
-"""What the topics of a site must look like, and how a genesis is made from options. Pure: nothing here asks a broker.
+"""Defines the required configuration of a site's topics, and builds a genesis from options. It does no I/O.
 
-Sizes are a ladder. A record grows on its way: ingest wraps a raw record, a copier adds a header, a dead letter carries
-a whole input record. So each topic takes 64 KiB more than the one that it is derived from, and a local writer keeps
-64 KiB below its own topic's limit, so that the other site's copy still fits.
+Record size limits increase along the pipeline, because ingest wraps a raw record, a copier adds a header, and a dead
+letter carries a whole input record. Each topic therefore allows 64 KiB more than the one that it is derived from. A
+local writer stays 64 KiB below its topic's limit, so that the other site's copy still fits.
 
-What a plan asks for at creation is more than what it insists on later: a difference is only what loses records or keeps
-them out. Who keeps more, longer or in more copies is welcome, and so is a cluster that fixes the rest by itself.
+The plan requests more at creation than it enforces later. Only a setting that could lose or reject records counts as a
+difference. Larger limits, longer retention and more replicas are accepted, as are other options that the cluster fixes
+itself.
 """
 
 from __future__ import annotations
@@ -68,19 +69,21 @@ COMPACTION_LAG = "min.compaction.lag.ms"
 _AT_LEAST = ("retention.ms", COMPACTION_LAG, "max.message.bytes")
 _EXACT = ("cleanup.policy", "retention.bytes", "unclean.leader.election.enable", "message.timestamp.type")
 IN_SYNC = "min.insync.replicas"
-# What a provider that fixes most options still lets one choose, and what decides which records are kept.
+# The options that decide which records are kept, and that even a restrictive provider lets users set.
 KEEPING = ("cleanup.policy", "max.message.bytes", "message.timestamp.type", "retention.bytes", "retention.ms")
-# Copies keep the time of the original. Brokers refuse older ones where one of these is set; the second is the name that
-# they had before 3.6, and counts until 4.0 where the first has its default (KIP-937).
+# Replicated records keep their original timestamp, and brokers reject old ones if one of these options is set. The
+# second is the name from before 3.6, and applies until 4.0 if the first has its default (KIP-937).
 _AGES = ("message.timestamp.before.max.ms", "message.timestamp.difference.max.ms")
 _AGE_MS = 3650 * _DAY_MS
 _MOST_MS = "9223372036854775807"
-CLUSTERS_OWN = -1  # copies: as many as the cluster makes by default (KIP-464, brokers since 2.4)
+CLUSTERS_OWN = -1  # the cluster's default replication factor (KIP-464, brokers since 2.4)
 
 
 class TopicPlan(NamedTuple):
-    """One topic as it should be. replication: -1 = the cluster's own default. foreign: filled from outside; then only
-    its existence and its size are ours to ask."""
+    """The planned configuration of one topic. A `replication` of -1 means the cluster's default.
+
+    A `foreign` topic is written by external producers, so only its existence and its record size limit are checked.
+    """
 
     name: str
     partitions: int
@@ -90,7 +93,7 @@ class TopicPlan(NamedTuple):
 
 
 class Difference(NamedTuple):
-    """One thing that is not as it should be. setting: an option of the topic, or `topic`, `partitions`, …"""
+    """One deviation from the plan. `setting` is a topic option, or a property such as `topic` or `partitions`."""
 
     topic: str
     setting: str
@@ -99,7 +102,10 @@ class Difference(NamedTuple):
 
     @property
     def is_harmless(self) -> bool:
-        """Readers of a compacted topic cope with any lag, and some providers do not allow one."""
+        """Whether the difference is only the compaction lag.
+
+        Readers cope with any lag, and some providers allow none.
+        """
         return self.setting == COMPACTION_LAG
 
     def __str__(self) -> str:
@@ -112,13 +118,16 @@ def write_limit(kind: str) -> int:
 
 
 def copy_limit(kind: str) -> int:
-    """Largest record that a copier may append: all that the topic takes."""
+    """Return the largest record that a copier may append, which is the topic's full limit."""
     return _TOPIC_LIMITS[kind]
 
 
 def topics(names: Names, partitions: int, copies: int, sources: Iterable[str] = ()) -> list[TopicPlan]:
-    """All topics of one site and generation. copies: how many the cluster can hold, of which three are used; -1 = not
-    known, the cluster decides."""
+    """Plan all topics of one site and generation.
+
+    `copies` is the replication factor that the cluster supports, of which at most three is used. With -1, the cluster
+    decides.
+    """
     replication = min(copies, 3) if copies > 0 else CLUSTERS_OWN
     plans = [_plan(names.control, "control", 1, replication)]
     plans.append(_plan(names.alerts, "alerts", 1, replication))
@@ -133,7 +142,7 @@ def topics(names: Names, partitions: int, copies: int, sources: Iterable[str] = 
 
 
 def generation_steps(names: Names, partitions: int, copies: int) -> tuple[list[TopicPlan], list[TopicPlan]]:
-    """The topics of a later generation, in the two steps that they are made in: `input`, by which it counts, last."""
+    """Plan a later generation's topics in two steps. The second is `input`, whose creation activates the generation."""
     once = (names.control, names.alerts, names.notes, names.progress, names.placement, names.processes)
     own = [plan for plan in topics(names, partitions, copies) if plan.name not in once]
     last = names.topic("input")
@@ -143,7 +152,7 @@ def generation_steps(names: Names, partitions: int, copies: int) -> tuple[list[T
 def _plan(name: str, kind: str, partitions: int, replication: int) -> TopicPlan:
     config = {
         "unclean.leader.election.enable": "false",
-        "message.timestamp.type": "LogAppendTime" if kind == "raw" else "CreateTime",  # producers may set any time
+        "message.timestamp.type": "LogAppendTime" if kind == "raw" else "CreateTime",  # Producers could set any time.
         "max.message.bytes": str(_TOPIC_LIMITS[kind]),
         "retention.bytes": "-1",
         "compression.type": "producer" if kind == "raw" else "lz4",
@@ -163,14 +172,19 @@ def _plan(name: str, kind: str, partitions: int, replication: int) -> TopicPlan:
 
 
 def _in_sync(copies: int) -> tuple[int, int]:
-    """How many copies must have a record before it counts: at least, so that one disk may die; at most, so that one
-    broker may be away. With two copies that cannot both be had."""
+    """Return the acceptable range of `min.insync.replicas` for a replication factor.
+
+    The minimum tolerates the loss of one disk, and the maximum tolerates one unavailable broker. Two replicas cannot
+    provide both.
+    """
     return (2, copies - 1) if copies >= 3 else (1, copies)
 
 
 def compare(plan: TopicPlan, partitions: int, replication: int, config: Mapping[str, str]) -> list[Difference]:
-    """What differs between a topic and its plan, and would lose records or keep them out. An option that the cluster
-    does not have is none of ours."""
+    """Return the differences from the plan that could lose or reject records.
+
+    Options that the cluster lacks are ignored.
+    """
     found: list[Difference] = []
     size = "max.message.bytes"
     if plan.foreign:
@@ -212,11 +226,11 @@ def new_genesis(
     keys: Mapping[str, Mapping[str, str]] | None = None,
     fold_version: int = FOLD_VERSION,
 ) -> Genesis:
-    """A genesis with a fresh nonce. voters: replicas by site, the quorum of each site is their majority. keys: public
-    keys by site and voter; a site without any does not sign.
+    """Build a genesis with a fresh nonce.
 
-    start_ns: log time at the beginning, ns since the epoch; a clock far ahead of it is doubted at first, so it is
-    the wall clock's time where `log_time` is `ticks`.
+    `voters` lists the replicas by site, and each site's quorum is their majority. `keys` has the public keys by site
+    and voter, and a site without any does not sign. `start_ns` is the initial log time in ns since the epoch. With
+    `ticks` it must be the current time, because a clock far ahead of log time is not trusted at first.
     """
     if log_time == "ticks" and start_ns <= 0:
         raise UsageError("log time 'ticks' starts at the current time; specify start_ns")
@@ -232,8 +246,11 @@ def new_genesis(
 
 
 def genesis_differences(found: Genesis, wanted: Genesis) -> list[str]:
-    """Where the genesis that is there contradicts the options. Nonce, time of birth and the first fold version are not
-    options: an installation from an earlier release started with an earlier version."""
+    """Describe how the existing genesis contradicts the options.
+
+    The nonce, the creation time and the first fold version are not options. An installation from an earlier release
+    started with an earlier version.
+    """
     by_chance = ("nonce", "log_time", "fold_version")
     return [
         f"{name} is {getattr(found, name)!r}, but {getattr(wanted, name)!r} was requested"

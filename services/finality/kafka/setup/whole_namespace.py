@@ -1,4 +1,4 @@
-"""All that a namespace has on a cluster: for who must see that it is left alone, or remove it."""
+"""Lists or deletes all topics and consumer groups of a namespace in a cluster."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def _all_topics(client: AdminClient, settings: KafkaSettings) -> list[str]:
 
 
 def _all_groups(client: AdminClient, settings: KafkaSettings) -> dict[str, bool]:
-    """Whether each group has members."""
+    """Map every consumer group to whether it has members."""
     try:
         found = client.list_consumer_groups(request_timeout=_TIMEOUT_S).result(_TIMEOUT_S + 1)
     except KafkaException as error:
@@ -35,28 +35,31 @@ def _all_groups(client: AdminClient, settings: KafkaSettings) -> dict[str, bool]
 
 
 def topic_names(settings: KafkaSettings, prefix: str) -> list[str]:
-    """The topics whose names begin so. Raises `DependencyError` without an answer."""
+    """Return the topics whose names start with `prefix`. Raises `DependencyError` if the brokers do not respond."""
     return [name for name in _all_topics(open_admin(settings, "namespace"), settings) if name.startswith(prefix)]
 
 
 def group_names(settings: KafkaSettings, prefix: str) -> list[str]:
-    """The consumer groups whose names begin so."""
+    """Return the consumer groups whose names start with `prefix`."""
     return sorted(name for name in _all_groups(open_admin(settings, "namespace"), settings) if name.startswith(prefix))
 
 
 def busy_groups(settings: KafkaSettings, prefix: str) -> list[str]:
-    """Those of them that have members."""
+    """Return the consumer groups that start with `prefix` and have members."""
     found = _all_groups(open_admin(settings, "namespace"), settings)
     return sorted(name for name, is_busy in found.items() if is_busy and name.startswith(prefix))
 
 
 def namespaces(settings: KafkaSettings, prefix: str) -> set[str]:
-    """The namespaces that begin so: each has a control topic, the first that is made and the last that is removed."""
+    """Return the namespaces that start with `prefix`.
+
+    Each has a control topic, which is created first and deleted last.
+    """
     return {name.removesuffix(".control") for name in topic_names(settings, prefix) if name.endswith(".control")}
 
 
 def settings_of(settings: KafkaSettings, names: Names) -> dict[str, str]:
-    """What decides at a cluster how safe a namespace's records are: brokers, copies, options of its topics."""
+    """Return the settings that determine a namespace's durability: broker count, replicas and topic options."""
     client = open_admin(settings, "namespace")
     site = KafkaSite(settings, names)
     topics = {kind: names.topic(kind) for kind in ("input", "log")}
@@ -71,7 +74,7 @@ def settings_of(settings: KafkaSettings, names: Names) -> dict[str, str]:
 
 
 def remove_namespace(settings: KafkaSettings, namespace: str) -> list[str]:
-    """Delete all topics and groups of a namespace, its control topic last; what is still there afterwards."""
+    """Delete all topics and groups of a namespace, with its control topic last. Return the names that remain."""
     client = open_admin(settings, "namespace")
     prefix, control = f"{namespace}.", f"{namespace}.control"
     groups = [name for name in _all_groups(client, settings) if name.startswith(prefix)]
@@ -84,7 +87,7 @@ def remove_namespace(settings: KafkaSettings, namespace: str) -> list[str]:
             for future in client.delete_topics(some, operation_timeout=_TIMEOUT_S).values():
                 future.exception(_TIMEOUT_S + 1)
     deadline = monotonic() + _GONE_S
-    while True:  # a broker names a topic for a moment after it was deleted
+    while True:  # A broker still lists a topic briefly after its deletion.
         left = [
             name for name in (*_all_topics(client, settings), *_all_groups(client, settings)) if name.startswith(prefix)
         ]

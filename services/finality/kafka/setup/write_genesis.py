@@ -13,8 +13,11 @@ __all__ = ["GenesisWriters"]
 
 
 class GenesisWriters:
-    """Writers of the two topics of a site that begin with the genesis. Opened before the topics are there: a producer
-    waits half a second for its id, and has it by the time it is needed."""
+    """Producers for the two topics that start with the genesis.
+
+    They are opened before the topics exist, so that the half second that a producer needs to get its ID has passed when
+    it is used.
+    """
 
     def __init__(self, settings: KafkaSettings, names: Names, timeout_s: float) -> None:
         self._timeout_s = timeout_s
