@@ -1,11 +1,11 @@
-"""The main job end to end, on the local stack, with real data.
+"""Runs the end-to-end demo on the local stack, with real data.
 
-Two worlds go through one real Kafka side by side, each under its own tenant and contract: a dozen nightly runs of a
-team that trains and scores models, and the 54,042 jobs of the vendored Google Borg sample. The services run as separate
-processes; the reconciler is killed in mid-run. Then every outcome is held against the truth that was known before, an
-independent refold proves the log, and finds a byte that was flipped in a copy of it.
+Two data sets go through one real Kafka, each with its own tenant and contract: a dozen nightly runs of a team that
+trains and scores models, and the 54,042 jobs of the vendored Google Borg sample. The services run as separate
+processes, and the reconciler is killed partway through. Then every outcome is compared with its expected value.
+Finally, the independent verifier recomputes the log, and detects a byte that was flipped in a copy of it.
 
-`Demo.run` performs the steps and gives back a `Report`; nothing is printed here.
+`Demo.run` performs the steps and returns a `Report`. This module prints nothing.
 """
 
 from __future__ import annotations
@@ -35,14 +35,14 @@ CONTRACTS = ("contracts/models.yaml", "contracts/borg.yaml")
 SERVICES = ("reconciler", "ingest")
 _JOB = b'"job":"'
 _BORG = "default/google-borg/default/job/"
-SHOWN_JOB = "acme/canonical/nightly/training/ranking-0309"  # whose delta and proof are shown
-_KILL_AT = 5_000  # outcomes
-_SETTLED_S = 20.0  # without anything new, everything taken and published: what is missing now does not come
-_STUCK_S = 180.0  # without anything new at all
+SHOWN_JOB = "acme/canonical/nightly/training/ranking-0309"  # The job whose delta and proof are shown.
+_KILL_AT = 5_000  # The reconciler is killed after this many outcomes.
+_SETTLED_S = 20.0  # Stop waiting after this long without progress, if all input has been ingested and certified.
+_STUCK_S = 180.0  # Stop waiting after this long without progress in any case.
 
 
 class Marks(NamedTuple):
-    """How far each stage has come, in records: sent to Kafka, taken into the input log, published as certified."""
+    """The progress of each stage in records: sent to Kafka, ingested into the input topic, and certified."""
 
     sent: int
     taken: int
@@ -51,13 +51,17 @@ class Marks(NamedTuple):
 
 
 class DemoPorts(NamedTuple):
-    """What the demo needs: places of the running stack, as functions, so that this file speaks to no driver.
+    """The functions through which the demo uses the running stack, so that this file depends on no driver.
 
-    start_service: `finality run` as a process of the stack. apply_contract: takes its file. send: sends a file, giving
-    the number of records so far now and then. poll_log: new records of the certified log, waiting so many seconds for
-    the first. input_events: how many the input log holds. verify: verdicts of all partitions. refold: verdict
-    on a given log of one partition. input_times: append time (ms) of a partition's input records, by position.
-    read_log: its whole certified log.
+    - `start_service` starts `finality run` as a process of the stack.
+    - `apply_contract` applies a contract file.
+    - `send` sends a file, and periodically yields the number of records sent so far.
+    - `poll_log` returns new records of the certified log, and waits up to the given seconds for the first.
+    - `input_events` returns the number of events in the input topic.
+    - `verify` returns the verifier's result for every partition.
+    - `refold` verifies the given log of one partition.
+    - `input_times` returns the append times (ms) of a partition's input records, by position.
+    - `read_log` returns a partition's whole certified log.
     """
 
     start_service: Callable[[str], ServerProcess]
@@ -74,7 +78,9 @@ class DemoPorts(NamedTuple):
 
 
 class Tamper(NamedTuple):
-    """The flipped byte: the index of its entry, and which one the refold named (0 = none)."""
+    """The result of the tamper test: the index of the altered entry, and the index that the verifier reported (0 =
+    none).
+    """
 
     partition: int
     flipped: int
@@ -82,7 +88,7 @@ class Tamper(NamedTuple):
 
 
 class Report(NamedTuple):
-    """What was seen. figures: the document of `--json`. differences: jobs that did not come to what is true."""
+    """The demo's results. `figures` is the `--json` document, and `differences` lists jobs with unexpected outcomes."""
 
     figures: dict[str, Any]
     truth: dict[str, int]
@@ -92,18 +98,21 @@ class Report(NamedTuple):
 
     @property
     def ok(self) -> bool:
-        """All of it is right."""
+        """Whether all outcomes were as expected, the log was verified, and the tampering was detected."""
         return not self.differences and self.figures["verify"]["ok"] and self.figures["tamper"]["found"]
 
 
 def packaged(name: str) -> Path:
-    """A file of the package's data."""
+    """Return the path of a file in the package's data folder."""
     return Path(str(files("finality").joinpath("data", name)))
 
 
 class Demo:
-    """One run. say: takes a line about what has happened; show: takes the marks, often. began: monotonic time of the
-    command's start, in seconds. data: what is sent instead of the whole Borg sample."""
+    """One run of the demo.
+
+    `say` receives a line about each completed step, and `show` is called often with the progress. `began` is when the
+    command started, in monotonic seconds. `data` is a file to send instead of the whole Borg sample.
+    """
 
     def __init__(
         self,
@@ -125,7 +134,7 @@ class Demo:
         self._moved = (time.monotonic(), Marks(0, 0, 0, 0))
 
     def run(self) -> Report:
-        """All steps. Raises `Failed` when a service ends by itself."""
+        """Run all steps. Raises `Failed` if a service exits unexpectedly."""
         spent = _cpu_of_children()
         try:
             for name in SERVICES:
@@ -150,10 +159,10 @@ class Demo:
         tamper = self._tamper()
         return self._report(truth, took, spent, verdicts, tamper)
 
-    # -- sending and following ------------------------------------------------------------------
+    # Sending the events and following the log.
 
     def _stream(self) -> None:
-        """Send both worlds, follow what comes of them meanwhile, and kill the reconciler in the middle."""
+        """Send both data sets while following the log, and kill the reconciler partway through."""
         killed = False
         for source, path in (("canonical", packaged("models.ndjson")), ("google-borg", self._data)):
             for count in self._ports.send(source, path):
@@ -175,7 +184,10 @@ class Demo:
         return True
 
     def _await(self, truth: Mapping[str, Truth]) -> None:
-        """Follow until all is as it must be, or until nothing more comes: the comparison then says what is missing."""
+        """Follow the log until all outcomes are as expected or progress stops.
+
+        The report then shows what is missing.
+        """
         final = sum(bool(row.outcome) for row in truth.values())
         while self._tally.outcomes < final or self._differences(truth):
             self._look(0.2)
@@ -183,7 +195,7 @@ class Demo:
                 return
 
     def _look(self, wait_s: float) -> None:
-        """Read what was published, see that the services live, tell the marks."""
+        """Read new log records, check that the services are still running, and report the progress."""
         self._tally.read(self._ports.poll_log(wait_s))
         for name, service in self._services.items():
             if service.pid is None:
@@ -199,7 +211,9 @@ class Demo:
         return Marks(self._sent.total(), taken, published, self._tally.outcomes)
 
     def _is_still(self, settled_s: float) -> bool:
-        """Nothing has moved for long: for `settled_s` where all that was sent is published, else for much longer."""
+        """Whether progress has stopped: for `settled_s` if everything sent is certified, and otherwise for
+        much longer.
+        """
         since, marks = self._moved
         through = marks.published >= marks.taken > marks.sent
         return time.monotonic() - since > (settled_s if through else _STUCK_S)
@@ -210,10 +224,10 @@ class Demo:
         }
         return check_outcomes({job: (row.phase, row.outcome) for job, row in truth.items()}, found)
 
-    # -- the byte -------------------------------------------------------------------------------
+    # The tamper test.
 
     def _tamper(self) -> Tamper:
-        """Flip one byte of one certified entry in a copy of a partition's log; the refold must name that very index."""
+        """Flip one byte of one certified entry in a copy of a partition's log. The verifier must report that index."""
         partition = 0
         records = self._ports.read_log(partition)
         view = self._ports.new_view(partition)
@@ -230,7 +244,7 @@ class Demo:
         named = 0 if verdict["ok"] else int(verdict["difference"]["index"])
         return Tamper(partition, chosen.number, named)
 
-    # -- the report -----------------------------------------------------------------------------
+    # The report.
 
     def _report(
         self, truth: Mapping[str, Truth], took: float, cpu_s: float, verdicts: list[dict[str, Any]], tamper: Tamper
@@ -267,7 +281,9 @@ class Demo:
         return Report(figures, known, differences, tally.proofs[SHOWN_JOB], tamper)
 
     def _latencies(self) -> list[int]:
-        """Append of an input record to append of the block that ends with it, ms, sorted."""
+        """Return the sorted latencies in ms, from appending an input record to appending the block that ends
+        with it.
+        """
         found: list[int] = []
         for partition in range(self._ports.partitions):
             times = self._ports.input_times(partition)
@@ -288,6 +304,6 @@ def _by_outcome(outcomes: Iterator[str]) -> dict[str, int]:
 
 
 def _cpu_of_children() -> float:
-    """Processor time of all children that have ended, in seconds."""
+    """Return the CPU time of all child processes that have exited, in seconds."""
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
     return usage.ru_utime + usage.ru_stime

@@ -18,7 +18,10 @@ ERROR = 'psycopg2.OperationalError: connection to server at "billing-db.internal
 
 
 class Recurring(NamedTuple):
-    """every: hours. takes: minutes. odd: the phase of unusual runs, counted back from the latest one, which is 0."""
+    """An example series. `every` is its period in hours, and `takes` its run time in minutes.
+
+    `odd` gives the phase of each unusual run, by its number counted back from the latest run, which is 0.
+    """
 
     name: str
     source: str
@@ -102,9 +105,9 @@ def contract_specs(due: int) -> dict[str, dict[str, Any]]:
 
 
 def recurring_events(now: int, due: int = 0) -> list[Event]:
-    """The events in the order of their times, up to `now` in ns.
+    """Return the events in time order, up to `now` in ns.
 
-    due: when the run that never starts is expected. If it is given, that run is left for the validator to report,
+    `due` is when the run that never starts is expected. If it is given, that run is left for the validator to report,
     and its upstream run fails shortly before, so that the two form an incident.
     """
     chance = Random(7)

@@ -1,17 +1,16 @@
-"""A TCP proxy that misbehaves on order: it delays, swallows, resets or refuses, for one server behind it.
+"""A TCP proxy for one server that injects faults on demand: it delays, drops, resets or refuses traffic.
 
-An asyncio loop on a thread of its own serves one listener; so its owner sets `mode` and goes on. With several brokers
-there is one proxy for each.
+An asyncio loop on its own thread serves the listener, so the caller only has to set `mode`. Use one proxy per broker.
 
-| mode | what happens |
+| mode | behaviour |
 | --- | --- |
-| CALM | bytes pass |
-| DELAY | bytes pass after `delay_s`, in order |
-| SWALLOW | bytes are taken and vanish, in both directions; connections stay open (a cut line) |
-| DEAF | requests reach the server, its answers vanish |
-| REFUSE | open connections are reset, new ones too |
+| CALM | bytes are forwarded |
+| DELAY | bytes are forwarded in order after `delay_s` |
+| SWALLOW | bytes are dropped in both directions, and connections stay open (a network partition) |
+| DEAF | requests reach the server, but its responses are dropped |
+| REFUSE | open connections and new ones are reset |
 
-A connection whose bytes were swallowed is reset when another mode begins: a stream with a hole in it cannot go on.
+A connection that has lost bytes is reset when the mode changes, because a stream with a gap cannot continue.
 """
 
 from __future__ import annotations
@@ -26,12 +25,12 @@ from enum import StrEnum
 __all__ = ["FaultProxy", "Mode", "Pair"]
 
 _CHUNK = 65_536
-_LINGER_NONE = struct.pack("ii", 1, 0)  # close sends RST
+_LINGER_NONE = struct.pack("ii", 1, 0)  # Makes `close` send RST.
 _HOST = "127.0.0.1"
 
 
 class Mode(StrEnum):
-    """See the module's head."""
+    """The fault that the proxy injects. The module docstring describes each one."""
 
     CALM = "CALM"
     DELAY = "DELAY"
@@ -41,7 +40,7 @@ class Mode(StrEnum):
 
 
 class Pair:
-    """One client's connection and ours to the server."""
+    """A client's connection, and the proxy's matching connection to the server."""
 
     def __init__(self, client: asyncio.StreamWriter, server: asyncio.StreamWriter) -> None:
         self.client = client
@@ -49,7 +48,7 @@ class Pair:
         self.has_hole = False
 
     def reset(self) -> None:
-        """Reset both."""
+        """Reset both connections."""
         for writer in (self.client, self.server):
             with contextlib.suppress(OSError):
                 writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _LINGER_NONE)
@@ -57,8 +56,10 @@ class Pair:
 
 
 class FaultProxy:
-    """A proxy before port `target` of this machine, on its own `port`; a context manager. connections: how many were
-    made. A target that is not known yet may be set later."""
+    """A context manager that listens on `port` and forwards to the local port `target`.
+
+    `connections` counts the connections accepted so far. `target` may be set later if it is not known yet.
+    """
 
     def __init__(self, target: int, delay_s: float = 0.3) -> None:
         self.delay_s = delay_s
@@ -81,12 +82,12 @@ class FaultProxy:
 
     @property
     def mode(self) -> Mode:
-        """What it does now."""
+        """The current mode."""
         return self._mode
 
     @mode.setter
     def mode(self, mode: Mode) -> None:
-        """Change it; it holds when this returns."""
+        """Change the mode. The change is in effect when this returns."""
         done = threading.Event()
 
         def change() -> None:
@@ -131,13 +132,13 @@ class FaultProxy:
         try:
             await asyncio.gather(self._pump(reader, forth, pair, False), self._pump(back, writer, pair, True))
         except OSError:
-            pass  # one side is gone, so is the other
+            pass  # One side has closed, so the other is reset too.
         finally:
             self._pairs.discard(pair)
             pair.reset()
 
     async def read(self, reader: asyncio.StreamReader, pair: Pair, is_answer: bool) -> bytes:
-        """The next bytes to pass on, b"" at the end of the stream. For proxies that know what passes through them."""
+        """Return the next bytes to forward, or b"" at the end of the stream. Protocol-aware proxies override this."""
         return await reader.read(_CHUNK)
 
     async def _pump(

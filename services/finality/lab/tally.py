@@ -1,6 +1,6 @@
-"""What the certified log has said so far, while it is being written: jobs, marks, and when the first outcome came.
+"""Follows the certified log during the demo, and tracks the jobs, the progress and the time of the first outcome.
 
-Follows the log of every partition by acceptance alone, as any reader does, and never asks the services.
+Like any other reader, it only applies the log's acceptance rules to each partition. It never queries the services.
 """
 
 from __future__ import annotations
@@ -20,32 +20,35 @@ _SAYS = ("delta", "outcome", "amendment")
 
 
 class Proven(NamedTuple):
-    """An entry and the partition in which it stands."""
+    """A certified entry and its partition."""
 
     partition: int
     entry: CertifiedEntry
 
 
 class Tally:
-    """views: one for each partition. jobs: the latest certified word on each, as a document. first_outcome_at:
-    monotonic time in seconds, 0 before it."""
+    """A running summary of the certified log, built from one `LogView` per partition.
+
+    `jobs` holds the latest certified entry of each job, decoded. `first_outcome_at` is in monotonic seconds, and is 0
+    until the first outcome.
+    """
 
     def __init__(self, views: Mapping[int, LogView]) -> None:
         self._views = views
         self.jobs: dict[str, dict[str, Any]] = {}
-        self.proofs: dict[str, Proven] = {}  # of jobs that `keep_proof` named
+        self.proofs: dict[str, Proven] = {}  # For the jobs passed to `keep_proof`.
         self.kinds: Counter[str] = Counter()
         self.blocks: list[tuple[int, int, int]] = []  # partition, last position, append time in ms
         self.first_outcome_at = 0.0
         self._kept: frozenset[str] = frozenset()
 
     def keep_proof(self, jobs: Iterable[str]) -> None:
-        """Remember the latest entry about these jobs with its place in the chain."""
+        """Keep the latest entry of each of these jobs, with its position in the hash chain."""
         self._kept = frozenset(jobs)
 
     @property
     def outcomes(self) -> int:
-        """Jobs that are final."""
+        """The number of jobs that have an outcome."""
         return self.kinds["outcome"]
 
     @property
@@ -54,7 +57,7 @@ class Tally:
         return {partition: view.tip.position for partition, view in self._views.items()}
 
     def read(self, records: Iterable[Record]) -> bool:
-        """Take in what was read. Returns whether a block was among it."""
+        """Process these log records, and return whether they included a block."""
         before = len(self.blocks)
         for record, entries, _ in certify(self._views, records):
             if entries:

@@ -1,8 +1,9 @@
-"""What every job of the demo must come to, known without the code that is shown.
+"""The expected outcome of every job in the demo, computed independently of the product's code.
 
-For the Borg sample it is computed from the rows alone: grouped by job, sorted by (time, code) as Google's description
-of the trace says, and judged against "succeeded, and ran at most one hour". For the small sample of nightly model runs
-a person wrote it down, job by job, in `data/models.expected.tsv`. Shares nothing with the sources or the fold.
+For the Borg sample, it is computed from the rows alone. They are grouped by job, sorted by (time, code) as Google's
+description of the trace specifies, and checked against "succeeded, and ran at most one hour". For the small sample of
+nightly model runs, the outcomes were written by hand in `data/models.expected.tsv`. This module shares no code with the
+sources or the fold.
 
 Source: google/cluster-data, ClusterData2011_2.md; `data/NOTICE`.
 """
@@ -22,7 +23,7 @@ _PHASES = {"2": "FAILED", "3": "FAILED", "4": "SUCCEEDED", "5": "CANCELLED", "6"
 
 
 class Truth(NamedTuple):
-    """How one job ended. outcome "": it is still open."""
+    """The expected result of one job. `outcome` is "" if the job is still open."""
 
     phase: str
     outcome: str
@@ -35,14 +36,17 @@ def unpack_rows(packed: bytes) -> list[bytes]:
 
 
 def truth_of_table(text: str) -> dict[str, Truth]:
-    """Truth by job key, from a table with the columns job, phase, outcome, why."""
+    """Return the expected results by job key, from a table with the columns job, phase, outcome and why."""
     return {
         row["job"]: Truth(row["phase"], row["outcome"]) for row in csv.DictReader(io.StringIO(text), delimiter="\t")
     }
 
 
 def truth_of_rows(rows: Iterable[bytes]) -> dict[str, Truth]:
-    """Truth by Borg job id. Columns: time (µs, 0 = unknown), missing-info, job id, event code, class."""
+    """Return the expected results by Borg job ID.
+
+    Columns: time (µs, 0 = unknown), missing-info, job ID, event code, class.
+    """
     histories: dict[str, list[tuple[int, int]]] = {}
     text = io.StringIO(b"\n".join(rows).decode())
     for row in csv.reader(text):

@@ -1,4 +1,4 @@
-"""Removes what a namespace keeps in Redis, by the names that it gives: no search through the keys of others."""
+"""Deletes a namespace's keys from Redis by their known names, without scanning other users' keys."""
 
 from __future__ import annotations
 
@@ -15,8 +15,10 @@ __all__ = ["remove_keys"]
 def remove_keys(
     url: str, options: RedisOptions, names: Names, site: str, partitions: int, voters: Sequence[str]
 ) -> list[str]:
-    """Delete the keys of all partitions; those that are still there. Where nobody answers, or the login may not delete,
-    that is all of them: most expire within ten minutes by themselves."""
+    """Delete the keys of all partitions, and return those that still exist.
+
+    That is all of them if Redis does not respond or the user may not delete. Most expire within ten minutes anyway.
+    """
     what = ["lease", "prop", "jobs", *(f"vote:{voter}" for voter in voters)]
     keys = [names.redis(site, partition, one) for partition in range(partitions) for one in what]
     service = RedisService(url, options, time.monotonic)

@@ -1,20 +1,21 @@
-"""One Redis-compatible server: a batch of scripts and reads in one round trip, within a bound, never retried.
+"""Sends a batch of scripts and reads to one Redis-compatible server in one round trip, with a timeout and no retries.
 
-The client library's connection is used below its client and pool, for three reasons. A batch costs half the time of
-the library's pipeline. Several servers can be asked at once: `begin` sends, `finish` reads. And nothing is retried
-behind our back (the library's clients retry ten times: a call on a frozen server blocked for a minute).
+It uses the client library's connection directly, without its client or pool, for three reasons. A batch takes half the
+time of the library's pipeline. Several servers can be queried concurrently, because `begin` sends and `finish` reads.
+And there are no hidden retries: the library's clients retry ten times, which blocked a call to a frozen server for a
+minute.
 
-Scripts go out as EVALSHA once this connection has seen them run, else as EVAL, which loads them: no extra round trip,
-no SCRIPT LOAD right. A NOSCRIPT answer (somebody flushed the scripts) repeats the batch once with the full text, within
-the same bound; every script does the same when it runs twice.
+A script is sent with EVALSHA once it has run on this connection, and otherwise with EVAL, which loads it. That needs no
+extra round trip and no SCRIPT LOAD permission. A NOSCRIPT response, after the script cache was flushed, repeats the
+batch once with the full text within the same timeout. Every script is idempotent.
 
-After a failure the server is left alone for four times as long as the failure took, so that a frozen server costs the
-loop a fifth of its time, not all of it. RESP2 is pinned: no HELLO, hence one command less in the access list.
+After a failure, the server is skipped for four times as long as the failure took, so that a frozen server costs the
+loop only a fifth of its time. The protocol is pinned to RESP2, so the ACL does not need HELLO.
 
-A server that is no longer in charge (a replica after a failover) is left: its connection is closed, so that a name
-which leads elsewhere by now is looked up anew. `redis_service.py` asks the next one.
+If a server is no longer the primary, its connection is closed, so that its name is resolved again. `redis_service.py`
+then tries the next server.
 
-Left out: a bound on name resolution, which the operating system does not give.
+Name resolution has no timeout, because the operating system offers none.
 """
 
 from __future__ import annotations
@@ -46,15 +47,16 @@ __all__ = ["Call", "RedisOptions", "Script", "Server"]
 _SHORTEST_PAUSE_S = 0.05
 _PAUSE_FACTOR = 4
 _WRONG_NAME = (62, 64)  # OpenSSL's X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH
-_NOT_IN_CHARGE = (ReadOnlyError, ClusterDownError)  # the second stands for MASTERDOWN as well
+_NOT_IN_CHARGE = (ReadOnlyError, ClusterDownError)  # The second also covers MASTERDOWN.
 
 
 @dataclass(frozen=True)
 class RedisOptions:
-    """How to reach Redis. What stands in a URL (user, password, database) wins, time-outs and retries excepted.
+    """The options for connecting to Redis. Values in the URL take precedence, except for timeouts and retries.
 
-    timeout_s bounds one connect and one exchange. ca_file, cert_file, key_file: PEM, used with `rediss://` URLs.
-    sentinel_username, sentinel_password: what the Sentinels want, where they want something.
+    `timeout_s` limits each connect and each exchange. `ca_file`, `cert_file` and `key_file` are PEM files for
+    `rediss://` URLs. `sentinel_username` and `sentinel_password` are the credentials for the Sentinels, if they require
+    any.
     """
 
     timeout_s: float = 0.25
@@ -69,14 +71,14 @@ class RedisOptions:
 
 
 class Script(NamedTuple):
-    """A Lua script and the digest by which servers know it."""
+    """A Lua script and its digest for EVALSHA."""
 
     text: str
     digest: str
 
     @classmethod
     def of(cls, text: str) -> Script:
-        """The script with its digest as servers compute it (SHA-1, a name and no protection)."""
+        """Wrap a script with its SHA-1 digest, which Redis uses only as a name."""
         return cls(text, hashlib.sha1(text.encode(), usedforsecurity=False).hexdigest())
 
 
@@ -115,7 +117,7 @@ class _RedirectedConnection(SSLConnection):
             except ssl.SSLCertVerificationError as error:
                 if error.verify_code not in _WRONG_NAME:
                     raise
-                self._names.append(self._names.pop(0))  # The name that fits stays first for later connections.
+                self._names.append(self._names.pop(0))  # The matching name stays first for later connections.
         return super()._connect()  # type: ignore[no-untyped-call]
 
     def _wrap_socket_with_ssl(self, sock: Any) -> Any:
@@ -128,10 +130,10 @@ class _RedirectedConnection(SSLConnection):
 
 
 def _connection(url: str, options: RedisOptions, configured_hosts: Sequence[str] = ()) -> tuple[_Wire, str]:
-    """A connection that is not open yet, and where it leads (no credentials). Raises `UsageError`."""
+    """Return an unopened connection, and its address without credentials. Raises `UsageError`."""
     try:
         parsed: dict[str, Any] = parse_url(url)  # type: ignore[no-untyped-call]
-    except ValueError:  # its text may quote a part of the password
+    except ValueError:  # Its message may quote a part of the password.
         raise UsageError(
             f"Redis address {_without_secret(url)}: write redis://HOST:PORT, rediss://HOST:PORT or unix://PATH"
         ) from None
@@ -182,7 +184,7 @@ def _without_secret(url: str) -> str:
 
 
 def translate(error: Exception, place: str) -> FinalityError:
-    """The one table from the library's errors to ours; one line for people."""
+    """Convert an error of the Redis library to a Finality error with a one-line message."""
     text = str(error).strip().splitlines()[0] if str(error).strip() else type(error).__name__
     if isinstance(error, AuthenticationError | NoPermissionError) or text.startswith(("WRONGPASS", "NOAUTH")):
         return UsageError(
@@ -199,10 +201,10 @@ def translate(error: Exception, place: str) -> FinalityError:
 
 
 class Server:
-    """One server of a vote store. Not thread-safe. clock: monotonic seconds.
+    """A connection to one Redis server. It is not thread-safe. `clock` is in monotonic seconds.
 
-    moved: slots of a cluster that another server holds, with its address, as the last answers said. configured_hosts:
-    if another server has named this one, the hosts in the settings; its certificate may be for one of them.
+    `moved` maps cluster slots to their new addresses, from the last MOVED responses. If another server redirected to
+    this one, `configured_hosts` has the hosts in the settings, and its certificate may be for one of them.
     """
 
     def __init__(
@@ -222,16 +224,19 @@ class Server:
         self.moved: dict[int, tuple[str, int]] = {}
 
     def pack(self, commands: Sequence[tuple[str, ...]]) -> list[bytes]:
-        """Commands as they go over the wire, for `begin`; the same for every server."""
+        """Encode commands for `begin`. The result is valid for every server."""
         return self._wire.pack_commands(commands)
 
     @property
     def is_left_alone(self) -> bool:
-        """It failed a moment ago."""
+        """Whether the server is being skipped after a recent failure."""
         return self._clock() < self._resume
 
     def begin(self, calls: Sequence[Call], reads: list[bytes], expected: int) -> bool:
-        """Send the calls and `expected` packed reads. False when the server failed, or is left alone after that."""
+        """Send the calls and `expected` encoded reads.
+
+        Return False if that fails, or during the backoff after a failure.
+        """
         self._began = self._clock()
         if self._began < self._resume:
             return False
@@ -245,7 +250,7 @@ class Server:
         return True
 
     def finish(self) -> list[Any] | None:
-        """The answers to the reads, or None when one of all the answers failed or did not come in time."""
+        """Return the responses to the reads, or None if any command failed or timed out."""
         try:
             answers = self._receive()
             if any(isinstance(answer, NoScriptError) for answer in answers):
@@ -262,7 +267,7 @@ class Server:
             self._fail(refusal)
         elif refusal is not None:
             self._pause(refusal)
-        elif self.moved:  # it is sound, and was asked for what another one holds
+        elif self.moved:  # The server is healthy, but another one holds the key.
             self.trouble = translate(refusals[0], self.place)
         if refusals:
             return None
@@ -282,7 +287,7 @@ class Server:
     def _receive(self) -> list[Any]:
         answers: list[Any] = []
         for _ in range(len(self._calls) + self._expected):
-            # A slow server that drips answers must not stretch the bound, so each wait gets what is left of it.
+            # A server that responds slowly must not extend the timeout, so each read gets only the remaining time.
             left = max(self._deadline - self._clock(), 0.001)
             try:
                 answers.append(self._wire.read_response(timeout=left))
@@ -291,7 +296,7 @@ class Server:
         return answers
 
     def _fail(self, error: Exception) -> None:
-        # Answers may still be on their way: on this connection they would be taken for those of a later batch.
+        # Responses may still be in flight, and on this connection they would be mistaken for those of a later batch.
         self.close()
         self._pause(error)
 

@@ -12,7 +12,7 @@ __all__ = ["RedisClock"]
 
 _SECOND = 1_000_000_000
 _KEEP_S = 1.0  # all partitions share one reading for this long
-_RETRY_S = 30.0  # for servers that have never told the time, for example because their ACL does not allow TIME
+_RETRY_S = 30.0  # for servers that have never returned the time, for example because their ACL does not allow TIME
 
 
 class RedisClock:
@@ -29,7 +29,7 @@ class RedisClock:
         self._interval = _RETRY_S
 
     def __call__(self) -> int | None:
-        """The server's time in ns UTC, or None if no server tells it."""
+        """Return the server's time in ns UTC, or None if no server provides it."""
         if self._clock() - self._read_at >= self._interval:
             self._time, self._read_at = self._ask(), self._clock()
             if self._time is not None:

@@ -1,4 +1,4 @@
-"""What one server says of itself: its version and its clock. Unknown where this user may not ask, or nobody answers."""
+"""Queries a Redis server's version and clock. Each is unknown if the command is not permitted or gets no response."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ __all__ = ["ServerFacts", "facts_of"]
 
 
 class ServerFacts(NamedTuple):
-    """version: as numbers, () = unknown. clock_s: seconds since 1970, None = unknown."""
+    """A server's `version` as numbers, or () if unknown, and its time in seconds since 1970, or None if unknown."""
 
     version: tuple[int, ...]
     clock_s: float | None
 
 
 def facts_of(url: str, options: RedisOptions) -> ServerFacts:
-    """Ask the first server of an address; Sentinels are not asked."""
+    """Query the first server of an address. For a Sentinel address, both facts are unknown."""
     if url.startswith("sentinel"):
         return ServerFacts((), None)
     scheme, mark, rest = url.partition("://")
@@ -31,7 +31,7 @@ def facts_of(url: str, options: RedisOptions) -> ServerFacts:
 
 
 def _ask(url: str, options: RedisOptions, command: str) -> list[Any]:
-    """The rows of an answer, none for a refusal."""
+    """Run a command and return its array reply, or [] if it fails."""
     server = Server(url, options, time.monotonic)
     try:
         answers = server.finish() if server.begin((), server.pack([(command,)]), 1) else None

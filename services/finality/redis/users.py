@@ -1,11 +1,11 @@
-"""Who may do what in Redis: one user per voter, which may speak for itself only.
+"""Generates the Redis ACL rules, with one user per voter that can write only that voter's votes.
 
-A voter may write the lease, the proposal and, of the vote keys, its own, in every partition of its site and topic
-generation; it may read all of these. Of commands it has those that the vote store sends and those that its scripts
-call. A stolen voter password can disturb (leases and proposals are hints), and can lie in one voter's name; it cannot
-lie in two, nor delete what others said. A process slot is no part of a user: slots of a replica are one voter.
+A voter may write the lease, the proposal and its own vote key in every partition of its site and topic generation, and
+may read all of these keys. It may use only the commands that the vote store sends and that its scripts call. A stolen
+voter password can disrupt progress (leases and proposals are only hints) and forge one voter's votes. It cannot forge a
+second voter's votes or delete those of others. All process slots of a replica are one voter and share one user.
 
-Works on Redis ≥ 7.0 (rules for reading alone, `%R~`, came with it) and Valkey.
+This needs Redis 7.0 or later, which added read-only key rules (`%R~`), or Valkey.
 """
 
 from __future__ import annotations
@@ -26,21 +26,23 @@ _EXTENDING = f"+eval +evalsha +hset +hlen +hrandfield +hdel +hincrby +unlink {_R
 
 
 def redis_user(names: Names, site: str, replica: str) -> str:
-    """User of a voter. Sites may share a Redis, and both have an r1, so the site is in it."""
+    """Return a voter's user name. It includes the site, because sites may share a Redis and use the same voter IDs."""
     return f"{names.namespace}.{site}.{replica}"
 
 
 def acl_lines(
     names: Names, site: str, passwords: Mapping[str, str], serves: bool = False, reads_time: bool = False
 ) -> list[str]:
-    """Lines of an ACL file: each voter of `passwords` (voter id → password), and the default user switched off.
+    """Return ACL file lines for each voter in `passwords` (voter ID → password), and disable the default user.
 
-    With `serves`, a voter may also write the job table: `finality serve` has one login for voter and projector.
-    With `reads_time`, it may run TIME, against which a single voter checks its clock.
-    Passwords stand in it as SHA-256. Other users (operators, `read_model_lines`) are for the caller to add.
-    Raises `UsageError` for a name that would mean something else in a key pattern, and for an empty password.
+    With `serves`, a voter may also write the job table, because `finality serve` has one login for voter and projector.
+    With `reads_time`, it may run TIME, against which a single voter checks its clock. Passwords are written as SHA-256
+    hashes. The caller adds other users (operators, `read_model_lines`).
+
+    Raises `UsageError` for a name that has a special meaning in a key pattern, and for an empty password.
     """
-    partition = names.redis(site, 0, "").replace(":0}", ":*}")  # `*` for the partition; braces are plain letters here
+    # `*` matches any partition, and braces are literal here.
+    partition = names.redis(site, 0, "").replace(":0}", ":*}")
     commands = f"{_COMMANDS} +time" if reads_time else _COMMANDS
     lines = ["user default reset off"]
     for replica, password in passwords.items():
@@ -61,10 +63,10 @@ def acl_lines(
 
 
 def read_model_lines(names: Names, site: str, projector: str, reader: str, reads_votes: bool = False) -> list[str]:
-    """Lines of an ACL file for the table of jobs: who writes it, and who only reads. Arguments: their passwords.
+    """Return ACL file lines for the job table's writer and reader. `projector` and `reader` are their passwords.
 
-    With `reads_votes`, the reader also sees leases, proposals and votes, which the status and a takeover need.
-    Raises `UsageError` as `acl_lines` does.
+    With `reads_votes`, the reader also sees leases, proposals and votes, which the status and a failover need. Raises
+    `UsageError` as `acl_lines` does.
     """
     if not NAME.fullmatch(site):
         raise UsageError(f"site {site!r}: use up to 63 letters, digits, '_', '.', '-'")

@@ -1,18 +1,18 @@
-"""The vote store in Redis: one lease, one proposal and one row per voter for each partition, all under one hash tag.
+"""Implements the vote store in Redis: for each partition, a lease, a proposal and one row per voter under one hash tag.
 
-Safety does not live here (I7). Whatever Redis forgets, repeats, brings back or answers late, a block counts because the
-log accepts it; so there is no persistence to configure, no WAIT, no lock over a majority of servers.
+Safety does not depend on Redis (I7). It may lose, repeat, restore or delay anything, because a block counts only if the
+log accepts it. There is therefore no persistence to configure, no WAIT, and no lock over a majority of servers.
 
-With several servers everything is written to all and read from all that answer:
+With several servers, everything is written to all of them and read from all that respond:
 
-* rows are united: facts only add up, so one server that kept them is enough, and no majority is asked for;
-* the proposal of the highest term counts, at equal terms that of the server listed first;
-* the lease is what the first server that answers, in listed order, says. It is a hint. Two replicas that reach
-  different servers may both hold it, and then duel in the log, where one LEADER wins; a majority would prevent that
-  duel, but with one of two servers lost it would prevent leading at all.
+* Rows are merged. Votes only accumulate, so one server that has them is enough and no majority is needed.
+* The proposal with the highest term wins. For equal terms, the first listed server wins.
+* The lease is that of the first listed server that responds, and is only a hint. Two replicas that reach different
+  servers may both hold it, and then compete in the log, where one LEADER record wins. Requiring a majority would
+  prevent that, but would also prevent any leader when one of two servers is lost.
 
-Exchanges of one process are written in order over one connection for each server. One that timed out may still run
-when the server wakes up: a lease gained in this way belongs to (replica, boot), which simply acquires it again.
+A process writes its exchanges in order over one connection per server. An exchange that timed out may still run when
+the server recovers. A lease acquired that way belongs to (replica, boot), which simply acquires it again.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,62}")
 
 
 class Scripts(NamedTuple):
-    """The three scripts; each names the one key that it touches."""
+    """The three Lua scripts. Each declares the one key that it touches."""
 
     lease: Script
     propose: Script
@@ -64,10 +64,11 @@ class Scripts(NamedTuple):
 
 
 class RedisVoteStore:
-    """`VoteStore` over one or several Redis-compatible servers (Redis ≥ 7.0, Valkey), for one process of one replica.
+    """A `VoteStore` over one or several Redis-compatible servers (Redis ≥ 7.0, Valkey), for one replica process.
 
-    urls: see `redis_service.py`; the same order in every replica. replica: the voter id that rows and
-    leases are written under. boot: random id of this process. Raises `UsageError` for names or addresses it cannot use.
+    `urls` (see `redis_service.py`) must be in the same order in every replica. `replica` is the voter ID under which
+    rows and leases are written, and `boot` is this process's random ID. Raises `UsageError` for an invalid name or
+    address.
     """
 
     def __init__(
@@ -92,13 +93,13 @@ class RedisVoteStore:
         self._boot = boot
         self._scripts = scripts or Scripts.load()
         self._servers = [RedisService(url, options or RedisOptions(), clock) for url in urls]
-        self._reads: dict[tuple[int, tuple[str, ...]], Reads] = {}  # packed once: they are sent again all the time
+        self._reads: dict[tuple[int, tuple[str, ...]], Reads] = {}  # cached, because the same reads are sent constantly
         self._seen: dict[tuple[int, int, str], tuple[bytes, VoterState | None]] = {}
 
     def exchange(
         self, writes: Sequence[Write], reads: Mapping[int, Collection[str]]
     ) -> dict[int, PartitionView] | None:
-        """See `VoteStore.exchange`. Waits at most the time-out to connect and once more to be answered."""
+        """See `VoteStore.exchange`. It blocks for at most one timeout to connect and another for the response."""
         calls = [self._call(write) for write in writes]
         wanted = [(partition, tuple(voters)) for partition, voters in reads.items()]
         packs = [self._reads.get(row) or self._pack(row) for row in wanted]
@@ -120,14 +121,14 @@ class RedisVoteStore:
 
     @property
     def troubles(self) -> tuple[str, ...]:
-        """What each server that does not answer says, one line for people each. Empty when all is well."""
+        """A one-line error for each server that is failing."""
         return tuple(str(server.trouble) for server in self._servers if server.trouble is not None)
 
     def check(self) -> None:
-        """Ask every server, with the rights that voting needs. One that answers is enough, but none may refuse us.
+        """Test every server with the permissions that voting needs. One must respond, and none may reject this user.
 
-        For the start of a process, where a wrong password should be said and not waited out. Leaves nothing behind.
-        Raises `DependencyError` or `UsageError`.
+        This is for startup, so that a wrong password is reported instead of retried. It leaves no data behind. Raises
+        `DependencyError` or `UsageError`.
         """
         probe = (LeaseWrite(0, "release"),)
         tries = max(server.tries for server in self._servers)
@@ -160,7 +161,7 @@ class RedisVoteStore:
         return Call(self._scripts.attest, self._key(write.partition, f"vote:{self._replica}"), head + votes)
 
     def _pack(self, wanted: tuple[int, tuple[str, ...]]) -> Reads:
-        """What is read of one partition."""
+        """Encode and cache the read commands of one partition."""
         partition, voters = wanted
         lease = self._key(partition, "lease")
         rows = (self._key(partition, f"vote:{voter}") for voter in voters)
@@ -188,7 +189,7 @@ class RedisVoteStore:
         return PartitionView(lease, proposal, rows)
 
     def _row(self, place: int, partition: int, voter: str, text: bytes | None) -> VoterState | None:
-        """Rows are read far more often than they change, so the last one is kept beside its text."""
+        """Parse a row. Rows are read far more often than they change, so the last result is cached with its text."""
         if text is None:
             return None
         key = (place, partition, voter)

@@ -1,6 +1,6 @@
-"""Stored text of leases, proposals and rows. The scripts write it, this module reads it; people can, too.
+"""Encodes and parses the human-readable text in which the Lua scripts store leases, proposals and votes.
 
-Whatever else lies under a key counts as nothing: Redis may hold anything, and no content of it is an error.
+Any other content under a key is treated as absent, because Redis may contain anything and that must never be an error.
 """
 
 from __future__ import annotations
@@ -58,7 +58,10 @@ def proposal_args(proposal: Proposal) -> tuple[str, ...]:
 
 
 def read_lease(text: bytes | None, remaining_ms: int) -> LeaderLease | None:
-    """The lease in `owner boot`; None when there is none or it is over. remaining_ms: as PTTL answers."""
+    """Parse a lease stored as `owner boot`, or return None if it is absent or expired.
+
+    `remaining_ms` comes from PTTL.
+    """
     if text is None or remaining_ms < 0:
         return None
     try:
@@ -69,7 +72,7 @@ def read_lease(text: bytes | None, remaining_ms: int) -> LeaderLease | None:
 
 
 def read_proposal(text: bytes | None) -> Proposal | None:
-    """The proposal in stored text, None when it is none."""
+    """Parse a stored proposal, or return None if it is absent or invalid."""
     if text is None:
         return None
     try:
@@ -80,7 +83,10 @@ def read_proposal(text: bytes | None) -> Proposal | None:
 
 
 def read_row(text: bytes | None, replica: str) -> VoterState | None:
-    """The row in stored text, None when it is none. replica: from the key, which alone is guarded."""
+    """Parse a stored row, or return None if it is absent or invalid.
+
+    `replica` comes from the key, which the ACL protects.
+    """
     if text is None:
         return None
     try:

@@ -1,1 +1,1 @@
-"""One running service: built from the configuration, kept running, ended."""
+"""Builds services from the configuration, runs their loops, and shuts them down."""

@@ -1,4 +1,4 @@
-"""Builds services from a configuration: here loops meet drivers, and in `build_projector.py`, and nowhere else."""
+"""Builds the reconciler, the learner and the copier by connecting their loops to the Kafka and Redis drivers."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def reconciler_of(
     adapt: Callable[[ReconcilerInterfaces], ReconcilerInterfaces] = lambda ports: ports,
     traces: Traces | None = None,
 ) -> Reconciler:
-    """A reconciler on the real drivers. adapt: puts something between the loop and its drivers."""
+    """Build a reconciler with the real drivers. `adapt` can wrap or replace its dependencies."""
     boot = boot or f"{secrets.token_hex(8)}.f{max(FOLD_VERSIONS)}"
     partitions = slot_of(slot, site.genesis.partitions)
     if not partitions:
@@ -139,7 +139,7 @@ def _ports_of(
 
 
 def _recovered(site: OpenSite, partitions: list[int]) -> dict[int, LoadedReplica]:
-    """Replicas that go on from the flushed state; where a mirror copies, places are counted from the first record."""
+    """Recover replicas from the saved state. At a mirrored site they start at the first record, to count positions."""
     if not site.is_mirrored:
         require_copy(site, partitions)
         return recover(site.kafka, site.names, site.genesis_value, site.home, partitions)
@@ -148,7 +148,9 @@ def _recovered(site: OpenSite, partitions: list[int]) -> dict[int, LoadedReplica
 
 
 def require_copy(site: OpenSite, partitions: list[int]) -> None:
-    """A standby waits for its copier, who decides whether a site begins with the first record or with a state."""
+    """Raise `DependencyError` until the copier has started a standby's partitions from their first record or
+    a state.
+    """
     if site.home == (site.genesis.site, site.genesis.generation):
         return
     for partition, end in end_offsets(site.kafka, site.names.topic("input"), partitions).items():
@@ -163,8 +165,10 @@ def require_copy(site: OpenSite, partitions: list[int]) -> None:
 
 
 def state_sink_of(site: OpenSite, partition: int, tell: Callable[[Held], None]) -> KafkaTransactionSink:
-    """The sink of flushes. Five minutes: a flush is one transaction however large, and the first one may hold millions
-    of items."""
+    """Open the sink that flushes a partition's state.
+
+    Its deadline is five minutes, because a flush is one transaction and the first one may have millions of items.
+    """
     name = site.names.topic("state")
 
     def read_tail() -> int:
@@ -186,7 +190,7 @@ def state_sink_of(site: OpenSite, partition: int, tell: Callable[[Held], None]) 
 
 
 def learner_of(site: OpenSite, name: str, slot: str) -> Learner:
-    """A learner on the real drivers."""
+    """Build a learner with the real drivers."""
     # Earlier releases granted a learner no permission on `state`, which it reads only once input has expired.
     needed = [right for right in required_rights("learner", site.names) if right.name != site.names.topic("state")]
     refuse_missing(site.kafka, missing_rights(site.kafka, needed))
@@ -201,7 +205,7 @@ def learner_of(site: OpenSite, name: str, slot: str) -> Learner:
 
 
 def copier_of(source: OpenSite, target: OpenSite, slot: str, probe: StepHook | None = None) -> Copier:
-    """A copier on the real drivers. Raises a named fault when the two sites do not fit together."""
+    """Build a copier with the real drivers. Raises `IntegrityFault` if the two sites are incompatible."""
     clock = SystemClock()
     if target.context.site(target.name).fed_by != "copier":
         raise UsageError(f"{target.context.path}: site {target.name} is fed by a mirror; do not run a copier for it")

@@ -1,4 +1,4 @@
-"""Ingest on the real drivers."""
+"""Builds the ingest service with its Kafka drivers and source adapters."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ OverGaps = Callable[[str, int, int], int]
 
 
 def sources_of(context: Context) -> dict[str, Source]:
-    """All sources with their settings, by the raw topics that are theirs."""
+    """Return all source adapters with their settings, by source topic."""
     options = context.sources
     sources = build({name: SourceSettings(row.tenant, row.instance, row.zone) for name, row in options.items()})
     return pin(sources, {name: row.topics for name, row in options.items()})
@@ -56,11 +56,14 @@ def ingest_of(
     origin: OpenSite | None = None,
     stands_by: bool = False,
 ) -> Ingest:
-    """An ingest process on the real drivers. topics: raw topics to read; default all that exist. session_ms: after
-    which a silent member's partitions go to others. origin: the site whose sources are read, which was taken over from;
-    default the own one. stands_by: it waits until its site is active, as it always does with an origin."""
+    """Build an ingest service with the real drivers.
+
+    `topics` lists the source topics to read, by default all. `session_ms` is the consumer group's session timeout.
+    `origin` is a formerly active site whose source topics are read instead of this site's. With `stands_by`, and always
+    with an `origin`, the service waits until its site is active.
+    """
     require_start(site, "ingest")
-    if origin is None:  # else it may stand by, while a copier begins to fill the input
+    if origin is None:  # With an origin, it may wait while a copier starts to fill the input.
         place = admin.KafkaSite(site.kafka, site.names)
         admin.require_inputs(place, admin.GenesisRecord(site.genesis, site.genesis_value))
     clock = SystemClock()
@@ -104,7 +107,7 @@ def ingest_of(
 
 
 def roles_of(site: OpenSite, stands_by: bool) -> Roles:
-    """What tells one ingest loop whether its site is active."""
+    """Build the `Roles` from which an ingest loop learns whether its site is active."""
     clock = SystemClock()
     control = KafkaReader(site.kafka, site.names.control, {0: 0}, clock, dense=True)
     tell_troubles("kafka_away", site.name, control, site=site.name)
@@ -115,7 +118,7 @@ def roles_of(site: OpenSite, stands_by: bool) -> Roles:
 def options_of(site: OpenSite, roles: Roles | None = None) -> IngestOptions:
     """The options of an ingest loop, from the configuration."""
     rates = {name: row.events_per_second for name, row in site.context.tenants.items() if row.events_per_second}
-    switch = FoldSwitch(site, version=4, pause_ns=200_000_000)  # It asks only while a switch is under way.
+    switch = FoldSwitch(site, version=4, pause_ns=200_000_000)  # It queries only while a switch is in progress.
 
     def has_version_4() -> bool:
         return (roles is None or roles.log.fold >= 4) and switch.is_done()
@@ -136,10 +139,10 @@ def chooser(
     commanded: Callable[[], int],
     dependants: Callable[[], Dependants] | None = None,
 ) -> Callable[[str, bytes, Headers], Source | None]:
-    """A function that gives a record's source, with the configured rules and in the form that all partitions accept.
+    """Return a function that picks a record's source adapter, with the configured rules for the current fold version.
 
-    commanded: the fold version that the control topic asks for. dependants: the applied contracts.
-    Raises `UsageError` for an invalid rule.
+    `commanded` returns the fold version that the control topic selects, and `dependants` the applied contracts. Raises
+    `UsageError` for an invalid rule.
     """
     prefix, switch = site.names.raw(""), FoldSwitch(site)
     settings = RuleSettings(site.context.redact, site.context.sources, secrets_of(site.context), dependants)
@@ -162,8 +165,10 @@ def chooser(
 
 
 def _over_gaps_of(origin: OpenSite, here: OverGaps) -> OverGaps:
-    """Where to go on behind gaps, also those that were named before a site was taken over from. That one is asked once,
-    when there is something to read."""
+    """Return a function that skips closed gaps, including those closed at the formerly active site.
+
+    That site's control topic is read once, on first use.
+    """
 
     @cache
     def closed() -> ControlLog:

@@ -1,4 +1,4 @@
-"""Builds what is derived from the certified log: plain topics and the table of jobs, each from where it stands."""
+"""Builds the services that derive data from the certified log: the projector and the job table's writer."""
 
 from __future__ import annotations
 
@@ -30,19 +30,19 @@ from finality.workers.read_model_writer import ReadModelWriter
 
 __all__ = ["origin_of", "plain_projector_of", "projector_of", "read_model_writer_of"]
 
-_AHEAD = 100  # batches that a plain topic's sink takes while a transaction is under way
+_AHEAD = 100  # batches that an output topic's sink accepts while a transaction is in progress
 _REST_S = 30.0  # A sink that writes nothing for this long closes its producer.
 
 
 def projector_of(site: OpenSite, slot: str, probe: StepHook | None = None) -> Loop:
-    """What the projector's process does: plain topics, and the table of jobs where a Redis is named."""
+    """Build the projector's loops: the output topics, and the job table if Redis is configured."""
     plain = plain_projector_of(site, slot, probe)
     table = [read_model_writer_of(site, slot)] if site.redis.all and site.context.outputs.job_table else []
     return Together(plain, *table, ProgressReports(site, plain))
 
 
 def plain_projector_of(site: OpenSite, slot: str, probe: StepHook | None = None) -> Projector:
-    """The loop that keeps the plain topics, on the real drivers."""
+    """Build the loop that writes the output topics, with the real drivers."""
     require_start(site, "projector")
     clock = SystemClock()
     kafka, names = site.kafka, site.names
@@ -99,14 +99,14 @@ def _accepted_loss(site: OpenSite, partition: int) -> InputLoss | None:
 
 
 def _start_of(site: OpenSite, partition: int, tails: dict[str, int]) -> LogStart | None:
-    """Where the log is read from; where a mirror copies, places are counted from its first record."""
+    """Return where to start reading the log. A mirrored site starts at its first record, to count positions."""
     if site.is_mirrored:
         return None
     return resume_log(site.kafka, site.names, site.genesis_value, site.home, partition, tails.values())
 
 
 def read_model_writer_of(site: OpenSite, slot: str) -> ReadModelWriter:
-    """The loop that keeps the table of jobs, on the real drivers."""
+    """Build the loop that writes the job table, with the real drivers."""
     clock = SystemClock()
     partitions = slot_of(slot, site.genesis.partitions)
     views = {partition: LogView(site.genesis_value, partition, site.home) for partition in partitions}

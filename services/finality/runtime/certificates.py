@@ -10,7 +10,7 @@ __all__ = ["check_certificate"]
 
 
 def check_certificate(cert: str, key: str) -> None:
-    """Raises `UsageError` for PEM files that cannot be served with; "" for both is plain text."""
+    """Raise `UsageError` if the PEM files cannot be used for TLS. Two empty strings mean no TLS."""
     if bool(cert) != bool(key):
         raise UsageError("--tls-cert and --tls-key must be used together; specify both or neither")
     if not cert:

@@ -87,7 +87,7 @@ class CollectorHolds:
 
 
 class CollectorWatch:
-    """Reads the positions on a thread, which works only while a leader is asking. context: the current settings."""
+    """Reads the collectors' positions on a thread, only while a leader needs them. `context` returns the settings."""
 
     def __init__(self, site: OpenSite, context: Callable[[], Context], clock: Clock) -> None:
         self._site, self._context, self._clock = site, context, clock

@@ -1,4 +1,4 @@
-"""What a service of one site has to know of the others: who leads, and what is left to read there."""
+"""Gives a service what it needs to know about the other sites: which one is active, and what is still unread there."""
 
 from __future__ import annotations
 
@@ -36,13 +36,13 @@ __all__ = [
 
 
 def others_of(site: OpenSite, clock: Clock) -> OtherSites:
-    """The control topics of the other sites of the configuration."""
+    """Return a follower of the other configured sites' control topics."""
     rest = {name: KafkaSettings.of(row.kafka) for name, row in site.context.sites.items() if name != site.name}
     return KafkaOtherSites(rest, site.names, clock) if rest else NoOtherSites()
 
 
 def lag_watch_of(site: OpenSite, clock: Clock, others: OtherSites) -> LagWatch:
-    """Where events tell the time, none can run ahead of them."""
+    """Build a site's lag watch. In events mode none is needed, because log time cannot run ahead of the events."""
     if site.genesis.parameters.log_time == "events":
         return NoLagWatch()
 
@@ -57,8 +57,10 @@ def lag_watch_of(site: OpenSite, clock: Clock, others: OtherSites) -> LagWatch:
 
 
 class LagEverywhere:
-    """A `LagWatch` of a site that may have taken over: unread sources of the others hold its log time, too. A site that
-    does not answer holds nothing, else time would stop for ever where one was lost."""
+    """A `LagWatch` that, after a change of active site, also pauses log time for unread sources at the other sites.
+
+    An unreachable site does not pause it, because log time would otherwise stop for ever after a site is lost.
+    """
 
     def __init__(self, own: LagWatch, rest: Sequence[LagWatch], others: OtherSites) -> None:
         self._own = own
@@ -98,7 +100,7 @@ def retention_watch_of(site: OpenSite) -> RetentionWatch:
 
 
 def is_open_at(site: OpenSite) -> Callable[[int], bool]:
-    """Whether a site's log names it as active in every partition; so its input does, too."""
+    """Return a check of whether every partition's log, and therefore its input, has this site as active in an epoch."""
 
     def is_open(epoch: int) -> bool:
         return all((tip.epoch, tip.active) == (epoch, site.home) for tip in tips_of(site).values())
@@ -107,8 +109,10 @@ def is_open_at(site: OpenSite) -> Callable[[int], bool]:
 
 
 def reads_packs_at(site: OpenSite) -> Callable[[], bool]:
-    """Whether every partition of a site has certified under a fold version that knows packs; so its input, from here
-    on, is folded by it. An answer that does not come is none: nobody needs packs."""
+    """Return a check of whether every partition has certified under a fold version that supports packs.
+
+    All later input is then folded by that version. A failed query gives False, because packs are optional.
+    """
 
     def reads_packs() -> bool:
         try:
@@ -121,17 +125,20 @@ def reads_packs_at(site: OpenSite) -> Callable[[], bool]:
 
 
 def owed_by(origin: OpenSite, site: OpenSite) -> Callable[[], dict[tuple[str, int], int]]:
-    """For an ingest that reads the sources of a site which was taken over from: the least source offsets that it took
-    in and that may not have been copied, by topic id and partition. Committed offsets do not tell that."""
+    """Return a lookup of the source offsets that ingest must reread at a formerly active site.
+
+    By topic ID and partition, these are the lowest offsets that the old site ingested but may not have replicated. Its
+    committed offsets do not show them.
+    """
 
     def owed() -> dict[tuple[str, int], int]:
         control = read_control(site.kafka, site.names)
         try:
             left = left_by(site.genesis_value, control.commands, origin.name)
         except UsageError:
-            return {}  # it has not led yet: nothing of it is older than the committed offsets
+            return {}  # It has never been active, so its committed offsets are sufficient.
         if left.sides.new != site.home:
-            return {}  # Another site, or other topics, took over from it and have read what it left.
+            return {}  # Another site or generation succeeded it, and has read what it left.
         old = open_site(origin.context, origin.name, left.sides.old.generation)
 
         def not_copied(number: int) -> dict[tuple[str, int], int]:
@@ -140,7 +147,7 @@ def owed_by(origin: OpenSite, site: OpenSite) -> Callable[[], dict[tuple[str, in
             except IntegrityFault as error:
                 if error.name != "RETENTION_OVERTOOK":
                     raise
-                return {}  # The takeover is older than the input's retention, or the old topics were deleted.
+                return {}  # The failover is older than the input's retention, or the old topics were deleted.
 
         found: dict[tuple[str, int], int] = {}
         for offsets in map_concurrently(not_copied, range(site.genesis.partitions)):

@@ -20,7 +20,7 @@ from finality.runtime.service_log import SERVICE_LOG
 
 __all__ = ["FAILURES", "FATAL", "Failures", "describe_error"]
 
-FATAL = (Fenced, IntegrityFault)  # Continuing after these could corrupt data, so nothing contains them.
+FATAL = (Fenced, IntegrityFault)  # Continuing after these could corrupt data, so they always end the process.
 _MAX_EACH = 20  # alerts of one name
 _MAX_TEXT = 500
 
@@ -35,7 +35,7 @@ def describe_error(error: BaseException) -> str:
 
 
 class Failures:
-    """Any thread may use this. `clock` gives monotonic seconds."""
+    """The open alerts about this process's failed parts. It is thread-safe. `clock` gives monotonic seconds."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock

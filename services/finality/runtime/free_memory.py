@@ -30,7 +30,7 @@ def limit_arenas() -> None:
 
 
 class FreedMemory:
-    """Any thread may call `release`. It does nothing where the C library lacks `malloc_trim`."""
+    """Returns free heap pages with `malloc_trim`, if the C library has it. Any thread may call `release`."""
 
     def __init__(self) -> None:
         self._trim = getattr(ctypes.CDLL(None), "malloc_trim", None) if sys.platform == "linux" else None

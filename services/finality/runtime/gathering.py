@@ -1,4 +1,4 @@
-"""Lets records gather under steady traffic, because each batch has a fixed cost in requests and transactions."""
+"""Delays reads under steady traffic to form larger batches, because each batch has a fixed cost in requests."""
 
 from __future__ import annotations
 

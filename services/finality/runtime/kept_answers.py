@@ -1,7 +1,7 @@
-"""Caches answers that take seconds to get, such as the status of all sites.
+"""Caches results that take seconds to fetch, such as the status of all sites.
 
-A recent answer is returned at once, and renewed in the background. For an older one, the caller waits for the renewal.
-If that fails or takes too long, the caller gets the last answer.
+A recent result is returned immediately and refreshed in the background. For an older one, the caller waits for the
+refresh. If that fails or takes too long, the caller gets the last result.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class KeptAnswer(Generic[T]):
         return self._read(patience_s, float("inf"))
 
     def renew(self) -> T:
-        """Ask now, on the caller's thread, and keep the value."""
+        """Fetch a new value now, on the caller's thread, and cache it."""
         return self._renew(self._generation)
 
     def renew_if_older(self, age_s: float) -> None:

@@ -1,7 +1,7 @@
-"""How a service's lines look: for people on a terminal, one JSON object a line elsewhere. On standard error.
+"""Formats a service's log on standard error: as text on a terminal, and otherwise as one JSON object per line.
 
-Whatever a line quotes cannot break it: JSON escapes all that is not ASCII, text all that cannot be printed. Secrets are
-masked, and long texts are then cut.
+Quoted data cannot break a line, because JSON output escapes everything that is not ASCII and text output escapes
+everything unprintable. Secrets are masked, and long texts are then truncated.
 """
 
 from __future__ import annotations
@@ -28,12 +28,14 @@ _COLOURS = {"warning": "\033[33m", "error": "\033[31m"}
 _PLAIN = "\033[0m"
 _FIRST = ("time", "level", "event", "message")
 _LONGEST = 2_000  # characters of one text
-_LIBRARY_CALM_S = 60.0  # Kafka's client leaves out what it said within the last 30 s
+_LIBRARY_CALM_S = 60.0  # The Kafka client suppresses a message that it logged within the last 30 s.
 
 
 def open_lines(log: ServiceLog, form: str, level: str, secrets: tuple[str, ...] = (), **bound: str) -> Format:
-    """Give a log its lines, and have the Kafka client speak through it. form: text, json, or auto: what standard error
-    is made for, which is returned. bound: what every line carries."""
+    """Connect a log to standard error, route the Kafka client's messages through it, and return the chosen format.
+
+    `form` is text, json or auto, which chooses text for a terminal. `bound` adds fields to every line.
+    """
     chosen: Format = "json" if form == "json" or (form != "text" and not sys.stderr.isatty()) else "text"
     log.write = lines_to(sys.stderr, chosen, level, secrets, **bound)
     client = logging.getLogger("finality.kafka")
@@ -47,7 +49,7 @@ def open_lines(log: ServiceLog, form: str, level: str, secrets: tuple[str, ...] 
 
 
 def lines_to(stream: TextIO, form: Format, level: str, secrets: tuple[str, ...] = (), **bound: str) -> Write:
-    """Writes lines of this form to a stream."""
+    """Return a function that writes log lines in this format to a stream."""
     logger = structlog.wrap_logger(
         structlog.WriteLogger(stream),
         processors=[
@@ -66,7 +68,7 @@ def lines_to(stream: TextIO, form: Format, level: str, secrets: tuple[str, ...] 
 
 
 class _Cleaner:
-    """A step of structlog: no secret, no endless text."""
+    """A structlog processor that masks secrets and truncates long texts."""
 
     def __init__(self, secrets: tuple[str, ...]) -> None:
         self._secrets = secrets
@@ -80,12 +82,12 @@ class _Cleaner:
 
 
 def _json(logger: object, name: str, event: MutableMapping[str, Any]) -> str:
-    """A step of structlog: one JSON object, what people look for first in front."""
+    """A structlog renderer that writes one JSON object, with the most important fields first."""
     return json.dumps({**{key: event.pop(key) for key in _FIRST}, **event}, default=str)
 
 
 class _Text:
-    """A step of structlog: time, level, who speaks, and the line for people."""
+    """A structlog renderer that writes the time, the level, the service and the message as text."""
 
     def __init__(self, stream: TextIO) -> None:
         self._colours = _COLOURS if stream.isatty() and not os.environ.get("NO_COLOR") else {}
@@ -113,8 +115,10 @@ class _Warnings(logging.Handler):
 
 
 class LibraryLines(logging.Handler):
-    """Takes what a library says by itself, which hinders no service. It may say the same a hundred times a second, from
-    several threads. state: its name in the log."""
+    """Forwards a library's log messages at debug level, under the name `state`.
+
+    They are rate-limited, because a library may log the same message a hundred times a second from several threads.
+    """
 
     def __init__(self, log: Log, state: str) -> None:
         super().__init__()

@@ -28,7 +28,7 @@ _BACKOFF_S = (1, 2, 5, 10)
 
 @dataclass
 class _Outage:
-    """reason: of the last attempt that was refused. It is empty while no broker has answered one."""
+    """One period of failed logins. `reason` is the last rejection, and is empty until a broker has responded."""
 
     key: LoginKey
     since_s: float = 0.0
@@ -38,7 +38,10 @@ class _Outage:
 
 
 class LoginWatch:
-    """One thread calls `step`, and any thread may read the properties. `clock` gives monotonic seconds."""
+    """Retries failed Kafka logins. One thread calls `step`, and any thread may read the properties.
+
+    `clock` gives monotonic seconds.
+    """
 
     def __init__(
         self, try_login: Callable[[KafkaSettings], None] = log_in, clock: Callable[[], float] = time.monotonic
@@ -98,7 +101,7 @@ class LoginWatch:
 
 
 def _settings_of(clusters: Mapping[str, Mapping[str, Any]]) -> dict[str, KafkaSettings]:
-    """Whichever component uses an invalid table reports it."""
+    """Parse the clusters' settings, and skip invalid ones. The component that uses such a table reports it."""
     found = {}
     for name, table in clusters.items():
         with suppress(FinalityError):

@@ -1,4 +1,4 @@
-"""Lines of a service for people."""
+"""Prints messages for the user on standard error."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ __all__ = ["note"]
 
 
 def note(text: str) -> None:
-    """A line for people, on standard error, after what was printed before it."""
+    """Print a line on standard error, after flushing any earlier standard output."""
     sys.stdout.flush()
     sys.stderr.write(text + "\n")
     sys.stderr.flush()

@@ -1,7 +1,7 @@
-"""A long-running service as a process: signals, exit codes, a line when it is ready.
+"""Runs a service's loop as a long-running process, with signal handling and retries.
 
-SIGTERM and SIGINT only set a flag (an exception out of a client's poll would drop fetched records); the loop ends after
-the step at hand.
+SIGTERM and SIGINT only set a flag, because an exception inside a client's poll would drop fetched records. The loop
+ends after the current step.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ __all__ = ["Loop", "Stop", "SystemClock", "Together", "drain", "patiently", "run
 
 T = TypeVar("T")
 
-_REST_S = 0.001  # a step that did nothing takes so long: a loop whose windows are full must let its sinks' threads work
+_REST_S = 0.001  # the sleep after an idle step, so that a loop with full windows lets its sinks' threads run
 _BACKOFF_S = (0.1, 0.2, 0.5, 1.0, 2.0, 5.0)
-_CALM_S = 15.0  # ingest complains of silent brokers each ten seconds
+_CALM_S = 15.0  # Ingest reports unresponsive brokers every ten seconds.
 
 
-Said = ServiceLog | Callable[[str], None]  # a function for lines was enough in earlier releases
+Said = ServiceLog | Callable[[str], None]  # Earlier releases accepted a function that prints lines.
 
 
 def _log_of(log: Said) -> ServiceLog:
@@ -39,16 +39,16 @@ def _log_of(log: Said) -> ServiceLog:
 
 
 class Loop(Protocol):
-    """What every service is."""
+    """The interface of every service's loop."""
 
     def step(self) -> int:
-        """One round; how many records it read."""
+        """Run one iteration, and return the number of records read."""
 
     def figures(self) -> list[Figure]:
-        """Numbers for whoever watches; called by another thread."""
+        """Return the service's metrics. Another thread calls this."""
 
     def close(self) -> None:
-        """Free what it holds."""
+        """Release the loop's resources."""
 
 
 def drain(loop: Loop) -> None:
@@ -58,26 +58,26 @@ def drain(loop: Loop) -> None:
 
 
 class Together:
-    """Several loops of one process, each with its step in turn."""
+    """Runs several loops in one thread by stepping each in turn."""
 
     def __init__(self, *loops: Loop) -> None:
         self.loops = loops
 
     def step(self) -> int:
-        """A step of each."""
+        """Step each loop, and return the total number of records read."""
         return sum([loop.step() for loop in self.loops])
 
     def figures(self) -> list[Figure]:
-        """Those of all."""
+        """Return the metrics of all loops."""
         return [figure for loop in self.loops for figure in loop.figures()]
 
     def drain(self) -> None:
-        """Drain each."""
+        """Drain each loop."""
         for loop in self.loops:
             drain(loop)
 
     def close(self) -> None:
-        """Close each."""
+        """Close each loop."""
         for loop in self.loops:
             loop.close()
 
@@ -102,9 +102,9 @@ class Stop:
 def patiently(
     build: Callable[[], T], log: Said, limit_s: float = 120.0, pulse: Pulse | None = None, stop: Stop | None = None
 ) -> T:
-    """What `build` makes, tried again while a dependency is away: services and brokers start in any order.
+    """Call `build`, and retry while a dependency is unavailable, because services and brokers start in any order.
 
-    Raises the last error when `limit_s` is over or `stop` is requested, and at once one that waiting does not heal.
+    Raises the last error after `limit_s` or when `stop` is requested, and a non-retriable error immediately.
     """
     deadline = time.monotonic() + limit_s
     log, pulse, stop = _log_of(log), pulse or Pulse(), stop or Stop()
@@ -127,18 +127,20 @@ def patiently(
 
 
 def spare_collector() -> None:
-    """Let Python look for cycles rarely: what was built so far stays, and the loops make none.
+    """Freeze the existing objects and make garbage collection rare, because the loops create no reference cycles.
 
-    The threshold lies above what windows full of records hold; below that, each time that a window fills, all of it is
-    searched in vain (measured: 18 % of the copier's time).
+    The threshold is above the number of objects in full record windows. With a lower one, every full window is scanned
+    in vain, which took 18% of the copier's time.
     """
     gc.freeze()
     gc.set_threshold(500_000, 50, 100)
 
 
 def run_loop(step: Callable[[], int], close: Callable[[], None], log: Said, pulse: Pulse | None = None) -> None:
-    """Run `step` until SIGTERM or SIGINT, then `close`. Dependencies that are away are waited for, with backoff; any
-    other error ends the process."""
+    """Run `step` until SIGTERM or SIGINT, and then call `close`.
+
+    An unavailable dependency is retried with backoff. Any other error ends the process.
+    """
     stop = Stop()
     signal.signal(signal.SIGTERM, stop.ask)
     signal.signal(signal.SIGINT, stop.ask)

@@ -1,4 +1,4 @@
-"""Serves methods by gRPC on a loop and a thread of its own, beside a service's loop."""
+"""Runs a gRPC server on its own thread and event loop, next to a service's loop."""
 
 from __future__ import annotations
 
@@ -24,13 +24,15 @@ _BEGIN_S = 10.0
 _OPTIONS = (
     ("grpc.so_reuseport", 0),  # a second service at the same port must fail
     ("grpc.max_receive_message_length", 64 * 1024),
-    ("grpc.keepalive_time_ms", 30_000),  # finds streams whose client is gone
+    ("grpc.keepalive_time_ms", 30_000),  # detects streams whose client is gone
 )
 
 
 def messages_of(name: str, package: str) -> Callable[[str], Any]:
-    """Gives the classes of messages by their names. The package's data hold the compiled form of `schemas/NAME.proto`;
-    a test compares the two."""
+    """Return a function that looks up protobuf message classes by name.
+
+    The package data has the compiled form of `schemas/NAME.proto`, and a test compares the two.
+    """
     pool = DescriptorPool()
     for file in FileDescriptorSet.FromString((files("finality") / "data" / f"{name}.binpb").read_bytes()).file:
         pool.Add(file)
@@ -38,11 +40,10 @@ def messages_of(name: str, package: str) -> Callable[[str], Any]:
 
 
 class GrpcServer:
-    """Serves from the moment it is made until it is closed. methods: by name. cert, key: PEM files that belong
-    together, "" = without TLS. begun: called on the loop before anybody is served. grace_s: for open streams at the
-    end.
+    """A gRPC server that runs from construction until `close`. Raises `UsageError` if it cannot bind the address.
 
-    Raises `UsageError` for an address that cannot be had.
+    `methods` maps names to handlers. `cert` and `key` are matching PEM files, or "" for no TLS. `begun` is called on
+    the event loop before serving starts. `grace_s` is the time that open streams get at shutdown.
     """
 
     def __init__(
@@ -69,7 +70,7 @@ class GrpcServer:
 
     @property
     def lives(self) -> bool:
-        """It answers."""
+        """Whether the server's thread is running."""
         return self._thread.is_alive()
 
     def close(self) -> None:

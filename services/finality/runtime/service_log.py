@@ -1,14 +1,16 @@
-"""What a service says of itself: events, and states that keep it from working.
+"""The service log, which records events and conditions that keep a service from working.
 
-A state is said when it begins, every five minutes while it lasts, and when it ends, however often it is noted
-meanwhile; so neither a broker that is away for a night nor a client that repeats itself fills a disk. What changes but
-its numbers is no news; another cause of the same state is, up to five of them.
+A condition (`state` in the code) is logged when it begins, every five minutes while it lasts, and when it ends, however
+often it is reported in between. So neither a broker that is down all night nor a client that repeats itself fills the
+disk. A text that differs only in its numbers is not logged again. A different cause of the same condition is, up to
+five causes.
 
-A state ends when somebody says so, or when it was not noted for a while (`calm_s`; twice as long each time that it
-comes back soon). Some are noted by nobody, since a vote store that does not answer stops no loop: for those a question
-is asked every second, and several troubles in a row begin the state.
+A condition ends when a caller ends it, or when it has not been reported for `calm_s` seconds. That time doubles
+whenever the condition returns soon after it ended. Some conditions are never reported by a loop: an unreachable vote
+store, for example, does not interrupt any. For those, a check runs every second, and several failures in a row begin
+the condition.
 
-How lines look is decided in `log_lines.py`. Until that is opened they are plain text: for commands, and for tests.
+`log_lines.py` defines the format of the lines. Until it is set up, as in commands and tests, lines are plain text.
 """
 
 from __future__ import annotations
@@ -24,19 +26,19 @@ from finality.runtime.notes import note
 
 __all__ = ["SERVICE_LOG", "ServiceLog", "Write", "plain_lines", "tell_troubles"]
 
-Write = Callable[[Level, str, str, Mapping[str, object]], None]  # level, event, text, values
-_Key = tuple[str, str]  # name of a state, and what it is about
+Write = Callable[[Level, str, str, Mapping[str, object]], None]  # Arguments: level, event, text, values.
+_Key = tuple[str, str]  # The name of a condition and its subject.
 
 _AGAIN_S = 300.0
-_CALM_S = 5.0  # of a state that is asked for
+_CALM_S = 5.0  # The `calm_s` of a condition that a periodic check detects.
 _LOOK_S = 1.0
-_PATIENCE = 5  # troubles in a row
+_PATIENCE = 5  # Consecutive failed checks that begin a condition.
 _MOST_CAUSES = 5
 _NUMBER = re.compile(r"\d+")
 
 
 def plain_lines(say: Callable[[str], None]) -> Write:
-    """Only the text of each line, without what is for developers."""
+    """Return a writer that outputs only the text of each line, and skips debug lines."""
 
     def write(level: Level, event: str, text: str, values: Mapping[str, object]) -> None:
         if level != "debug":
@@ -46,9 +48,11 @@ def plain_lines(say: Callable[[str], None]) -> Write:
 
 
 class _State:
-    """One state that lasts. seen: when it was noted last. first, text: its first and latest text. told: those that
-    were said, without numbers. returns:
-    how often it came back soon after its end."""
+    """One ongoing condition.
+
+    `seen` is when it was last reported. `first` and `text` are its first and latest texts. `told` holds the texts
+    already logged, with their numbers removed. `returns` counts how often it came back soon after it ended.
+    """
 
     __slots__ = ("began", "calm_s", "first", "level", "returns", "said", "seen", "text", "told", "values")
 
@@ -63,7 +67,10 @@ class _State:
 
 
 class _Question:
-    """Asked every second. patience: how many troubles in a row begin a state; in_row: how many there were."""
+    """A check that runs every second.
+
+    `patience` is the number of consecutive failures that begin a condition, and `in_row` is the current number.
+    """
 
     __slots__ = ("ask", "in_row", "patience", "values")
 
@@ -75,20 +82,20 @@ class _Question:
 
 
 class ServiceLog:
-    """A `Log` for one process, from any of its threads. clock: monotonic seconds."""
+    """A thread-safe `Log` for one process. `clock` returns monotonic seconds."""
 
     def __init__(self, write: Write, clock: Callable[[], float] = monotonic) -> None:
         self.write = write
         self._clock = clock
         self._lock = threading.RLock()
         self._states: dict[_Key, _State] = {}
-        self._ended: dict[_Key, tuple[float, int]] = {}  # when, and how often it had come back
+        self._ended: dict[_Key, tuple[float, int]] = {}  # When it ended, and how often it had returned.
         self._questions: dict[_Key, _Question] = {}
         self._looked_at = clock() - _LOOK_S
 
     @property
     def states(self) -> dict[str, str]:
-        """What keeps the service from working now: the latest text of each state."""
+        """The latest text of each condition that currently keeps the service from working."""
         with self._lock:
             return {name: state.text for (name, _), state in self._states.items() if state.level != "debug"}
 
@@ -121,19 +128,25 @@ class ServiceLog:
     def asks(
         self, state: str, ask: Callable[[], str], about: str = "", patience: int = _PATIENCE, **values: object
     ) -> None:
-        """Ask every second what is wrong, "" = nothing; so many troubles in a row begin the state. A later question of
-        the same state takes the place of the first."""
+        """Register a check that runs every second and returns a problem, or "" if there is none.
+
+        After `patience` consecutive problems the condition begins. A later check for the same condition replaces this
+        one.
+        """
         with self._lock:
             self._questions[state, about] = _Question(ask, patience, values)
 
     def reset(self) -> None:
-        """Forget all states and questions, because the service that they describe was closed."""
+        """Forget all conditions and checks, because the service that they describe was closed."""
         with self._lock:
             self._states.clear()
             self._questions.clear()
 
     def look(self) -> None:
-        """To be called again and again by the service's loop: asks, repeats and ends what is due."""
+        """Run the checks, and repeat or end the conditions that are due.
+
+        The service's loop must call this regularly.
+        """
         now = self._clock()
         if now - self._looked_at < _LOOK_S:
             return
@@ -162,7 +175,10 @@ class ServiceLog:
         values: Mapping[str, object],
         causes: int = _MOST_CAUSES,
     ) -> None:
-        """causes: how many different ones are said. A cluster on its way up gives another one every second."""
+        """Record a condition, and log at most `causes` different texts for it.
+
+        The limit is needed because a cluster that is starting up reports a different cause every second.
+        """
         now = self._clock()
         state = self._states.get(key)
         word = "lasts"
@@ -186,7 +202,7 @@ class ServiceLog:
         self._say(state.level, key[0], text, {**state.values, "state": "over", "seconds": seconds})
 
     def _say(self, level: Level, event: str, text: str, values: Mapping[str, object]) -> None:
-        """A service does not end because nobody can read what it says."""
+        """Write a line. Errors are ignored, because a service must not stop just because its log is unwritable."""
         try:
             self.write(level, event, text, values)
         except (OSError, ValueError):
@@ -202,7 +218,7 @@ class ProcessLog(ServiceLog):
         self._local = threading.local()
 
     def route(self, log: ServiceLog) -> None:
-        """Send the calling thread's events, states and questions to this log from now on."""
+        """Send the calling thread's events, conditions and checks to this log from now on."""
         self._local.log = log
 
     def routed(self) -> ServiceLog:
@@ -235,7 +251,7 @@ class _Troubled(Protocol):
 
 
 def tell_troubles(state: str, about: str, *drivers: _Troubled, **values: object) -> None:
-    """Have the process say when one of these drivers has a trouble that lasts for some seconds."""
+    """Log a condition when one of these drivers reports a problem for several seconds."""
     SERVICE_LOG.asks(
         state, lambda: next((row.trouble for row in drivers if row.trouble), ""), about, _PATIENCE, **values
     )

@@ -25,7 +25,7 @@ def report_item(item: str, error: Exception) -> None:
 
 
 class SetAside:
-    """The failed items of one kind, each with its own backoff. In messages, `kind` stands before an item's key."""
+    """The failed items of one kind, each with its own backoff. In messages, `kind` precedes an item's key."""
 
     def __init__(self, kind: str, clock: Clock | None = None) -> None:
         self._kind = kind

@@ -1,5 +1,8 @@
-"""What a service asks Kafka before it begins, so that a missing right or a topic that takes too little is named at once
-and not met later, half way."""
+"""Checks Kafka before a service starts.
+
+A missing permission or a topic whose record size limit is too small is then reported at once, instead of causing a
+failure later.
+"""
 
 from __future__ import annotations
 
@@ -11,8 +14,8 @@ from finality.site.open_site import OpenSite
 
 __all__ = ["require_copier_start", "require_start"]
 
-_TELLS = ("ingest", "reconciler")  # one of them starts at each site that leads
-_WRITES = {  # kinds of topics
+_TELLS = ("ingest", "reconciler")  # These services log server limits. At least one of them starts at every active site.
+_WRITES = {  # The kinds of topics that each service writes to.
     "ingest": ("input",),
     "reconciler": ("input", "log", "state"),
     "standby": ("state",),
@@ -23,8 +26,11 @@ _FOR_TAKEOVERS = {"standby": (("input", "WRITE"), ("log", "WRITE")), "ingest": (
 
 
 def require_start(site: OpenSite, service: str) -> None:
-    """Raise `UsageError` for rights on topics that this login lacks, and for topics that take smaller records than the
-    service may write. service: as in the list of rights. What is needed after a takeover only is warned of."""
+    """Raise `UsageError` if this login lacks topic permissions, or a topic's record size limit is too small.
+
+    `service` is a name from the list of required permissions. A permission that is needed only after a failover causes
+    a warning instead.
+    """
     missing = missing_rights(site.kafka, required_rights(service, site.names))
     later = {(site.names.topic(kind), operation) for kind, operation in _FOR_TAKEOVERS.get(service, ())}
     to_lead = [right for right in missing if (right.name, right.operation) in later]
@@ -44,6 +50,6 @@ def require_start(site: OpenSite, service: str) -> None:
 
 
 def require_copier_start(source: OpenSite, target: OpenSite) -> None:
-    """The same for a copier, which asks at both sites."""
+    """Run the start checks for a copier, at both its source site and its target site."""
     require_start(source, "copier-from")
     require_start(target, "copier")

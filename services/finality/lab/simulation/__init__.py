@@ -1,19 +1,20 @@
-"""A simulator that runs the product's own loops on models of Kafka and Redis, in virtual time, from one seed.
+"""A deterministic simulator that runs the product's own loops on models of Kafka and Redis, in virtual time.
 
-What a process test meets is the faults that somebody thought of; seeds meet the others. `world.py` is time and
-processes, `models/` Kafka, Redis and the network, `faults.py` what goes wrong, `simulated_site.py` the services,
-`judge.py` what must hold, `run.py` one seed from its beginning to its verdict.
+Process tests cover the faults that a developer thought of, and random seeds find the others. `world.py` provides time
+and processes, and `models/` provides Kafka, Redis and the network. `faults.py` injects faults, `simulated_site.py`
+builds the services, `judge.py` checks the invariants, and `run.py` runs one seed from start to result.
 
-All services run but the learner: ingest, reconcilers, projectors with table of jobs, copiers, standby replicas; in some
-runs voters sign, in some finished jobs are soon forgotten. What the models leave out, so that nobody takes a quiet seed
-for more than it is:
+Every service runs except the learner: ingest, reconcilers, projectors with the job table, copiers and standby replicas.
+In some runs the voters sign their votes, and in some, finished jobs are forgotten quickly. A passing seed proves
+nothing about the following, which the models leave out:
 
-* the drivers themselves (`kafka/`, `redis/`): they are tested on real servers, and so are the models where one suite
-  fits both;
-* several brokers: a partition is one list, and a broker that is away is a link that is down;
-* what drivers decide: an empty site that begins with the other's verified state, a state that is compacted while it is
-  read, a mirror that is no copier, source records that retention took unread (ingest stops by name there);
-* retention of the log and at the second site; commands other than contracts;
-* sizes, compression, quotas, access lists, and the cost of computing: a step takes the time of its calls;
-* threads inside a process: the projector's thread is events of the model.
+* The drivers (`kafka/`, `redis/`). They are tested on real servers, and some test suites run on both them and the
+  models.
+* Multiple brokers. A partition is one list, and an unavailable broker is a link that is down.
+* Decisions made in the drivers: starting an empty site from the other site's verified state, a state topic that is
+  compacted while it is read, a third-party mirror instead of the copier, and source records that retention deleted
+  unread (ingest then stops with a named error).
+* Retention of the log and at the second site, and commands other than contracts.
+* Record sizes, compression, quotas, ACLs and CPU cost. A step takes only as long as its calls.
+* Threads within a process. The projector's thread is modelled as scheduled events.
 """

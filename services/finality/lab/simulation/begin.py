@@ -1,7 +1,7 @@
-"""Where a simulated replica begins, and where it flushes to: the topic `state` in the models.
+"""Recovers a simulated replica from the model's `state` topic, and opens the sinks for its checkpoints.
 
-The same questions in the same order as `kafka/load_state.py`, and the same pure checks. A state that does not add up is
-a finding here, since nothing damages it: `reasons` says what each beginning came to.
+It runs the same pure checks in the same order as `kafka/load_state.py`. No simulated fault damages a checkpoint, so an
+inconsistent one is a finding. `Begun.reason` records the result of each recovery.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ __all__ = ["Begun", "begin", "open_state"]
 
 
 class Begun(NamedTuple):
-    """A replica, the next offsets of input and log, and why it begins at genesis, "" where it does not."""
+    """A recovered replica and its next input and log offsets. `reason` says why it starts from genesis, or is ""."""
 
     replica: Replica
     input: int
@@ -32,7 +32,7 @@ class Begun(NamedTuple):
 
 
 def begin(cluster: ModelCluster, genesis: bytes, home: Home, partition: int) -> Begun:
-    """The replica of a partition. Raises `IntegrityFault` (LOG_SHRUNK)."""
+    """Recover the replica of a partition. Raises `IntegrityFault` (LOG_SHRUNK)."""
     contents = Contents()
     for record in cluster.topics["state"][partition].held():
         contents.read(record.key, record.value)
@@ -55,7 +55,7 @@ def begin(cluster: ModelCluster, genesis: bytes, home: Home, partition: int) -> 
 
 
 def open_state(process: Process, coordinator: Coordinator) -> Callable[[int, Callable[[Held], None]], ModelSink]:
-    """What the flusher opens its sinks with."""
+    """Return the function with which the checkpoint writer opens its sinks."""
 
     def open_sink(partition: int, tell: Callable[[Held], None]) -> ModelSink:
         def read_tail(records: Sequence[Record]) -> int:

@@ -1,4 +1,4 @@
-"""Clients of the model clusters for one process, and the copier made of them."""
+"""Opens one process's clients of the model clusters, and builds a copier from them."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _OPTIONS = CopierOptions(poll_s=0.05)
 
 
 class ModelOtherSites:
-    """An `OtherSites` that hears of the other site's control topic while the way there is open."""
+    """An `OtherSites` that reads the other site's control topic while the link to it is up."""
 
     def __init__(self, cluster: ModelCluster, link: NetworkLink) -> None:
         self._records = cluster.topics["control"][0]
@@ -41,7 +41,7 @@ class ModelOtherSites:
 def open_reader(
     process: Process, cluster: ModelCluster, topic: str, starts: dict[int, int] | None = None, far: bool = False
 ) -> ModelReader:
-    """A reader, from the beginning unless told otherwise. far: over the way to the other site."""
+    """Open a reader, by default at the beginning. With `far`, it uses the link to the other site."""
     link = process.far if far else process.kafka
     reader = ModelReader(cluster, link, topic, starts or dict.fromkeys(range(len(cluster.topics[topic])), 0))
     process.free.append(reader.close)
@@ -51,7 +51,7 @@ def open_reader(
 def open_appender(
     process: Process, cluster: ModelCluster, topic: str, timeout_s: float | None = 10.0, far: bool = False
 ) -> ModelAppender:
-    """An appender. far: over the way to the other site."""
+    """Open an appender. With `far`, it uses the link to the other site."""
     appender = ModelAppender(cluster, process.far if far else process.kafka, topic, timeout_s, process.life)
     process.free.append(appender.close)
     return appender
@@ -60,7 +60,7 @@ def open_appender(
 def copier_of(
     process: Process, genesis: bytes, source: tuple[Home, ModelCluster], target: tuple[Home, ModelCluster]
 ) -> Copier:
-    """A copier that goes on behind what counts at the target."""
+    """Build a copier that resumes after the last accepted record at the target."""
     (here, near), (there, far) = source, target
     tails: dict[int, Tails] = {}
     starts: dict[str, dict[int, int]] = {"input": {}, "log": {}}
@@ -87,7 +87,7 @@ def copier_of(
 
 
 def _resume(cluster: ModelCluster, topic: str, partition: int, tail: Tail) -> tuple[int, int]:
-    """Lead the tail to the target's end; the next offsets at source and target."""
+    """Advance the tail to the end of the target partition, and return the next offsets at the source and the target."""
     records = cluster.topics[topic][partition].records
     start = 0
     for record in records:

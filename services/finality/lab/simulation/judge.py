@@ -1,19 +1,19 @@
-"""What must hold when the faults are over, whatever they were.
+"""Checks the invariants that must hold once the faults have stopped, whichever faults there were.
 
 | finding | invariant |
 | --- | --- |
-| those of `finality.verify` | the log is what an independent refold makes of the input; nothing that was sent is lost \
-or counted twice; every job came to what it must |
-| the same, of the copy | the second site holds the same chain (I10) |
-| PLAIN_… | plain topics are exactly the projection of the chain |
-| SECOND_AUTHOR | a term has one author, who opened it (I5, I6) |
-| REFUSED | no process appends what could never count |
-| STOPPED | no service ends for good, since no fault here asks for it |
-| MODEL_DIFFERS | the table of jobs says of each job what the log says last |
-| STATE_UNUSABLE | what was flushed is always good enough to begin from |
-| QUARANTINED | only who read damaged records differs from the chain (I8) |
+| those of `finality.verify` | the log equals an independent recomputation from the input |
+| the same | no sent event is lost or counted twice, and every job has its expected outcome |
+| the same, for the copy | the second site has the same hash chain (I10) |
+| PLAIN_… | the output topics are exactly the projection of the certified log |
+| SECOND_AUTHOR | only the process that opened a term writes blocks in it (I5, I6) |
+| REFUSED | no process appends a record that could never have been accepted |
+| STOPPED | no service stops permanently, since no simulated fault requires that |
+| MODEL_DIFFERS | the job table holds each job's latest log entry |
+| STATE_UNUSABLE | a replica can always recover from a saved checkpoint |
+| QUARANTINED | a replica diverges from the log only if it read damaged records (I8) |
 | RERUNS | a job has as many reruns as it needs, and never more than its budget |
-| STUCK | when faults stop, all marks meet (I11) |
+| STUCK | once the faults stop, every stage catches up (I11) |
 """
 
 from __future__ import annotations
@@ -43,17 +43,18 @@ __all__ = ["Said", "have_met", "judge", "judge_cut"]
 
 _WHERE = {"delta": "deltas", "command": "commands", "outcome": "outcomes", "amendment": "outcomes"}
 _PLAIN = ("deltas", "commands", "dead-letters", "outcomes")
-_RACES = {"FIRST", "PREVIOUS", "TERM"}  # why a record of an honest process may come too late; others have no excuse
+# Rejections that a correct process can cause by losing a race. Any other rejection is a bug.
+_RACES = {"FIRST", "PREVIOUS", "TERM"}
 
 
 def have_met(site: SimulatedSite) -> bool:
-    """Every mark stands where the one before it stands; a cheap question, asked often."""
+    """Return whether every stage has caught up with the one before it. This check is cheap and runs often."""
     for place in site.group.places:
         if site.group.resume(place) < len(site.cluster.topics[place.topic][place.partition].records):
             return False
     for process, loop in site.living():
         if process.name in PROCESSES and site.takeover:
-            continue  # they have nothing more to say
+            continue  # After a failover, the old site's processes produce nothing more.
         if isinstance(loop, Reconciler):
             for seat in loop.seats.values():
                 if seat.replica.window or not seat.replica.agrees:
@@ -64,8 +65,11 @@ def have_met(site: SimulatedSite) -> bool:
 
 
 class Said:
-    """What the log says so far, each record read once. Deadlines may still have to pass when all marks have met; then a
-    whole judgement, which folds everything again, would be too early."""
+    """Tracks the outcomes in the log incrementally, reading each record once.
+
+    Deadlines may still be pending after every stage has caught up. The full check recomputes everything, so it should
+    run only after this class reports that the outcomes are complete.
+    """
 
     def __init__(self, site: SimulatedSite) -> None:
         self._site = site
@@ -76,7 +80,7 @@ class Said:
         self._jobs: dict[str, tuple[str, str]] = {}
 
     def is_all(self, work: Work) -> bool:
-        """Every job came to what it must, in the log and in the table of jobs."""
+        """Return whether every job has its expected outcome, both in the log and in the job table."""
         for partition, view in enumerate(self._views):
             records = self._leading.cluster.topics["log"][partition].records[self._read[partition] :]
             self._read[partition] += len(records)
@@ -93,7 +97,7 @@ class Said:
 
 
 def judge(site: SimulatedSite, work: Work) -> list[Finding]:
-    """Hold everything against the checkers."""
+    """Run all checks, and return their findings."""
     leading = site.leading
     topics = leading.cluster.topics
     findings: list[Finding] = []
@@ -104,7 +108,8 @@ def judge(site: SimulatedSite, work: Work) -> list[Finding]:
         findings += report.findings
         _count(site, report)
         findings += _check_authors(site, partition) + _check_derived(leading, partition, report.attested)
-        late = _RACES | ({"NOT_ACTIVE"} if site.takeover else set())  # copies that came when the site led already
+        # Copied records may arrive after the site became active.
+        late = _RACES | ({"NOT_ACTIVE"} if site.takeover else set())
         findings += [Finding("REFUSED", f"partition {partition}", reason) for reason in report.ignored.keys() - late]
         said |= said_of_jobs(row.entry for row in report.attested)
         check_other = check_passed_on if site.takeover else _check_copy
@@ -130,14 +135,14 @@ def judge(site: SimulatedSite, work: Work) -> list[Finding]:
 
 
 def _count(site: SimulatedSite, report: LogReport) -> None:
-    """Which refusals the faults brought about: a simulation that meets none proves little."""
+    """Count the rejections that the faults caused. A simulation that causes none proves little."""
     for log, refused in (("log", report.ignored), ("input", report.input_ignored)):
         for reason, number in refused.items():
             site.world.steps[f"{log}.{reason}"] = number
 
 
 def judge_cut(site: SimulatedSite) -> list[Finding]:
-    """The log lost records that had been read: whoever reads it has stopped, and says why (L7)."""
+    """Check that every reader stopped with LOG_SHRUNK after the log lost records that it had read (L7)."""
     stopped = {reason.partition(":")[0] for reason in site.stops if "LOG_SHRUNK" in reason}
     readers = [name for name in site.names if name[0] in "rpc"]
     return [Finding("GOES_ON", name, "though the log lost what it had read") for name in readers if name not in stopped]
@@ -155,7 +160,7 @@ def _events(site: SimulatedSite, place: Partition) -> Iterator[tuple[Coordinate,
 
 
 def _lost(site: SimulatedSite) -> Iterator[tuple[Partition, Record]]:
-    """Source records in closed gaps, but for those that the fold had taken before."""
+    """Yield the source records in closed gaps, except those that had already been ingested."""
     if not site.gaps:
         return
     inputs = [taken(accepted_input(site.leading, number), Counter()) for number in range(PARTITIONS)]
@@ -168,7 +173,7 @@ def _lost(site: SimulatedSite) -> Iterator[tuple[Partition, Record]]:
 
 
 def _check_jobs(site: SimulatedSite, work: Work, said: dict[str, tuple[str, str]]) -> list[Finding]:
-    """Every job came to what it must, but for those of which something was lost or forgotten."""
+    """Check that every job has its expected outcome, except jobs that lost events or were forgotten."""
     if site.forgets:
         return []
     unsure = {job for _, record in _lost(site) for job in work.wanted if f'"{job}"'.encode() in (record.value or b"")}
@@ -178,7 +183,7 @@ def _check_jobs(site: SimulatedSite, work: Work, said: dict[str, tuple[str, str]
 
 
 def _check_authors(site: SimulatedSite, partition: int) -> list[Finding]:
-    """Every block that counts was sent by the process whose LEADER opened its term."""
+    """Check that every accepted block was sent by the process whose LEADER record opened its term."""
     place = site.leading.cluster.topics["log"][partition]
     view = LogView(site.genesis, partition, site.leading.home)
     return [
@@ -189,12 +194,12 @@ def _check_authors(site: SimulatedSite, partition: int) -> list[Finding]:
 
 
 def _check_derived(place: Place, partition: int, attested: list[CertifiedEntry]) -> list[Finding]:
-    """What a site's projector made of the log."""
+    """Check the job table and the output topics that a site's projector derived from the log."""
     return _check_rows(place.rows, partition, attested) + _check_plain(place.cluster, partition, attested)
 
 
 def _check_rows(rows: ModelRows, partition: int, attested: list[CertifiedEntry]) -> list[Finding]:
-    """The table of jobs says of each job what the log says last."""
+    """Check that the job table holds each job's latest log entry."""
     wanted: dict[str, int] = {}
     for row in attested:
         document = row.decoded()
@@ -209,7 +214,7 @@ def _check_rows(rows: ModelRows, partition: int, attested: list[CertifiedEntry])
 
 
 def _check_copy(site: SimulatedSite, partition: int, original: LogReport) -> list[Finding]:
-    """The second site holds the same entries in the same chain, and its copied input gives them again (I10)."""
+    """Check that the second site has the same entries and hash chain, and that its input reproduces them (I10)."""
     if site.second is None:
         return []
     home, cluster = site.second.home, site.second.cluster
@@ -233,7 +238,7 @@ def _check_quarantine(site: SimulatedSite) -> list[Finding]:
 
 
 def _check_plain(cluster: ModelCluster, partition: int, attested: list[CertifiedEntry]) -> list[Finding]:
-    """Each topic holds each entry that belongs there once, in order, in its own bytes."""
+    """Check that each output topic holds each of its entries exactly once, in order and byte for byte."""
     wanted: dict[str, list[tuple[int, str]]] = {topic: [] for topic in _PLAIN}
     for row in attested:
         document = row.decoded()

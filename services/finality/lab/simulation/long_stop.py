@@ -1,7 +1,8 @@
-"""A site that has done all its work stops for days, and must then work as before.
+"""Simulates a site that finishes its work, is stopped for days, and must then work as before.
 
-After one day it was killed, and everything is retained. After 8 or 30 days it was stopped with SIGTERM, and retention
-has deleted all its input and source records. New jobs must get their full deadline, and old ones must be forgotten.
+For a one-day stop, the site is killed and all records are retained. For a stop of 8 or 30 days, it gets SIGTERM, and
+retention deletes all its input and source records. Afterwards, new jobs must get their full deadline, and old ones must
+be forgotten.
 """
 
 from __future__ import annotations
@@ -70,7 +71,10 @@ def check_forgotten(site: SimulatedSite, finished: set[str]) -> list[Finding]:
 
 
 def _await_milestone(site: SimulatedSite) -> None:
-    """Log time may have stood still after a fault. A job without a milestone would rightly outlive the stop."""
+    """Wait until every finished job is dated by a milestone. An undated job would correctly outlive the stop.
+
+    This can take a while, because log time may have paused after a fault.
+    """
     for _ in range(_ELECTION_S):
         states = [seat.replica.fold.state for loop in _reconcilers(site) for seat in loop.seats.values()]
         if all(_is_dated(state) for state in states):

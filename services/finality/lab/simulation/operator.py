@@ -1,4 +1,4 @@
-"""What a person does to a simulated site: commands, and the way out that ingest names when retention overtook it."""
+"""Simulates an operator, who sends commands and closes the gaps where retention deleted unread source records."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ __all__ = ["Gap", "close_gaps", "command"]
 
 
 class Gap(NamedTuple):
-    """Offsets of a source partition, since <= x < upto, that retention took unread."""
+    """The offsets of a source partition, since <= x < upto, that retention deleted before they were read."""
 
     place: SourcePartition
     since: int
@@ -24,7 +24,7 @@ class Gap(NamedTuple):
 
 
 def command(cluster: ModelCluster, **fields: Any) -> None:
-    """Append a command behind those that are there."""
+    """Append a command with the next number to the control topic."""
     control = ControlLog()
     for record in cluster.topics["control"][0].records:
         control.read(record)
@@ -34,7 +34,7 @@ def command(cluster: ModelCluster, **fields: Any) -> None:
 
 
 def close_gaps(group: ModelGroup) -> list[Gap]:
-    """Name what ingest can no longer read, as `finality sources close-gap` does for each partition."""
+    """Declare the offsets that ingest can no longer read, as `finality sources close-gap` does for each partition."""
     gaps = []
     for place in group.places:
         since, upto = group.resume(place), group.cluster.topics[place.topic][place.partition].first

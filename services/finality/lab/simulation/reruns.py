@@ -1,8 +1,9 @@
-"""Chains of reruns in a simulated run: jobs that fail, and a model of the executor and its target.
+"""Simulates chains of reruns: jobs that fail, and a model of the executor and its target.
 
-The model reads the action requests of both sites again and again, as executors do that crash or both believe that their
-site is active. Like the real targets, it starts one rerun for each request ID. The rerun's events carry only the mark,
-and are spread over the source partitions, so they can arrive in any order. The model never answers a request.
+The model reads the action requests of both sites repeatedly, like executors that crash or that both consider their site
+active. Like the real targets, it starts one rerun per request ID. A rerun's events identify the request only by a
+label, and are spread over the source partitions, so they can arrive in any order. The model never reports a request's
+result.
 """
 
 from __future__ import annotations

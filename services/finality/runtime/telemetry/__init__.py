@@ -1,1 +1,1 @@
-"""How a running service shows itself: its pulse, its numbers, and the pages that serve both."""
+"""Observability of a running service: its health, its metrics, its traces, and the HTTP endpoints."""

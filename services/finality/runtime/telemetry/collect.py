@@ -1,4 +1,4 @@
-"""Turns what a service says of itself into Prometheus metrics, at the moment when somebody asks."""
+"""Converts a service's measurements into Prometheus metrics when they are scraped."""
 
 from __future__ import annotations
 
@@ -21,9 +21,10 @@ __all__ = ["MergedMetrics", "ServiceMetrics", "registry_of"]
 
 
 class ServiceMetrics(Collector):
-    """All numbers of one process. who: labels of every number. states: what hinders the process, with its text.
+    """All metrics of one process.
 
-    Of several components in one process, only one may report the `process_wide` metrics.
+    `who` holds the labels added to every sample. `states` returns the conditions that hinder the process, with their
+    texts. If a process runs several components, only one may report the `process_wide` metrics.
     """
 
     def __init__(
@@ -38,18 +39,18 @@ class ServiceMetrics(Collector):
         self._pulse = pulse
         self._states = states
         self._figures: Callable[[], Iterable[Figure]] = lambda: ()
-        self.more: Callable[[], Iterable[Figure]] = lambda: ()  # These outlast the loop.
+        self.more: Callable[[], Iterable[Figure]] = lambda: ()  # Metrics that outlive the loop.
 
     def forget(self) -> None:
-        """The service has been closed."""
+        """Stop reporting the loop's metrics, because the service has been closed."""
         self._figures = lambda: ()
 
     def figures(self) -> list[Figure]:
-        """The numbers of the loop."""
+        """Return the loop's current metrics."""
         return _patiently(self._figures)
 
     def watch(self, loop: Loop) -> None:
-        """The service has been built: show its numbers, and whether it has caught up.
+        """Start reporting the metrics and the readiness of a service that has just been built.
 
         A loop that must catch up before it is ready has a method `lacks_readiness`, which returns the reason or "".
         """
@@ -59,7 +60,7 @@ class ServiceMetrics(Collector):
         self._pulse.judge = lambda: next(iter(self._states().values()), "") or lacks()
 
     def collect(self) -> Iterator[Metric]:
-        """One family for each name that has a number now."""
+        """Yield one metric family for each name that currently has a value."""
         found: dict[str, list[Figure]] = {}
         for figure in (*self._own(), *self.figures(), *_patiently(self.more)):
             found.setdefault(figure.name, []).append(figure)
@@ -116,7 +117,7 @@ class MergedMetrics(Collector):
 
 
 def _patiently(figures: Callable[[], Iterable[Figure]]) -> list[Figure]:
-    """The loop may change a collection while it is read; the next try finds it at rest."""
+    """Read the metrics, and retry if the loop's thread changed a collection during the read."""
     for _ in range(10):
         try:
             return list(figures())
@@ -126,7 +127,7 @@ def _patiently(figures: Callable[[], Iterable[Figure]]) -> list[Figure]:
 
 
 def registry_of(metrics: Collector) -> CollectorRegistry:
-    """The service's numbers, and those of its process (memory, CPU time, open files)."""
+    """Return a registry with the service's metrics and those of its process (memory, CPU time, open files)."""
     registry = CollectorRegistry(auto_describe=False)
     registry.register(metrics)
     ProcessCollector(registry=registry)

@@ -18,7 +18,7 @@ class _Figures(Collector):
         self._who, self._figures = who, figures
 
     def collect(self) -> Iterator[Metric]:
-        """One family for each name."""
+        """Yield one metric family for each name."""
         families: dict[str, CounterMetricFamily | GaugeMetricFamily] = {}
         for name, value, labels in self._figures():
             meaning = FIGURES[name]
@@ -30,7 +30,7 @@ class _Figures(Collector):
 
 
 def plain_registry(who: Mapping[str, str], figures: Callable[[], Iterable[Figure]]) -> CollectorRegistry:
-    """The figures, each with the labels in `who`, and the memory and CPU time of the process."""
+    """Return a registry with these metrics, labelled with `who`, and the memory and CPU time of the process."""
     registry = CollectorRegistry(auto_describe=False)
     registry.register(_Figures(who, figures))
     ProcessCollector(registry=registry)

@@ -1,8 +1,8 @@
-"""Whether a service lives and whether it works: written by its loop, read by whoever asks.
+"""The liveness and readiness of a service. Its loop updates them, and the health endpoints read them.
 
-*Alive* is a process whose loop moves, or waits for a dependency: a restart would not help it. *Ready* is one that does
-its work now. A loop that hangs is not alive; nothing else makes a supervisor restart it. Before the first step there is
-no loop: who loads millions of open jobs takes minutes, and would begin anew each time.
+A process is *alive* if its loop makes progress or waits for a dependency, because a restart would not help it. It is
+*ready* if it is doing its work now. A hung loop is the only reason for a supervisor to restart the process. Liveness is
+not checked before the first step: loading millions of open jobs takes minutes, and would start over after each restart.
 """
 
 from __future__ import annotations
@@ -12,13 +12,14 @@ from collections.abc import Callable
 
 __all__ = ["HANGS_S", "Pulse"]
 
-HANGS_S = 60.0  # the longest step on purpose is a flush or a request that runs into its time-out
+HANGS_S = 60.0  # The longest legitimate step is a flush or a request that times out.
 
 
 class Pulse:
-    """See the module's head. hindrance: what keeps the service from its work, "" while nothing does.
+    """The health of one service.
 
-    judge: asked after that, when the service runs: what its own state lacks, such as a replica that catches up.
+    `hindrance` is what keeps the service from working, or "" if nothing does. If it is empty, `judge` is called, and
+    returns any other reason not to be ready, such as a replica that is still catching up.
     """
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
@@ -29,42 +30,42 @@ class Pulse:
         self.judge: Callable[[], str] = lambda: ""
 
     def beat(self) -> None:
-        """A step has ended well."""
+        """Record that a step has completed successfully."""
         self._at = self._clock()
         self._moves = True
         self.hindrance = ""
 
     def wait(self, why: str) -> None:
-        """The service goes on trying. why: one line."""
+        """Record that the service is waiting and will retry. `why` is a one-line reason."""
         self._at = self._clock()
         self.hindrance = why
 
     def touch(self) -> None:
-        """A long step is making progress."""
+        """Record that a long step is making progress."""
         self._at = self._clock()
 
     def restart(self) -> None:
-        """The service was closed and will be built again, which may take any time."""
+        """Record that the service was closed and will be rebuilt, which may take any length of time."""
         self._moves = False
         self.judge = lambda: ""
         self.wait("the service is restarting")
 
     @property
     def has_stepped(self) -> bool:
-        """Whether a step has ended well since the service was built."""
+        """Whether a step has completed successfully since the service was built."""
         return self._moves
 
     @property
     def age_s(self) -> float:
-        """Since the last sign of the loop."""
+        """The seconds since the loop last showed progress."""
         return self._clock() - self._at
 
     def lacks_life(self) -> str:
-        """Why the process should be restarted, "" when it should not."""
+        """Return why the process should be restarted, or "" if it is alive."""
         return (
             f"the main loop has made no progress for {self.age_s:.0f} s" if self._moves and self.age_s > HANGS_S else ""
         )
 
     def lacks_readiness(self) -> str:
-        """Why the service does not do its work now, "" when it does."""
+        """Return why the service is not doing its work now, or "" if it is ready."""
         return self.lacks_life() or self.hindrance or self.judge()

@@ -1,8 +1,8 @@
-"""The pages of a running service: `/metrics` for Prometheus, `/livez` and `/readyz` for whoever supervises it.
+"""The HTTP endpoints of a running service: `/metrics` for Prometheus, and `/livez` and `/readyz` for its supervisor.
 
-Served beside the loop, by threads that only read numbers. Reading is all that is offered; there is no login, so the
-address is this machine's own unless another one is named. At most `_MOST` requests are served at once, each within
-`_PATIENCE_S`; further ones are closed at once.
+They are read-only, and are served by threads separate from the loop. There is no authentication, so the server listens
+on the loopback address unless another one is given. At most `_MOST` requests are served at once, each within
+`_PATIENCE_S`. Further connections are closed immediately.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _TEXT = (("Content-Type", "text/plain; charset=utf-8"), ("Cache-Control", "no-st
 
 
 class Address(NamedTuple):
-    """Where to listen. port 0: a free one."""
+    """An address to listen on. Port 0 selects a free port."""
 
     host: str
     port: int
@@ -39,7 +39,7 @@ class Address(NamedTuple):
 
 
 def address_of(text: str, option: str = "--http") -> Address:
-    """`9464`, `:9464`, `0.0.0.0:9464`, `[::1]:9464`. Raises `UsageError`, which names the option."""
+    """Parse `9464`, `:9464`, `0.0.0.0:9464` or `[::1]:9464`. Raises a `UsageError` that names the option."""
     found = re.fullmatch(r"(?:(\[[0-9a-fA-F:.]+\]|[^\[\]:\s]*):)?([0-9]{1,5})", text)
     if found is None or int(found[2]) > 65_535:
         raise UsageError(f"{option} {text!r}: write a port, or host:port, such as 9464 or 0.0.0.0:9464")
@@ -54,7 +54,7 @@ class _Server(ThreadingMixIn, WSGIServer):
         super().__init__(*words)
 
     def server_bind(self) -> None:
-        """Without asking for the machine's name, which may take long where no name server answers."""
+        """Bind without looking up the host name, which can be slow if no name server responds."""
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         self.socket.bind(self.server_address)
         self.server_address = self.socket.getsockname()
@@ -62,7 +62,7 @@ class _Server(ThreadingMixIn, WSGIServer):
         self.setup_environ()
 
     def process_request(self, request: Any, client_address: Any) -> None:
-        """Give a request its thread, or close it where too many are served."""
+        """Start a thread for the request, or close the connection if too many requests are in progress."""
         if self._free.acquire(blocking=False):
             super().process_request(request, client_address)
         else:
@@ -76,7 +76,7 @@ class _Server(ThreadingMixIn, WSGIServer):
             self._free.release()
 
     def handle_error(self, request: Any, client_address: Any) -> None:
-        """Somebody hung up: no news."""
+        """Ignore the error, which normally means that the client disconnected."""
 
 
 class _ServerV6(_Server):
@@ -87,10 +87,10 @@ class _Handler(WSGIRequestHandler):
     timeout = _PATIENCE_S
 
     def log_message(self, *words: Any) -> None:
-        """Probes come every second; nobody reads that."""
+        """Log nothing, because probes arrive every second."""
 
     def address_string(self) -> str:
-        """Without asking a name server."""
+        """Return the client's IP address without a DNS lookup."""
         return str(self.client_address[0])
 
 
@@ -116,7 +116,7 @@ def _pages(pulse: Pulse, registry: CollectorRegistry) -> WSGIApplication:
 
 
 def serve_pages(address: Address, pulse: Pulse, registry: CollectorRegistry) -> Address:
-    """Serve until the process ends; where. Raises `UsageError` for an address that cannot be had."""
+    """Serve until the process ends, and return the bound address. Raises `UsageError` if it cannot be bound."""
     kind = _ServerV6 if ":" in address.host else _Server
     try:
         server = make_server(*address, _pages(pulse, registry), kind, _Handler)

@@ -1,13 +1,13 @@
-"""OpenTelemetry traces, by batch: a producer's `traceparent` leads to the certified entry.
+"""OpenTelemetry traces, one span per batch, which link a producer's `traceparent` to the certified entry.
 
-| span | from | to |
+| span | starts when | ends when |
 | --- | --- | --- |
-| `finality ingest` | a batch was read from the sources | the input holds it |
-| `finality certify` | the leader read the batch's events from the input | the certified log holds what came of them |
+| `finality ingest` | a batch was read from the sources | it is in the input topic |
+| `finality certify` | the leader read the batch's events from the input | their results are in the certified log |
 
-A batch of one trace becomes a part of it; one of several is linked to each, as OpenTelemetry has it for messages. Only
-sampled traces count. Where spans go is said by OpenTelemetry's own variables; without an endpoint there are none, and
-nothing here runs. It needs the extra `traces`.
+If a batch belongs to one trace, its span becomes part of that trace. If it belongs to several, the span links to each,
+following OpenTelemetry's conventions for messaging. Only sampled traces are considered. OpenTelemetry's standard
+environment variables configure the exporter, and without an endpoint nothing here runs. Requires the `traces` extra.
 """
 
 from __future__ import annotations
@@ -31,12 +31,12 @@ if TYPE_CHECKING:
 __all__ = ["TracedInput", "TracedSources", "Traces", "open_traces"]
 
 _ENDPOINTS = ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT")
-_MOST_LINKS = 128  # the library's own limit for one span
-_MOST_WAITING = 1_000  # batches of a partition that are not certified
+_MOST_LINKS = 128  # The library's own limit for one span.
+_MOST_WAITING = 1_000  # The maximum number of uncertified batches tracked per partition.
 
 
 def open_traces(bound: Mapping[str, str], log: Log) -> Traces | None:
-    """Traces of this process, None where nobody has asked for any. bound: who it is."""
+    """Set up tracing for this process, or return None if it is not configured. `bound` identifies the process."""
     if not any(map(os.environ.get, _ENDPOINTS)) or os.environ.get("OTEL_SDK_DISABLED", "").lower() == "true":
         return None
     try:
@@ -65,7 +65,10 @@ class Traces:
         self._tracer = tracer
 
     def batch(self, name: str, began_ns: int, parents: Iterable[str], **values: int) -> None:
-        """A span that ends now. began_ns: wall clock. parents: distinct `traceparent` values."""
+        """Write a span that ends now.
+
+        `began_ns` is wall-clock time, and `parents` are distinct `traceparent` values.
+        """
         from opentelemetry.trace import Link, SpanKind, get_current_span
         from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
@@ -95,7 +98,7 @@ def _parents(headers: Iterable[Headers]) -> dict[str, None]:
                 found[value.decode("ascii", "replace")] = None
             elif value and name == TRACES:
                 found |= dict.fromkeys(value.decode("ascii", "replace").split(" "))
-    found.pop("-", None)  # in a pack: an event without one
+    found.pop("-", None)  # In a packed record, "-" marks an event without a `traceparent`.
     return found
 
 
@@ -130,7 +133,7 @@ class TracedSources:
 
 
 class _Batch(NamedTuple):
-    """Events of one partition that were read at once. upto: the input position behind them."""
+    """Events of one partition that were read together. `upto` is the input position after them."""
 
     began: int
     upto: int
@@ -139,7 +142,9 @@ class _Batch(NamedTuple):
 
 
 class TracedInput:
-    """The reconciler's input reader and step hook: batches are traced from `poll` until their block has landed."""
+    """Wraps the reconciler's input reader and step hook, to trace each batch from `poll` until its block is
+    in the log.
+    """
 
     def __init__(self, inner: RecordReader, probe: StepHook, replicas: Mapping[int, Replica], traces: Traces) -> None:
         self._inner = inner
@@ -154,7 +159,7 @@ class TracedInput:
         return getattr(self._inner, name)
 
     def poll(self, limit: int, timeout_s: float) -> list[Record]:
-        """See `RecordReader.poll`. What the last call returned has been folded by now."""
+        """See `RecordReader.poll`. The records from the previous call have been processed by now."""
         self._keep()
         batch = self._inner.poll(limit, timeout_s)
         self._read_at = time.time_ns()
