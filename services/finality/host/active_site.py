@@ -1,7 +1,7 @@
-"""Which site is active, according to the control topics of all sites.
+"""Determines which site is active, from the control topics of all sites.
 
 The highest epoch in any control topic wins. The topics are read once at the start and followed afterwards, so a query
-never waits and sees a failover within a second. A site that is unreachable adds nothing: the last answer stays.
+never waits, and sees a failover within a second. If a site is unreachable, what was last read from it still applies.
 """
 
 from __future__ import annotations
@@ -24,11 +24,13 @@ from finality.settings import Context
 
 __all__ = ["ActiveSiteCheck", "Epoch"]
 
-_REMOTE_S = 3.0  # at the start, for each other site
+_REMOTE_S = 3.0  # The timeout for each other site at the start.
 
 
 class Epoch(NamedTuple):
-    """The active site, whether a forced failover made it active, and the commands of a control topic that knows it."""
+    """The active site, whether a forced failover made it active, and the commands of a control topic that has this
+    epoch.
+    """
 
     active: ActiveSite
     is_forced: bool

@@ -14,7 +14,9 @@ Runners = Callable[[], Sequence[Runner]]
 
 
 class HostPulse(Pulse):
-    """The process is alive while all components are, and ready while all that gate its readiness are."""
+    """The process is alive if all components are alive, and ready if all components with `gates_readiness`
+    are ready.
+    """
 
     def __init__(self, runners: Runners) -> None:
         super().__init__()

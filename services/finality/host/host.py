@@ -32,8 +32,9 @@ _WAKE_S = 0.5  # A signal that is delivered to another thread does not interrupt
 class Host:
     """Runs components until a signal arrives or one of them fails. `form` is the log format, text or json.
 
-    figures: further metrics of the process. timeout_s: the watchdog's limit for a step, or 0 for none. is_on_trial:
-    a reload is being probed, so a component that starts now is on trial too.
+    `figures` returns further metrics of the process. `timeout_s` returns the watchdog's limit for a step, or 0 for
+    none. `is_on_trial` is set while reloaded settings are being tested, so a component that starts then is on trial
+    too.
     """
 
     def __init__(self, form: str, signals: Sequence[signal.Signals] = (signal.SIGTERM, signal.SIGINT)) -> None:
@@ -113,7 +114,7 @@ class Host:
         self._wake.put(None)
 
     def _on_hangup(self, number: int, frame: FrameType | None) -> None:
-        """SIGHUP asks for a reload, unless it means that the terminal of this process was closed."""
+        """Request a reload on SIGHUP, or shut down if the signal means that this process's terminal was closed."""
         if all(map(os.isatty, self._terminals)):
             self._reloads.put(None)
         else:
@@ -148,7 +149,9 @@ class Host:
                 SERVICE_LOG.event("not_drained", text, "warning")
 
     def _report(self, runner: Runner, error: BaseException) -> None:
-        """In text format the command's last line gives the cause, so only the component needs to be named here."""
+        """Log the failure. In text format, only the component is named, because the command's last line gives the
+        cause.
+        """
         code, write = getattr(error, "exit_code", 1), runner.log.write  # A stuck thread may hold the log's lock.
         if self._form == "json":
             text = str(error) if isinstance(error, FinalityError) else f"unexpected {type(error).__name__}"

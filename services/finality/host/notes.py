@@ -1,8 +1,8 @@
-"""One consumer of the notes topics for all components of a process.
+"""Shares one consumer of the notes topics among all components of a process.
 
-Each component gets a view with its own copy of the notes, because components read and change notes on their own
-threads without locking. A view exchanges changes with the shared consumer whenever its owner calls `follow` or
-`settle`, which is also when an unshared consumer would read and write.
+Each component gets a view with its own copy of the notes, because components read and change notes on their own threads
+without locking. A view exchanges changes with the shared consumer whenever its owner calls `follow` or `settle`, which
+is also when an unshared consumer would read and write.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from finality.core.notes import Followed, Notes
 __all__ = ["NotesHub", "NotesView"]
 
 _PLACE = "host"
-_BUSY_S = 0.1  # `follow` waits no longer for a component that is waiting for Kafka
+_BUSY_S = 0.1  # The longest that `follow` waits for another component that is waiting for Kafka.
 
 
 class _Journal(Notes):
@@ -28,7 +28,7 @@ class _Journal(Notes):
     def __init__(self) -> None:
         super().__init__()
         self._fresh: dict[bytes, bytes] = {}
-        self.dropped: tuple[int, list[bytes]] | None = None  # when ended notes were dropped, and their keys
+        self.dropped: tuple[int, list[bytes]] | None = None  # When expired notes were dropped, and their keys.
 
     def drop_ended(self, now: int, home: str | None = None) -> list[bytes]:
         """See `Notes.drop_ended`."""
@@ -57,7 +57,7 @@ class NotesHub:
         self.followed = follow(self._journal)
         self.lock = threading.Lock()
         self._latest: dict[bytes, bytes] = {}
-        self.dropped_at = 0  # when the consumer last dropped ended notes; each view then does the same
+        self.dropped_at = 0  # When the consumer last dropped expired notes. Each view then does the same.
         self._views: WeakSet[NotesView] = WeakSet()
 
     def view(self, closed: Callable[[], None] = lambda: None, kinds: Sequence[Collection[Any]] = ()) -> NotesView:
@@ -101,7 +101,7 @@ class NotesView:
         self._journal = _Journal()
         self._dropped_at = 0
         self.notes: Notes = self._journal
-        self.inbox: dict[bytes, bytes] = {}  # guarded by the hub's lock
+        self.inbox: dict[bytes, bytes] = {}  # Guarded by the hub's lock.
 
     @property
     def trouble(self) -> str:
@@ -123,7 +123,7 @@ class NotesView:
             raise DependencyError("the notes topic is not accepting records; try again")
 
     def close(self) -> None:
-        """Hand over what is left and detach from the shared consumer."""
+        """Pass on the remaining changes, and detach from the shared consumer."""
         closed, self._closed = self._closed, None
         if closed is not None:
             self.follow()
@@ -132,7 +132,10 @@ class NotesView:
             closed()
 
     def _exchange(self, work: Callable[[], None], timeout_s: float) -> bool:
-        """Hand over this view's changes, do the work, and take the other views'. False if the hub stayed busy."""
+        """Pass on this view's changes, run `work`, and receive the other views' changes.
+
+        Returns False on a lock timeout.
+        """
         hub = self._hub
         if not hub.lock.acquire(timeout=timeout_s):
             return False
@@ -151,7 +154,7 @@ class NotesView:
         return True
 
     def receive(self, notes: dict[bytes, bytes]) -> None:
-        """Take in notes that the shared consumer already has."""
+        """Apply notes that the shared consumer already has."""
         for key, value in notes.items():
             if key.startswith(self._prefixes):
                 self._journal.read(_PLACE, key, value)

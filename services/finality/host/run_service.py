@@ -14,7 +14,7 @@ __all__ = ["run_service"]
 def run_service(build: Callable[[], Loop], bound: Mapping[str, str], http: str, wait_s: float, form: str) -> None:
     """Run one component until SIGTERM.
 
-    bound: its labels in log lines and metrics. http: the address of the health endpoints, or "". wait_s: how long it
-    waits for its dependencies at the start. form: the log format.
+    `bound` holds its labels for log lines and metrics. `http` is the address of the health endpoints, or "". `wait_s`
+    is how long it waits for its dependencies at the start, and `form` is the log format.
     """
     Host(form).run(Runner(bound, build, Policy(wait_s, is_main=True)), http)

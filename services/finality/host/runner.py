@@ -1,4 +1,4 @@
-"""One component on a thread of its own: built with retries, stepped until it is stopped, then closed.
+"""Runs one component on its own thread: builds it with retries, steps it until it is stopped, and closes it.
 
 A reload, the watchdog or an error can make the same runner close its component and build it again.
 """
@@ -51,9 +51,11 @@ class Phase(Enum):
 class Policy(NamedTuple):
     """How the host treats a component.
 
-    wait_s: how long the component waits for its dependencies at the start. is_main: it uses the log of the process and
-    reports the process-wide metrics. may_be_fenced: losing its role is not fatal. gates_readiness: the process is
-    ready only while this component is. restarts: an error restarts the component instead of ending the process.
+    - `wait_s` is how long the component waits for its dependencies at the start.
+    - With `is_main`, it uses the log of the process and reports the process-wide metrics.
+    - With `may_be_fenced`, losing its role is not fatal.
+    - With `gates_readiness`, the process is ready only while this component is.
+    - With `restarts`, an error restarts the component instead of ending the process.
     """
 
     wait_s: float
@@ -87,7 +89,7 @@ class Runner:
         self._stop = Stop()
         self._is_ending = self._is_pausing = False
         self._done = threading.Event()
-        self._failures = 0  # since the component was last stable
+        self._failures = 0  # The failures since the component was last stable.
         self._built_at = 0.0
         self._has_worked = False
 
@@ -197,7 +199,7 @@ class Runner:
             collect_closed()
         while True:
             self.phase = Phase.BUILDING
-            self._stop.asked = False  # Before the flags are read, so that no request is missed.
+            self._stop.asked = False  # This is reset before the flags are read, so that no request is missed.
             if self._is_ending or not self._is_pausing:
                 return
             self.phase = Phase.PAUSED
@@ -224,7 +226,10 @@ class Runner:
         self._report("stopped", "has stopped")
 
     def _built(self) -> Loop:
-        """Settings that worked before can fail only because a file or a server has changed, so that is waited out."""
+        """Build the component, and retry on a `UsageError` if the same settings have worked before.
+
+        Such an error can only mean that a file or a server has changed, which may be temporary.
+        """
         try:
             return self._build()
         except UsageError as error:
@@ -255,7 +260,7 @@ def made_progress() -> None:
 
 
 def collect_closed() -> None:
-    """Running loops freeze the heap, which would keep the connections of a closed component open."""
+    """Collect a closed component. Running loops freeze the heap, which would otherwise keep its connections open."""
     gc.unfreeze()
     gc.collect()
     gc.freeze()

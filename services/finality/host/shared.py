@@ -30,18 +30,20 @@ _T = TypeVar("_T")
 class Shared:
     """The job index, the notes consumer and the active-site check of one site.
 
-    The host and each component that uses them call `retain` and `release`; the last release closes them. A component
-    that is built without a host therefore cleans up when it is closed. `index_file` None means a temporary file.
+    The host and each component that uses them call `retain` and `release`, and the last release closes them. A
+    component that is built without a host therefore cleans up when it is closed. If `index_file` is None, a temporary
+    file is used.
 
-    Three things outlast a component that is rebuilt. kept: see `keep`. sockets: the listening sockets by address, on
-    which connections wait meanwhile. renewed: when the settings of each receiver last changed, in ms UTC.
+    Three attributes survive when a component is rebuilt. `kept` is described at `keep`. `sockets` holds the listening
+    sockets by address, on which connections queue in the meantime. `renewed` holds when each receiver's settings last
+    changed, in ms UTC.
     """
 
     def __init__(self, context: Context, site: str, index_file: Path | None = None) -> None:
         self.context = context
         self.site = site
         self._index_file = index_file
-        self.index_path = ""  # absolute, once the index exists
+        self.index_path = ""  # The absolute path, once the index exists.
         self._folder: tempfile.TemporaryDirectory[str] | None = None
         self.kept: dict[str, object] = {}
         self.sockets: dict[tuple[str, int], socket.socket] = {}
@@ -76,7 +78,7 @@ class Shared:
         return self._index is not None
 
     def keep(self, component: str, read: Callable[[], _T]) -> _T:
-        """What a component has read from files. It stays the same until a reload has validated other files."""
+        """Cache what a component has read from files. It changes only when a reload has validated new files."""
         if component not in self.kept:
             self.kept[component] = read()
         return cast(_T, self.kept[component])
@@ -89,7 +91,7 @@ class Shared:
             return cast(_T, self._singletons[kind])
 
     def adopt(self, context: Context, kept: dict[str, object], receivers: Collection[str], reconnects: bool) -> None:
-        """Take other settings. With `reconnects`, all components must be closed, and the resources are created anew."""
+        """Switch to new settings. With `reconnects`, all components must be closed, and the resources are recreated."""
         self.context, self.kept = context, kept
         self.renewed |= dict.fromkeys(receivers, time.time_ns() // 10**6)
         if reconnects:
@@ -112,7 +114,7 @@ class Shared:
             return self._active
 
     def topics_changed(self) -> None:
-        """The site has a new topic generation."""
+        """Make the job index check its topics soon, because the site has a new topic generation."""
         if self._index is not None:
             self._index.check_topics_soon()
 

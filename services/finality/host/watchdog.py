@@ -28,7 +28,7 @@ __all__ = ["TIMEOUT_S", "Watchdog"]
 
 TIMEOUT_S = 60.0
 _TICK_S = 0.5
-_INTERRUPT, _RESTART = 1.5, 2.0  # times the limit
+_INTERRUPT, _RESTART = 1.5, 2.0  # Multiples of the step's time limit.
 _FIRST_STEP = 10  # The first step may load a saved state.
 _MOST_DOUBLINGS = 4
 _CLOSING_S = 30.0
@@ -36,7 +36,10 @@ _FRAMES = 14
 
 
 class _Watch:
-    """The current step of one component. stage: 1 once it was logged, 2 once interrupted, 3 once given up."""
+    """The current step of one component.
+
+    `stage` is 1 once it was logged, 2 once interrupted, and 3 once given up on.
+    """
 
     def __init__(self) -> None:
         self.stuck_s = self.limit_s = 0.0
@@ -44,7 +47,10 @@ class _Watch:
 
 
 class Watchdog:
-    """timeout_s: returns the current limit, or 0 for none. fail: ends the process because of a component."""
+    """Watches the components' steps.
+
+    `timeout_s` returns the current limit, or 0 for none, and `fail` ends the process.
+    """
 
     def __init__(
         self,
@@ -77,7 +83,7 @@ class Watchdog:
             sentinel.wait()
 
     def figures(self) -> list[Figure]:
-        """The metrics."""
+        """Return the watchdog's metrics."""
         stuck = {runner.name: int(watch.stage > 0) for runner, watch in self._watches.items()}
         interrupts = {name: self._interrupts[name] for name in (*stuck, *self._interrupts)}
         return [
@@ -86,7 +92,7 @@ class Watchdog:
         ]
 
     def tick(self) -> None:
-        """Look at every component once. Each call counts as half a second."""
+        """Check every component once. Each call counts as half a second."""
         timeout_s = self._timeout_s()
         self._watches = {runner: self._watches.get(runner) or _Watch() for runner in self._runners()}
         for runner, watch in self._watches.items():
@@ -107,7 +113,11 @@ class Watchdog:
             self._stop.wait(_TICK_S)
 
     def _beat(self, form: str) -> None:
-        """Without a sentinel, only a held interpreter lock goes unnoticed, and /livez still shows that."""
+        """Send the sentinel a heartbeat, starting it if necessary.
+
+        Errors are ignored. Without a sentinel, only a held interpreter lock goes unnoticed, and /livez still shows
+        that.
+        """
         with suppress(OSError):
             if self._sentinel is None and self._timeout_s():
                 script = Path(__file__).with_name("sentinel.py")
@@ -149,13 +159,13 @@ def _limit_s(runner: Runner, timeout_s: float, interrupts: int) -> float:
 
 
 def _stack_of(runner: Runner) -> str:
-    """The innermost frames first, on one line."""
+    """Return the component's stack on one line, innermost frame first."""
     frame = sys._current_frames().get(runner.thread_id)
     frames = list(traceback.walk_stack(frame))[:_FRAMES] if frame is not None else []
     return " < ".join(f"{row.f_globals.get('__name__')}:{line} in {row.f_code.co_name}" for row, line in frames)
 
 
 def _log(runner: Runner, event: str, text: str) -> None:
-    """This bypasses the lock of the component's log, which the stuck thread may hold."""
+    """Log an error without taking the lock of the component's log, which the stuck thread may hold."""
     with suppress(OSError, ValueError):
         SERVICE_LOG.write("error", event, text, runner.labels)

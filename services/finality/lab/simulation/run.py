@@ -1,4 +1,4 @@
-"""One seed, from its beginning to its verdict; and a failing one with as few faults as it takes."""
+"""Runs one seed from start to result, and shrinks a failing seed to the fewest faults that still fail."""
 
 from __future__ import annotations
 
@@ -30,12 +30,15 @@ __all__ = ["Outcome", "run_seed", "shrink"]
 _OPENING = 30 * SECOND
 _LOAD = 12
 _PATIENCE = 40 * SECOND
-_AGAIN = 2 * SECOND  # between two whole judgements, of which a copy that lags a moment may need another
+_AGAIN = 2 * SECOND  # The pause between two full checks. A copy that lags briefly may need a second check.
 
 
 class Outcome(NamedTuple):
-    """What became of a seed. steps: named steps taken, by name. seconds: simulated. events: things that happened.
-    trace: a fingerprint of all of it, lines: its end."""
+    """The result of one seed.
+
+    `steps` counts the named steps that were reached, `seconds` is simulated time, and `events` is the number of
+    scheduler events. `trace` is a hash of the whole trace, and `lines` are its last lines.
+    """
 
     seed: int
     faults: list[Fault]
@@ -55,7 +58,11 @@ def run_seed(
     keep: Sequence[int] | None = None,
     jobs: int = 40,
 ) -> Outcome:
-    """Run a seed. faults: instead of those that it draws. keep: numbers of those that happen, None for all."""
+    """Run one seed.
+
+    `faults` replaces the faults that the seed would draw. `keep` holds the indexes of the faults to inject, or is None
+    for all.
+    """
     world = World(str(seed))
     kind = world.dice("sites").random()
     signs = 0.45 < kind < 0.55 and can_sign()
@@ -86,7 +93,7 @@ def run_seed(
 
 
 def shrink(outcome: Outcome, fails: Callable[[Sequence[Fault]], bool]) -> list[Fault]:
-    """Leave out every fault without which the seed still fails."""
+    """Remove every fault without which the seed still fails, and return the rest."""
     kept = list(outcome.faults)
     for fault in outcome.faults:
         fewer = [row for row in kept if row is not fault]
@@ -106,7 +113,7 @@ def _play(
         return [Finding("STUCK", "the first command was not certified", "; ".join(site.stops))]
     if has_chains:
         work.checks.append(Chains(site, work, _LOAD * SECOND).findings)
-    bursts = 20 if world.dice("bursts").random() < 0.5 else 10_000  # many at once come in packs
+    bursts = 20 if world.dice("bursts").random() < 0.5 else 10_000  # Events that arrive in a burst are packed.
     for send in work.sends:
         at = int(send.at * bursts) * _LOAD * SECOND // bursts
         world.after(at, lambda send=send: _send(site, *send[1:]))  # type: ignore[misc]
@@ -124,7 +131,7 @@ def _play(
 
 
 def _settle(world: World, site: SimulatedSite, work: Work) -> list[Finding]:
-    """Wait until everything has been processed, and judge it."""
+    """Wait until everything has been processed, and check the invariants."""
     said = Said(site)
     findings: list[Finding] = []
     judged_at = -_AGAIN
@@ -179,7 +186,7 @@ def _command(site: SimulatedSite, text: str) -> None:
 
 
 def _order(site: SimulatedSite, **fields: Any) -> None:
-    """Give a command to the site that leads; while a takeover is under way, a little later."""
+    """Send a command to the active site. During a failover, retry a little later."""
     leading = site.leading
     log = control_of(leading.cluster)
     if log.active != leading.home:
@@ -189,7 +196,7 @@ def _order(site: SimulatedSite, **fields: Any) -> None:
 
 
 def _has_commands(site: SimulatedSite) -> bool:
-    """Every partition has all commands, so that no job is older than its contract, and none is lost."""
+    """Return whether every partition has all commands, so that none is lost and no job precedes its contract."""
     if site.takeover:
         return has_all_commands(site)
     wanted = len(site.cluster.topics["control"][0].records) - 1

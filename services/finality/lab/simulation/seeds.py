@@ -1,7 +1,7 @@
-"""Many seeds, on all cores: what failed, how little of it suffices, and which steps were taken at all.
+"""Runs many seeds on all cores, and reports the failures, their minimal faults, and which steps were reached.
 
-A seed that failed once goes into a *corpus*, with its faults written out, since a later version draws others from the
-same seed. A corpus is run before new seeds are.
+A seed that has failed goes into a *corpus* with its faults written out, because a later version may draw different
+faults from the same seed. The corpus is run before any new seeds.
 """
 
 from __future__ import annotations
@@ -26,8 +26,11 @@ __all__ = ["Case", "Report", "Summary", "add_to_corpus", "read_corpus", "run_cas
 
 
 class Case(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What to run. faults: None to let the seed draw them from `kinds`. keep: numbers of those to keep, None for all.
-    found: what was wrong when it came into a corpus."""
+    """One simulation to run.
+
+    If `faults` is None, the seed draws them from `kinds`. `keep` holds the indexes of the faults to inject, or is None
+    for all. `found` is the failure for which the case was added to a corpus.
+    """
 
     seed: int
     kinds: tuple[str, ...] = KINDS
@@ -37,7 +40,7 @@ class Case(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Report(NamedTuple):
-    """A case and what became of it. kept: numbers of the faults that suffice, where it failed."""
+    """A case and its result. If it failed, `kept` holds the indexes of the faults that are enough to reproduce that."""
 
     case: Case
     outcome: Outcome
@@ -45,7 +48,7 @@ class Report(NamedTuple):
 
 
 class Summary:
-    """Reports, added up. seconds: simulated ones."""
+    """The totals over many reports. `seconds` is simulated time."""
 
     def __init__(self) -> None:
         self.began = time.monotonic()
@@ -66,20 +69,20 @@ class Summary:
 
     @property
     def minutes(self) -> float:
-        """Real minutes since the beginning."""
+        """The real time since the start, in minutes."""
         return (time.monotonic() - self.began) / 60
 
     @property
     def missed(self) -> list[str]:
-        """Named steps that no seed came to."""
+        """The named steps that no seed reached."""
         known = {step for steps in STEPS.values() for step in steps}
         return sorted(known - self.steps.keys())
 
 
 def run_cases(cases: Sequence[Case], processes: int = 0, until_broken: bool = False) -> Iterator[Report]:
-    """Run cases, in processes of their own where there are several. processes: 0 = one for each core.
+    """Run the cases, in parallel processes if there are several. With `processes` = 0, there is one per core.
 
-    until_broken: end with the first that fails, as it is, without looking for the faults that suffice.
+    With `until_broken`, stop at the first failure and do not shrink it.
     """
     count = min(processes or os.cpu_count() or 1, len(cases))
     work = _run_once if until_broken else _run
@@ -98,8 +101,10 @@ def run_cases(cases: Sequence[Case], processes: int = 0, until_broken: bool = Fa
 
 
 def _keep_to_a_core(processes: int, begun: Synchronized[int]) -> None:
-    """The threads of a simulation run one at a time, and waking one on another core costs more than its turn. So where
-    the processes take all cores anyway, each stays on its own."""
+    """Pin this worker process to its own core, if the workers occupy all cores anyway.
+
+    The threads of a simulation run one at a time, and waking one on another core costs more than the work it then does.
+    """
     if not hasattr(os, "sched_setaffinity") or len(cores := sorted(os.sched_getaffinity(0))) != processes:
         return
     with begun.get_lock():
@@ -108,7 +113,7 @@ def _keep_to_a_core(processes: int, begun: Synchronized[int]) -> None:
 
 
 def read_corpus(path: Path) -> list[Case]:
-    """The cases of a corpus, one JSON document a line; none where there is no file. Raises `UsageError`."""
+    """Read a corpus, which has one JSON case per line. A missing file is empty. Raises `UsageError`."""
     if not path.exists():
         return []
     lines = path.read_bytes().splitlines()
@@ -119,7 +124,7 @@ def read_corpus(path: Path) -> list[Case]:
 
 
 def add_to_corpus(path: Path, reports: Iterable[Report]) -> None:
-    """Keep what failed, each with the faults that suffice."""
+    """Add the failed cases to a corpus, each with its minimal faults."""
     known = {(case.seed, case.faults) for case in read_corpus(path)}
     with path.open("ab") as file:
         for report in reports:

@@ -1,4 +1,4 @@
-"""Keys of simulated voters, the same in every run. Signed votes need a library that is an extra."""
+"""Signing keys for simulated voters, identical in every run. Signed votes require an optional library."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ __all__ = ["Signer", "can_sign", "signers_of"]
 
 
 class Signer(NamedTuple):
-    """key: the public one, as it stands in genesis. sign: 64 bytes for a message."""
+    """`key` is the public key as it appears in the genesis record. `sign` returns a message's 64-byte signature."""
 
     key: str
     sign: Callable[[bytes], bytes]
 
 
 def can_sign() -> bool:
-    """The library is installed."""
+    """Return whether the `cryptography` library is installed."""
     try:
         import cryptography  # noqa: F401
     except ModuleNotFoundError:
@@ -25,7 +25,7 @@ def can_sign() -> bool:
 
 
 def signers_of(voters: Iterable[str]) -> dict[str, Signer]:
-    """By voter."""
+    """Return a signer for each voter, by voter ID."""
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
     keys = {voter: Ed25519PrivateKey.from_private_bytes(voter.encode().ljust(32)) for voter in voters}

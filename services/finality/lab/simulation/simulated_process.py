@@ -1,4 +1,4 @@
-"""One simulated process through all its lives: its links, its clock, and what a fault has in store for it."""
+"""One simulated process across its restarts: its network links, its clock, and the faults pending for it."""
 
 from __future__ import annotations
 
@@ -14,24 +14,26 @@ from finality.lab.simulation.world import Task, World
 
 __all__ = ["WALL", "DamagedReader", "Loop", "Process"]
 
-WALL = 1_700_000_100_000_000_000  # the wall clock at the beginning
+WALL = 1_700_000_100_000_000_000  # The wall-clock time at the start of a simulation.
 
 
 class Loop(Protocol):
-    """What every service is."""
+    """The interface of every simulated service."""
 
     def step(self) -> int:
-        """One round."""
+        """Run one iteration."""
 
     def close(self) -> None:
-        """Free what it holds."""
+        """Release the service's resources."""
 
 
 class Process:
-    """kafka, far, redis: its ways to the brokers of its site, of the other one, and to the vote store.
+    """A simulated process, which also serves as its service's clock and step hook.
 
-    skew: what its clock is wrong by (ns). trap: the step at which a fault waits.
-    lies: how many damaged records it will believe."""
+    `kafka`, `far` and `redis` are its links to its own site's brokers, the other site's brokers and the vote store.
+    `skew` is its clock error in ns. `trap` is a step and the fault to trigger there. `lies` is the number of input
+    records that it will read corrupted.
+    """
 
     def __init__(self, world: World, name: str) -> None:
         self.name = name
@@ -41,7 +43,7 @@ class Process:
         self.redis = NetworkLink(world, f"{name}/redis", 150)
         self.skew = 0
         self.trap: tuple[str, Callable[[], None]] | None = None
-        self.wakes_at = 0  # from a pause at a step, which outlasts the other faults
+        self.wakes_at = 0  # When a pause at a step ends. Such a pause can outlast the other faults.
         self.lies = 0
         self.has_lied = False
         self.is_stopping = False  # it has received SIGTERM
@@ -53,19 +55,19 @@ class Process:
 
     @property
     def life(self) -> str:
-        """The name of the present life; reconcilers take it as their boot id."""
+        """A name that is unique to this start of the process. Reconcilers use it as their boot ID."""
         return f"{self.name}.{self.lives}"
 
     def wall_ns(self) -> int:
-        """Its own clock."""
+        """Return the process's wall-clock time, including its skew."""
         return WALL + self.world.now + self.skew
 
     def monotonic_ns(self) -> int:
-        """Never goes back."""
+        """Return the simulated time, which never goes back."""
         return self.world.now
 
     def at(self, step: str, partition: int) -> None:
-        """A named step: noted, and the place where a fault may wait."""
+        """Record a named step in the trace, and trigger the fault that is pending at that step, if any."""
         self.world.note(step, partition)
         if self.trap is not None and self.trap[0] == step:
             strike, self.trap = self.trap[1], None
@@ -73,14 +75,14 @@ class Process:
 
 
 class DamagedReader(ModelReader):
-    """The input reader of a process. On a machine with bad memory it changes the ending of a job."""
+    """An input reader that can simulate bad memory, by changing a job's SUCCEEDED to FAILED."""
 
     def __init__(self, cluster: ModelCluster, process: Process, starts: Mapping[int, int]) -> None:
         super().__init__(cluster, process.kafka, "input", starts)
         self._process = process
 
     def poll(self, limit: int, timeout_s: float) -> list[Record]:
-        """The records, one of them perhaps damaged."""
+        """Return the next records, of which one may be corrupted."""
         records = super().poll(limit, timeout_s)
         for place, record in enumerate(records):
             if self._process.lies and record.value is not None and b'"SUCCEEDED"' in record.value:

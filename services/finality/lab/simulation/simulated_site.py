@@ -1,8 +1,8 @@
-"""The product's own loops as simulated processes, wired to the models: one site, or two with copiers between them.
+"""Runs the product's own loops as simulated processes on the models, at one site or at two joined by copiers.
 
-At the second site standby replicas fold the copy and compare it with the copied log, and a projector writes its plain
-topics and its table of jobs. It may take over (`takeover.py`); then ingest runs there, too, and reads the first one's
-sources.
+At the second site, standby replicas process the copied input and compare the result with the copied log, and a
+projector writes that site's output topics and job table. The second site may become active (`takeover.py`). Ingest then
+runs there too, and reads the first site's sources.
 """
 
 from __future__ import annotations
@@ -60,18 +60,18 @@ __all__ = [
 ]
 
 PARTITIONS = 2
-MEMORY = 3_600 * SECOND  # for finished jobs; only a long stop outlasts it
+MEMORY = 3_600 * SECOND  # How long finished jobs are remembered. Only a long stop exceeds it.
 VOTERS = ("r1", "r2", "r3")
 PROCESSES = (*VOTERS, "i1", "i2", "p1", "p2")
 STANDBY = ("d1", "d2")
-COPIERS = ("c1", "c2")  # they overlap, which must do no harm
-FAR = (*STANDBY, "q1")  # all that lives at the second site; q1: its projector
-TAKERS = ("j1", "j2")  # ingest that writes there after a takeover
+COPIERS = ("c1", "c2")  # Both run at once, which must be harmless.
+FAR = (*STANDBY, "q1")  # The processes at the second site. q1 is its projector.
+TAKERS = ("j1", "j2")  # The ingest processes of the second site after a failover.
 _OPTIONS = ReconcilerOptions(busy_exchange_ms=10, poll_ms=50, flush_ms=1_000)
 
 
 class Place(NamedTuple):
-    """Where the logs of a site lie, its vote store and its table of jobs."""
+    """The storage of one site: its Kafka cluster, its vote store and its job table."""
 
     home: Home
     cluster: ModelCluster
@@ -81,26 +81,29 @@ class Place(NamedTuple):
 
 
 class Projection:
-    """What a projector's process does: plain topics, and the table of jobs."""
+    """The loop of a projector process, which writes the output topics and the job table."""
 
     def __init__(self, plain: Projector, model: ReadModelWriter) -> None:
         self.plain = plain
         self.model = model
 
     def step(self) -> int:
-        """A step of each."""
+        """Run one step of each writer."""
         return self.plain.step() + self.model.step()
 
     def close(self) -> None:
-        """Close both."""
+        """Close both writers."""
         self.plain.close()
         self.model.close()
 
 
 class SimulatedSite:
-    """See the module's head. names: processes that should live. second: the other site, None without one. stops:
-    services that ended for good, with the reason. forgets: finished jobs are soon beyond memory. signs: voters sign
-    what they say."""
+    """The simulated deployment: its storage and its processes.
+
+    `names` lists the processes that should be running. `second` is the second site, or None. `stops` lists the services
+    that stopped permanently, with the reason. With `forgets`, finished jobs are forgotten quickly. With `signs`, voters
+    sign their votes.
+    """
 
     def __init__(
         self,
@@ -128,7 +131,7 @@ class SimulatedSite:
         if self.second is not None:
             self.places.append(self.second)
         self.forgets = forgets
-        self.fold = fold  # the version that it begins with
+        self.fold = fold  # The initial fold version.
         fixed = Parameters(digest_every=20, memory=str(MEMORY), max_finished=3 if forgets else 10**6)
         nonce = sha256(world.seed.encode()).hexdigest()[:32]
         self.signers = signers_of(VOTERS) if signs else {}
@@ -143,14 +146,14 @@ class SimulatedSite:
         self.processes: dict[str, Process] = {}
         self.stops: list[str] = []
         self.is_stopped = False  # While this is set, the end of an earlier fault restarts no process.
-        self.gaps: list[Gap] = []  # source records that were lost unread, and named
-        self.takeover = ""  # its kind, once it was ordered
-        self.met_at = 0  # when sites that were parted saw each other again
+        self.gaps: list[Gap] = []  # Source records that were deleted unread and declared as gaps.
+        self.takeover = ""  # The kind of failover, once one has been started.
+        self.met_at = 0  # When the link between the sites was restored.
 
-    # -- processes ----------------------------------------------------------------------------
+    # Processes.
 
     def start(self, name: str) -> None:
-        """Begin a life of a process, if it does not live."""
+        """Start a process unless it is already running."""
         if self.is_stopped:
             return
         process = self.processes.setdefault(name, Process(self.world, name))
@@ -159,20 +162,20 @@ class SimulatedSite:
             process.task = self.world.start(name, lambda: self._live(process))
 
     def kill(self, name: str) -> None:
-        """SIGKILL. What it had sent may still land."""
+        """Kill a process as with SIGKILL. Records that it has already sent may still be written."""
         process = self.processes[name]
         self._free(process)
         if process.task is not None:
             self.world.kill(process.task)
 
     def living(self) -> Iterator[tuple[Process, Loop]]:
-        """Processes that run, or stand still, with their services."""
+        """Yield the running or paused processes, each with its service."""
         for process in self.processes.values():
             if process.loop and process.task and not (process.task.is_done or process.task.is_killed):
                 yield process, process.loop
 
     def _live(self, process: Process) -> None:
-        """Run the service as its process does: wait for what is away, end at what cannot be healed by waiting."""
+        """Run the service as a real process would: retry while a dependency is down, and exit on a permanent error."""
         while True:
             process.lives += 1
             self.world.note("start", process.name)
@@ -189,11 +192,11 @@ class SimulatedSite:
                 loop.close()
                 self._free(process)
                 if isinstance(error, IntegrityFault) and error.name == "RETENTION_OVERTOOK" and process.name[0] == "i":
-                    self.gaps += close_gaps(self.group)  # somebody reads the message, and does what it says
+                    self.gaps += close_gaps(self.group)  # An operator follows the advice in the error message.
                 elif error.exit_code != 3 and not (self.takeover and isinstance(error, Fenced)):
                     self.stops.append(f"{process.name}: {error}")
                     return
-                self.world.sleep(SECOND)  # its supervisor starts it again
+                self.world.sleep(SECOND)  # The supervisor restarts it.
             except Exception as error:
                 where = traceback.extract_tb(error.__traceback__)[-1]
                 self.stops.append(f"{process.name}: {type(error).__name__}: {error} at {where.name}:{where.lineno}")
@@ -214,7 +217,7 @@ class SimulatedSite:
             free()
         process.free = []
 
-    # -- wiring -------------------------------------------------------------------------------
+    # Building the services.
 
     def _build(self, process: Process) -> Loop:
         kind = process.name[0]
@@ -226,12 +229,12 @@ class SimulatedSite:
         return self._projector(process) if kind in "pq" else self._reconciler(process)
 
     def place_of(self, name: str) -> Place:
-        """The site where a process lives."""
+        """Return the site at which a process runs."""
         return self.places[name in (*FAR, *TAKERS)]
 
     @property
     def leading(self) -> Place:
-        """The site where things go on in the end."""
+        """The site that is active at the end of the run."""
         return self.places[-1] if self.takeover else self.places[0]
 
     def _reconciler(self, process: Process) -> Loop:
@@ -278,7 +281,8 @@ class SimulatedSite:
         reader = ModelGroupReader(self.group, link, owed)
         appender = open_appender(process, place.cluster, "input", None)
         control = open_reader(process, place.cluster, "control")
-        is_later = place is not self.places[0]  # it reads the first site's sources, and may begin before it should
+        # The second site's ingest reads the first site's sources, and may start before its site is active.
+        is_later = place is not self.places[0]
         is_open = partial(self._is_open, place)
         reads = partial(self._reads_packs, place)
         roles = Roles(place.home, control, ControlLog(), self._others(process, place), is_open, is_later, reads)
@@ -288,7 +292,9 @@ class SimulatedSite:
         return Ingest(reader, appender, PARTITIONS, choose, process, process, None, options, roles=roles, watch=reader)
 
     def _is_open(self, place: Place, epoch: int) -> bool:
-        """A site's log names it as active in every partition, so its input does, too."""
+        """Return whether the site's log names it as active in every partition, which implies that its input
+        does too.
+        """
         is_open = all((tip.epoch, tip.active) == (epoch, place.home) for tip in self.tips(place))
         if not is_open:
             self.world.sleep(100 * MS)
@@ -298,7 +304,7 @@ class SimulatedSite:
         return all(tip.fold > 1 and tip.active == place.home for tip in self.tips(place))
 
     def tips(self, place: Place) -> Iterator[LogTip]:
-        """What a reader of a site's log has accepted, by partition."""
+        """Yield the tip of each partition of a site's log, as a reader would accept it."""
         for partition in range(PARTITIONS):
             view = LogView(self.genesis, partition, place.home)
             for record in place.cluster.topics["log"][partition].records:
@@ -306,7 +312,7 @@ class SimulatedSite:
             yield view.tip
 
     def _lag(self, process: Process, place: Place) -> ModelLag:
-        """All sources lie at the first site."""
+        """Return the lag monitor for a process. All sources are at the first site."""
         is_near = place is self.places[0]
         return ModelLag(self.group, process.kafka if is_near else process.far, is_near)
 
@@ -338,11 +344,11 @@ class SimulatedSite:
 
 
 def owed_sources(site: SimulatedSite) -> dict[tuple[str, int], int]:
-    """The least source offsets that the first site took in and the second may lack."""
+    """Return the lowest source offsets that the first site has ingested and the second site may be missing."""
     assert site.second is not None
     found: dict[tuple[str, int], int] = {}
     for old, new in zip(site.cluster.topics["input"], site.second.cluster.topics["input"], strict=True):
-        tail = InputTail(site.second.home)  # copies that land behind the epoch command do not count
+        tail = InputTail(site.second.home)  # Records copied after the epoch command are rejected.
         counted = [record for record in new.records if not tail.take(record) and COPY in dict(record.headers)]
         marks = [mark for record in counted if (mark := decode_copy(dict(record.headers).get(COPY))) is not None]
         behind = marks[-1].offset + 1 if marks else 0

@@ -1,11 +1,11 @@
-"""The second site takes over in a simulated run: what a person orders, and what then must hold.
+"""Simulates a failover to the second site: the operator's commands, and the invariants that must then hold.
 
 | kind | what happens |
 | --- | --- |
-| planned | the command goes into the control topic of the site that leads; the other site's gets it once copied |
-| lost | the first site is dead, and nobody reaches its brokers until faults end; the second one is told to lead |
-| cut | the same, but the first site lives on, and everybody there believes to lead |
-| hasty (only in a list of faults) | the second site is told to lead while nothing is wrong with the first |
+| planned | the command goes to the active site's control topic, and to the other site's once the copy is complete |
+| lost | the first site is dead and its brokers are unreachable until the faults end; the second is made active |
+| cut | the same, but the first site keeps running and still considers itself active |
+| hasty (only in an explicit fault list) | the second site is made active although the first is healthy |
 """
 
 from __future__ import annotations
@@ -37,11 +37,11 @@ __all__ = [
 TAKEOVERS = ("planned", "lost", "cut")
 _FOREVER = 2**62
 _UNTOLD = 6 * SECOND
-_ENDS_WITHIN = 4 * SECOND  # a process that just began reads everything first
+_ENDS_WITHIN = 4 * SECOND  # A process that has just started reads everything first.
 
 
 def control_of(cluster: ModelCluster) -> ControlLog:
-    """The commands of a site that count."""
+    """Return the accepted commands in a site's control topic."""
     log = ControlLog()
     for record in cluster.topics["control"][0].records:
         log.read(record)
@@ -49,8 +49,11 @@ def control_of(cluster: ModelCluster) -> ControlLog:
 
 
 def take_over(site: SimulatedSite, kind: str) -> None:
-    """Order it, and start what follows from it. The command refuses where fold version 1 rules; then it is given again
-    after the switch, unless all faults have ended meanwhile."""
+    """Start a failover of the given kind.
+
+    The real command is refused under fold version 1. In that case it is retried after the version switch, unless all
+    faults have ended by then.
+    """
     assert site.second is not None
     if site.takeover or site.met_at:
         return
@@ -75,11 +78,11 @@ def take_over(site: SimulatedSite, kind: str) -> None:
 
 
 def _part(site: SimulatedSite, kind: str) -> None:
-    """Nothing crosses between the sites any more."""
+    """Cut all links between the sites."""
     for name in list(site.processes):
         process = site.processes[name]
         if name[0] == "c":
-            process.kafka.cut_until = _FOREVER  # a copier's near brokers are those that it reads from
+            process.kafka.cut_until = _FOREVER  # A copier's `kafka` link leads to the site that it reads from.
         else:
             process.far.cut_until = _FOREVER
             if kind == "lost" and site.place_of(name) is site.places[0]:
@@ -87,7 +90,7 @@ def _part(site: SimulatedSite, kind: str) -> None:
 
 
 def _tell_when_copied(site: SimulatedSite, order: bytes) -> None:
-    """The second site's control gets the command once its logs hold it everywhere."""
+    """Append the command to the second site's control topic once every partition of its log contains it."""
     assert site.second is not None
     if all(_is_passed_on(site, partition) for partition in range(PARTITIONS)):
         site.second.cluster.append("control", 0, None, order, ((KIND, COMMAND),))
@@ -96,7 +99,7 @@ def _tell_when_copied(site: SimulatedSite, order: bytes) -> None:
 
 
 def _is_passed_on(site: SimulatedSite, partition: int) -> bool:
-    """The second site's log names it as active."""
+    """Return whether this partition of the second site's log names that site as active."""
     place = site.second
     assert place is not None
     records = place.cluster.topics["log"][partition].records
@@ -107,7 +110,7 @@ def _is_passed_on(site: SimulatedSite, partition: int) -> bool:
 
 
 def _give_again(site: SimulatedSite) -> None:
-    """Commands that only a part of the partitions had folded, as soon as the copy has ended everywhere."""
+    """Reissue the commands that only some partitions had processed, once copying has ended in all partitions."""
     assert site.second is not None
     place = site.second
     commands = [_commands_in(place, partition) for partition in range(PARTITIONS)]
@@ -122,7 +125,7 @@ def _give_again(site: SimulatedSite) -> None:
 
 
 def _commands_in(place: Place, partition: int) -> dict[tuple[int, int], bytes]:
-    """The commands that the fold of a partition takes, by epoch and number."""
+    """Return the accepted commands in a partition's input, by epoch and number."""
     found: dict[tuple[int, int], bytes] = {}
     for record in accepted_input(place, partition):
         known = decode_command(record.value or b"") if (KIND, COMMAND) in record.headers else None
@@ -132,7 +135,7 @@ def _commands_in(place: Place, partition: int) -> dict[tuple[int, int], bytes]:
 
 
 def has_all_commands(site: SimulatedSite) -> bool:
-    """Every partition of the second site took the same contracts, and all that its control topic holds."""
+    """Return whether all partitions of the second site have the same contracts, including all in its control topic."""
     assert site.second is not None
     wanted = {_contract(row.value) for row in control_of(site.second.cluster).commands}
     found = [set(map(_contract, _commands_in(site.second, number).values())) for number in range(PARTITIONS)]
@@ -145,8 +148,11 @@ def _contract(value: bytes) -> bytes:
 
 
 def meet_again(site: SimulatedSite) -> None:
-    """The sites see each other again. The old one's control topic gets the command, too, but not at once: its services
-    have to hear of it from the other site."""
+    """Record that the sites are connected again.
+
+    The old site's control topic gets the failover command only after a delay, so that its services have to learn of the
+    failover from the other site.
+    """
     site.met_at = site.world.now
     site.world.after(_UNTOLD, lambda: _tell_old_site(site))
 
@@ -159,7 +165,7 @@ def _tell_old_site(site: SimulatedSite) -> None:
 
 
 def accepted_input(place: Place, partition: int) -> list[Record]:
-    """The input records that count at a site, as if each had been written there."""
+    """Return the input records that a site accepts, as if each had been written there rather than copied."""
     tip, found = InputTip(), []
     for record in place.cluster.topics["input"][partition].records:
         answer = accept_input(record.key, record.value, record.headers, tip, place.home)
@@ -170,21 +176,27 @@ def accepted_input(place: Place, partition: int) -> list[Record]:
 
 
 def _has_just_woken(site: SimulatedSite, author: str, at: int) -> bool:
-    """Who stood still in the middle of an append ends it before he can hear of anything."""
+    """Return whether the process has just resumed.
+
+    If paused during an append, it completes that before it reads anything.
+    """
     process = site.processes.get(author.partition(".")[0])
     return process is not None and 0 <= at - process.wakes_at < SECOND
 
 
 def check_passed_on(site: SimulatedSite, partition: int, new: LogReport) -> list[Finding]:
-    """The old site's log is sound in itself; after a planned takeover it is a prefix of the new one's, and its input
-    has no place for anything more."""
+    """Check that the old site's log is consistent after a failover.
+
+    After a planned switchover, it must also be a prefix of the new site's log, and must end with the epoch command.
+    """
     old = site.places[0]
     topics = old.cluster.topics
     report = check_log(
         site.genesis, partition, old.home, *(topics[name][partition].records for name in ("input", "log"))
     )
     findings = [row._replace(place=f"old site, {row.place}") for row in report.findings]
-    findings = [row for row in findings if row.name != "BEHIND"]  # what follows its end is another site's to certify
+    # Input after the end of this log is certified by the new site.
+    findings = [row for row in findings if row.name != "BEHIND"]
     if site.takeover != "planned":
         place = topics["log"][partition]
         late = [

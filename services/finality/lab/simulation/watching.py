@@ -1,9 +1,9 @@
-"""What must hold at every moment, not only in the end: checked whenever a record lands.
+"""Checks the invariants that must hold at every moment, whenever a record is written.
 
-| finding | says |
+| finding | meaning |
 | --- | --- |
-| TICK_AHEAD | log time passed a moment that a quorum of clocks had not reached |
-| LOG_AHEAD | the second site held an outcome before it held the events that it came from (I9) |
+| TICK_AHEAD | log time advanced to a time that a quorum of clocks had not reached |
+| LOG_AHEAD | the second site had an outcome before it had the events that caused it (I9) |
 """
 
 from __future__ import annotations
@@ -25,16 +25,19 @@ _RECENT = 15 * SECOND
 
 
 class TickWatch:
-    """Sees every tick that lands, and the clocks of the voters at that moment."""
+    """Compares every tick that is written with the voters' clocks at that moment."""
 
     def __init__(self, site: SimulatedSite) -> None:
         self._site = site
-        self._before: list[tuple[int, int]] = []  # (when, by how much the quorum's clock was wrong)
+        self._before: list[tuple[int, int]] = []  # Pairs of a time and the quorum's clock error at that time.
         self.findings: list[Finding] = []
         site.cluster.watch = self._see
 
     def note_clocks(self) -> None:
-        """To be called whenever a clock changes: what was true a moment ago may still be on its way."""
+        """Record the quorum's clock error.
+
+        Call this whenever a clock changes, since an earlier tick may be in flight.
+        """
         skews = sorted(
             (self._site.processes[name].skew for name in VOTERS if name in self._site.processes), reverse=True
         )
@@ -54,7 +57,7 @@ class TickWatch:
 
 
 class CopyWatch:
-    """Sees every record that lands at the second site, and how far its input has come by then."""
+    """Compares every block written at the second site with how far that site's input has been copied."""
 
     def __init__(self, site: SimulatedSite) -> None:
         self.findings: list[Finding] = []

@@ -1,7 +1,7 @@
-"""Jobs whose endings are known by construction, told in a way that invites trouble.
+"""Generates jobs with known outcomes, and sends their events in ways that provoke bugs.
 
-The events of one job lie in several source partitions, so that they may arrive in any order; some are told twice, some
-records are no events at all. `wanted` is what every undisturbed or disturbed run must say in the end.
+The events of one job are spread over several source partitions, so they can arrive in any order. Some are sent twice,
+and some records are not valid events. `wanted` holds the outcomes that every run must reach, with or without faults.
 """
 
 from __future__ import annotations
@@ -29,13 +29,13 @@ spec:
   settle: none
 """
 CONTRACTS = (_CONTRACT.format("silent", "3s") + "  limits: {runTime: 1s}\n", _CONTRACT.format("timely", "8s"))
-LATE_CONTRACT = _CONTRACT.format("nobody", "1h")  # a command that comes while things go wrong
+LATE_CONTRACT = _CONTRACT.format("nobody", "1h")  # This contract is applied while faults are active.
 _ENDINGS = {"SUCCEEDED": "SATISFIED", "FAILED": "VIOLATED", "CANCELLED": "CANCELLED"}
 _BASE = 1_700_000_000_000_000_000
 
 
 class Send(NamedTuple):
-    """A record for a source topic. at: part of the load's time that has passed, 0 to 1."""
+    """A record to send to a source topic. `at` is its time as a fraction of the load period, from 0 to 1."""
 
     at: float
     topic: str
@@ -44,8 +44,11 @@ class Send(NamedTuple):
 
 
 class Work:
-    """sends: in order of time. wanted: (phase, outcome) by job key. unsure: jobs whose outcome is left open.
-    checks: further checks for the final judgement."""
+    """The workload of one run.
+
+    `sends` is in time order. `wanted` maps each job key to its expected (phase, outcome). `unsure` holds the jobs whose
+    outcome is not checked. `checks` are further checks to run at the end.
+    """
 
     def __init__(self, dice: Random, jobs: int) -> None:
         self.sends: list[Send] = []
@@ -59,7 +62,7 @@ class Work:
         self.sends.sort()
 
     def add_absurd(self, dice: Random, begin: float) -> None:
-        """Add jobs that end with no time or an absurd one. begin: as `Send.at`."""
+        """Add jobs whose final event has no time or an implausible one. `begin` is a fraction, like `Send.at`."""
         for at in ("", "-1", str(2**63 - 1), str(_BASE + 75 * 365 * 86_400 * 10**9)):
             job = f"default/sim/x/run/absurd-{len(self.wanted)}"
             self._tell(dice, min(begin + dice.random() * 0.1, 1), encode_event(Event(job=job, at=at, phase="FAILED")))
@@ -74,14 +77,15 @@ class Work:
         if kind != "run":
             at += 100 * 10**9 * (kind == "silent")  # This is near log time, so the run is overdue before it expires.
             self._tell(dice, begin * 0.9, encode_event(Event(job=job, at=str(at), attempt=1, phase="RUNNING")))
-            self.wanted[job] = ("RUNNING", "EXPIRED")  # for silence
-            if kind == "timely":  # it ends within a second, whatever keeps its end from being read
+            self.wanted[job] = ("RUNNING", "EXPIRED")  # It sends nothing more, so it expires.
+            if kind == "timely":  # It ends within a second, however late its final event is read.
                 self.wanted[job] = ("SUCCEEDED", "SATISFIED")
                 done = Event(job=job, at=str(at + 10**9), attempt=1, phase="SUCCEEDED")
                 self._tell(dice, begin * 0.9 + 0.08, encode_event(done))
             return
         ending = dice.choice((*_ENDINGS, "SUCCEEDED", ""))
-        attempts = dice.choice((1, 1, 2)) if ending else 1  # an end may be final before the next attempt is heard of
+        # A job that never ends gets one attempt, because a failed attempt could be finalized before the next is seen.
+        attempts = dice.choice((1, 1, 2)) if ending else 1
         for attempt in range(1, attempts + 1):
             phases = ["PENDING", "RUNNING", ending if attempt == attempts else "FAILED"]
             for phase in filter(None, phases):
@@ -97,7 +101,7 @@ class Work:
 
 
 def _described(event: Event, number: int) -> Event:
-    """Three jobs in four say who they are, each event a little differently. No dice are used, so seeds stay valid."""
+    """Add metadata that varies between events to three jobs in four. No randomness is used, so seeds stay valid."""
     if number % 4 == 0:
         return event
     if number % 4 == 1:

@@ -1,11 +1,11 @@
-"""Virtual time and processes: everything that happens, happens in one order, and the seed decides which.
+"""A deterministic scheduler with virtual time. The seed decides the order of all events.
 
-Each simulated process is a thread, so that the product's loops run as they are and can be stopped in the middle of a
-step; but only one thread runs at any time. Who waits hands the *baton* to whoever is next in time. So there are no
-races, and the same seed gives the same trace.
+Each simulated process is a thread, so the product's loops run unchanged and can be stopped in the middle of a step.
+Only one thread runs at a time: a thread that waits passes control (the `baton` lock) to the one that is due next. So
+there are no races, and the same seed gives the same trace.
 
-Random numbers come from named streams: leaving one fault out does not move the dice of the others, which is what makes
-shrinking possible.
+Random numbers come from named streams. Removing one fault therefore does not change the random numbers of the others,
+which makes shrinking possible.
 """
 
 from __future__ import annotations
@@ -49,27 +49,33 @@ def on_one_core() -> Iterator[None]:
 
 
 class Killed(BaseException):
-    """The process is dead; nothing of it may run on. No `except Exception` stops it."""
+    """Unwinds a killed process. It is a `BaseException`, so `except Exception` does not catch it."""
 
 
 class Task:
-    """One simulated process. frozen_until: it gets no time before (SIGSTOP). error: what ended it, if anything did."""
+    """One simulated process. It does not run before `frozen_until` (SIGSTOP).
+
+    `error` is the exception that ended it.
+    """
 
     def __init__(self, name: str) -> None:
         self.name = name
         self.baton = threading.Lock()
         self.baton.acquire()
         self.frozen_until = 0
-        self.turn = 0  # rises whenever it runs, so that older alarms find it gone
-        self.is_listening = False  # it waits for records, and may be woken by any
+        self.turn = 0  # Incremented whenever it runs, which invalidates older wake-ups.
+        self.is_listening = False  # It is waiting for records, and any new record may wake it.
         self.is_killed = False
         self.is_done = False
         self.error: Exception | None = None
 
 
 class World:
-    """See the module's head. now: ns since the beginning. steps: how often each named step was
-    taken. events: how many things happened."""
+    """The scheduler.
+
+    `now` is the time since the start in ns. `steps` counts how often each named step was reached, and `events` counts
+    the scheduler's events.
+    """
 
     def __init__(self, seed: str) -> None:
         self.seed = seed
@@ -81,18 +87,18 @@ class World:
         self._order = itertools.count()
         self.events = 0
         self._main = Task("main")
-        self._nature = Task("world")  # whom things happen to that no process does
+        self._nature = Task("world")  # The current task while a scheduled action runs outside any process.
         self.running = self._main
         self._threads: list[threading.Thread] = []
         self._tasks: list[Task] = []
         self._error: BaseException | None = None
 
     def dice(self, name: str) -> Random:
-        """A stream of random numbers of its own."""
+        """Return an independent, named stream of random numbers."""
         return Random(f"{self.seed}/{name}")
 
     def note(self, step: str, detail: object = "") -> None:
-        """One line of the trace."""
+        """Add a line to the trace, and count the step."""
         self.steps[step] += 1
         line = f"{self.now / SECOND:.6f} {self.running.name} {step} {detail}"
         self.lines.append(line)
@@ -100,15 +106,15 @@ class World:
 
     @property
     def trace(self) -> str:
-        """A fingerprint of everything noted so far."""
+        """A hash of the trace so far."""
         return self._hash.hexdigest()[:16]
 
     def after(self, delay: int, action: Callable[[], object]) -> None:
-        """Run `action` in `delay` ns. It may not wait."""
+        """Run `action` in `delay` ns. It must not sleep."""
         heapq.heappush(self._queue, (self.now + max(delay, 0), next(self._order), action))
 
     def start(self, name: str, body: Callable[[], None]) -> Task:
-        """Begin a process that runs `body`."""
+        """Start a process that runs `body`."""
         task = Task(name)
         thread = threading.Thread(target=self._live, args=(task, body), name=name, daemon=True)
         self._tasks.append(task)
@@ -118,7 +124,7 @@ class World:
         return task
 
     def sleep(self, delay: int) -> None:
-        """The running process waits `delay` ns, or less when somebody wakes it."""
+        """Suspend the running process for `delay` ns, or until it is woken."""
         me = self.running
         heapq.heappush(self._queue, (self.now + max(delay, 0), next(self._order), (me, me.turn)))
         self._hand_on(me)
@@ -128,21 +134,21 @@ class World:
             raise self._error
 
     def skip(self, delay: int) -> None:
-        """As `sleep`, for a time in which no process runs. It does not count as simulated time."""
+        """Like `sleep`, for a period in which no process runs. It does not count as simulated time."""
         self.skipped += delay
         self.sleep(delay)
 
     def pause(self, delay: int) -> None:
-        """The running process stands still for `delay` ns, whoever wants to wake it."""
+        """Suspend the running process for `delay` ns. It cannot be woken earlier."""
         self.running.frozen_until = self.now + delay
         self.sleep(delay)
 
     def wake(self, task: Task, delay: int = 0) -> None:
-        """Let a waiting process run in `delay` ns, should it still wait for the same thing then."""
+        """Wake a process in `delay` ns, unless it has run again by then."""
         heapq.heappush(self._queue, (self.now + delay, next(self._order), (task, task.turn)))
 
     def kill(self, task: Task) -> None:
-        """End a process where it stands. Raises `Killed` when it is the running one."""
+        """Kill a process at its current point. Raises `Killed` if it is the running one."""
         if task.is_done or task.is_killed:
             return
         task.is_killed = True
@@ -152,7 +158,7 @@ class World:
         self.wake(task)
 
     def close(self) -> None:
-        """End everything."""
+        """Kill all processes and join their threads."""
         self._queue.clear()
         for task in self._tasks:
             self.kill(task)
@@ -160,7 +166,7 @@ class World:
         for thread in self._threads:
             thread.join()
 
-    # -- the baton ----------------------------------------------------------------------------
+    # Passing control between threads.
 
     def _live(self, task: Task, body: Callable[[], None]) -> None:
         task.baton.acquire()
@@ -171,13 +177,13 @@ class World:
             pass
         except Exception as error:
             task.error = error
-        except BaseException as error:  # a mistake of the simulator itself
+        except BaseException as error:  # This is a bug in the simulator itself.
             self._error = error
         task.is_done = True
         self._hand_on(None)
 
     def _hand_on(self, me: Task | None) -> None:
-        """Let time go on until a process is due; return when it is `me`."""
+        """Advance time and run whatever is due. Return when it is the turn of `me`."""
         self.running = self._nature
         while True:
             at, _, what = heapq.heappop(self._queue)

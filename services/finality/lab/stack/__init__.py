@@ -1,4 +1,7 @@
-"""The local stack: real Kafka and a real Redis-compatible server with nothing but Python. See `stack`."""
+"""The local stack: real Kafka and a real Redis-compatible server, installed with Python alone.
+
+Start with `stack.py`.
+"""
 
 from finality.lab.stack.broker import LARGE_JVM, SMALL_JVM, Broker
 from finality.lab.stack.redis_server import RedisServer

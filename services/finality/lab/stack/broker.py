@@ -1,9 +1,9 @@
-"""One Apache Kafka broker, controller and broker in one process (KRaft), with the settings of a small honest cluster.
+"""One Apache Kafka broker in KRaft combined mode (broker and controller), configured as a small but safe cluster.
 
-Clients, brokers among each other, and controllers have a listener each: a proxy between clients and a broker (its port
-is what the broker advertises) then never stands between the brokers. Internal topics have few partitions, since each
-costs files and start time; their copies follow the size of the cluster. Nothing is created by mistake (no automatic
-topics) and no out-of-date copy may lead.
+Clients, inter-broker traffic and controllers each have their own listener. A proxy on the advertised client port
+therefore never affects traffic between brokers. Internal topics have few partitions, because each one costs files and
+startup time, and their replication factor follows the cluster size. Automatic topic creation and unclean leader
+election are disabled.
 """
 
 from __future__ import annotations
@@ -27,23 +27,23 @@ from finality.lab.stack.tcp_ports import HOST
 __all__ = ["LARGE_JVM", "SMALL_JVM", "Broker", "KafkaProgram"]
 
 SMALL_JVM = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xms256m", "-Xmx512m", "-XX:ActiveProcessorCount=2")
-LARGE_JVM = ("-XX:+UseG1GC", "-Xms1g", "-Xmx1g")  # for figures: all compilers, more heap
+LARGE_JVM = ("-XX:+UseG1GC", "-Xms1g", "-Xmx1g")  # For benchmarks: all JIT compilers and more heap.
 HUGE_PAGES = ("-XX:+UseTransparentHugePages",) if sys.platform == "linux" else ()  # They save a tenth of the CPU time.
-CHECKPOINT = "bootstrap.checkpoint"  # the feature levels of a new cluster
+CHECKPOINT = "bootstrap.checkpoint"  # This file holds the feature levels of a new cluster.
 DISTURBING = ("CLASSPATH", "JAVA_TOOL_OPTIONS", "_JAVA_OPTIONS", "JDK_JAVA_OPTIONS")
 
 
 class KafkaProgram:
-    """How a class of Kafka is run: a Java, the jars, and the archive of their classes."""
+    """What is needed to run a Kafka main class: a Java runtime, the jars, and their class data archive."""
 
     def __init__(self, java: Path, jars: Sequence[Path]) -> None:
         self._java = java
         self.archive = ClassArchive(java, jars)
-        self.checkpoint = jars[0].parent / CHECKPOINT  # of a folder that was formatted before
+        self.checkpoint = jars[0].parent / CHECKPOINT  # A copy from a data folder that was formatted earlier.
         self._class_path = os.pathsep.join(str(jar) for jar in jars)
 
     def command(self, scratch: Path, jvm: Sequence[str], *arguments: str) -> list[str]:
-        """The command line. scratch: for what Kafka's native libraries unpack, and the log settings."""
+        """Return the command line. `scratch` is a folder for unpacked native libraries and the logging settings."""
         settings = scratch / "log4j2.xml"
         write_file(settings, (files("finality.lab.stack") / "log4j2.xml").read_bytes())
         quiet = ["-XX:-UsePerfData", f"-Djava.io.tmpdir={scratch}", "-Djava.awt.headless=true"]
@@ -52,12 +52,12 @@ class KafkaProgram:
 
     @staticmethod
     def environment() -> dict[str, str]:
-        """The environment without what would change a Java behind our back."""
+        """Return the environment without the variables that would implicitly change the JVM's options."""
         return {key: value for key, value in os.environ.items() if key not in DISTURBING}
 
 
 class Broker(ServerProcess):
-    """A broker of a stack. `kill`, `stop`, `pause`, `resume` come from the process; `start` waits until it answers."""
+    """A broker of a stack. It inherits `kill`, `stop`, `pause` and `resume`, and `start` waits until it responds."""
 
     def __init__(self, plan: StackPlan, own: BrokerPlan, home: Path, program: KafkaProgram) -> None:
         super().__init__(own.name, home)
@@ -75,16 +75,16 @@ class Broker(ServerProcess):
 
     @property
     def bootstrap(self) -> str:
-        """Its own address, whatever it advertises."""
+        """The broker's own address, which may differ from the advertised one."""
         return f"{HOST}:{self.port}"
 
     def prepare(self) -> ServerProcess | None:
-        """Write the settings. Returns the started formatter of the data folder, or None when it is formatted."""
+        """Write the settings. Returns the running format tool, or None if the data folder is already formatted."""
         lines = [f"{key}={value}" for key, value in self.settings().items()]
         write_file(self._settings, ("\n".join(lines) + "\n").encode())
         if self._formatted():
             return None
-        shutil.rmtree(self.data, ignore_errors=True)  # a format that was cut short is no data
+        shutil.rmtree(self.data, ignore_errors=True)  # Remove what an interrupted format left behind.
         if self._format_alike():
             return None
         self._scratch.mkdir(parents=True, exist_ok=True)
@@ -96,17 +96,19 @@ class Broker(ServerProcess):
         return tool
 
     def formatted(self) -> None:
-        """Note that the data folder is whole, and whose it is; keep what is the same in every such folder."""
+        """Mark the data folder as fully formatted for this cluster, and cache the file that all such folders share."""
         write_file(self._marker, self._mark())
         if not self._program.checkpoint.exists():
             fresh = self._program.checkpoint.with_suffix(f".{os.getpid()}")
-            with suppress(OSError):  # a cache that cannot be written
+            with suppress(OSError):  # The cache may be read-only.
                 fresh.write_bytes((self.data / CHECKPOINT).read_bytes())
                 os.replace(fresh, self._program.checkpoint)
 
     def _format_alike(self) -> bool:
-        """Format without the tool, as it did before: what it writes differs in the ids only, and a Java takes a second
-        of processor time to say so."""
+        """Format the data folder from the cached file, and return False if there is none.
+
+        The format tool's output differs only in the IDs, and starting a JVM for it costs a second of CPU time.
+        """
         try:
             checkpoint = self._program.checkpoint.read_bytes()
         except OSError:
@@ -123,16 +125,16 @@ class Broker(ServerProcess):
         return True
 
     def begin(self, recording: bool = False) -> None:
-        """Start the process and return at once. recording: it may write down which classes it loads."""
+        """Start the process without waiting. With `recording`, it may record which classes it loads."""
         self._scratch.mkdir(parents=True, exist_ok=True)
         jvm = [*self._plan.jvm, *HUGE_PAGES, *(self._program.archive.recording() if recording else [])]
         command = self._program.command(self._scratch, jvm, "kafka.Kafka", str(self._settings))
         self.launch(command, self._program.environment(), self._home)
 
     def start(self, deadline_s: float = 60.0, progress: Callable[[str], None] = lambda line: None) -> None:
-        """Start again on the same ports and data; wait until it is back in its cluster.
+        """Restart the broker on the same ports and data, and wait until it has rejoined its cluster.
 
-        Raises `DependencyError` with its last words when it ends, or when `deadline_s` passes.
+        Raises `DependencyError` with its last logged error if it exits, or if `deadline_s` passes.
         """
         if self.pid is not None:
             return
@@ -140,11 +142,11 @@ class Broker(ServerProcess):
         await_all({self.name: (self, lambda: knows_itself(self.bootstrap, self.node))}, deadline_s, progress)
 
     def question(self, count: int) -> Callable[[], bool]:
-        """Whether it answers and knows `count` brokers of its cluster, to be asked again and again."""
+        """Return a check for polling, which is true once the broker responds and knows `count` brokers."""
         return lambda: knows(self.bootstrap, count)
 
     def settings(self) -> dict[str, str]:
-        """The whole properties file; `overrides` of the plan come last."""
+        """Return all broker properties. The plan's `overrides` take precedence."""
         own = self._own
         siblings = self._plan.of_site(self.site)
         copies = min(3, len(siblings))
@@ -187,7 +189,7 @@ class Broker(ServerProcess):
 
 
 def _topics(copies: int) -> Mapping[str, str]:
-    """Settings of topics. copies: 3 in a cluster of three, 1 in a cluster of one."""
+    """Return the topic settings. `copies` is the replication factor: 3 with three brokers, 1 with one."""
     in_sync = "2" if copies == 3 else "1"
     return {
         "auto.create.topics.enable": "false",

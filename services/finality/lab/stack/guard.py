@@ -1,8 +1,8 @@
-"""A stack that must not outlive its owner, whatever ends it: tests, the demo.
+"""Ensures that a stack does not outlive its owner, such as a test or the demo, however the owner ends.
 
-`kill -9` leaves no time to clean up, so another process does it. The guard holds the reading end of a pipe, the owner
-the only writing end; when the owner is gone, the pipe ends, and the guard ends and deletes the stack. It has a session
-of its own, so that nothing that ends the owner's group ends the guard.
+`kill -9` leaves the owner no time to clean up, so a separate guard process does it. The guard holds the read end of a
+pipe, and the owner holds the only write end. When the owner exits, the pipe closes, and the guard stops and deletes the
+stack. The guard runs in its own session, so a signal to the owner's process group does not reach it.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ TRIES = 600
 
 
 class Guard:
-    """Guards one stack's folder from now on, until `release`.
+    """Guards one stack's folder until `release` is called.
 
-    keep_data: stop the servers gracefully and delete nothing. holds: a file descriptor that the guard keeps open until
-    it exits, so that a lock on that file lasts until the cleanup is over.
+    With `keep_data`, it stops the servers gracefully and deletes nothing. `holds` is a file descriptor that the guard
+    keeps open until it exits, so that a lock on that file lasts until the cleanup is over.
     """
 
     def __init__(self, home: Path, keep_data: bool = False, holds: int | None = None) -> None:
@@ -39,13 +39,13 @@ class Guard:
         )
 
     def end(self) -> None:
-        """Let it clean up now, and wait until it has."""
+        """Make the guard clean up now, and wait until it has finished."""
         if self._process.stdin is not None:
             self._process.stdin.close()
         self._process.wait()
 
     def release(self) -> None:
-        """The owner has cleaned up itself."""
+        """Stop the guard without a cleanup, because the owner has done that itself."""
         if self._process.stdin is not None and not self._process.stdin.closed:
             self._process.stdin.write(b"released")
             self._process.stdin.close()
@@ -53,7 +53,7 @@ class Guard:
 
 
 def watch(home: Path, keep_data: bool = False) -> None:
-    """Wait for the owner's end, then clean up, unless it says that it did."""
+    """Wait until the owner exits, and then clean up unless the owner released the guard."""
     if sys.stdin.buffer.read() == b"released":
         return
     for _ in range(TRIES):

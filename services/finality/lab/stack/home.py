@@ -1,14 +1,14 @@
-"""The folder of a stack: who may work on it, the configuration that it leaves for other commands, and cleaning it up.
+"""Manages a stack's folder: its lock, the configuration that other commands read, and its cleanup.
 
 ```
-.finality/stack/current.toml        a copy of the configuration of the stack that came up last
+.finality/stack/current.toml        a copy of the configuration of the most recently started stack
 .finality/stack/NAME.lock           held while a command works on the stack
 .finality/stack/NAME/stack.json     the plan: names, ports, options
-.finality/stack/NAME/context.toml   sites as every command reads them
+.finality/stack/NAME/context.toml   the configuration of the sites, which every command reads
 .finality/stack/NAME/{config,data,logs,run,scratch}/
 ```
 
-Cleaning needs no plan: it ends what the records in `run/` name, so it works after any kind of death.
+The cleanup does not need the plan. It stops the processes recorded in `run/`, so it works after any kind of crash.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ PATIENCE_S = 20.0
 
 @contextmanager
 def alone(home: Path) -> Iterator[None]:
-    """Hold the stack against other commands. Raises `Failed` when one is at work on it."""
+    """Lock the stack against other commands. Raises `Failed` if another one holds the lock."""
     path = home.parent / f"{home.name}.lock"
     try:
         home.parent.mkdir(parents=True, exist_ok=True)
@@ -58,9 +58,9 @@ def alone(home: Path) -> Iterator[None]:
 
 
 def end_all(home: Path, gently: bool, spare: Collection[str] = ()) -> int:
-    """End every recorded process but those to spare; returns how many ran.
+    """Stop every recorded process that is not in `spare`, and return how many were running.
 
-    gently: SIGTERM to all at once, SIGKILL to those that stay; else SIGKILL.
+    With `gently`, all get SIGTERM at once, and those that do not exit get SIGKILL. Otherwise, all get SIGKILL.
     """
     running = [process for process in recorded(home) if process.name not in spare and process.pid is not None]
     for process in running:
@@ -89,7 +89,7 @@ def erase(home: Path, keep_logs: bool = False) -> None:
 
 
 def redis_urls(plan: StackPlan) -> dict[str, str]:
-    """Address of the vote store per site: one server, a database each."""
+    """Return the vote store's URL for each site. The sites share one server, with one database each."""
     base = plan.redis.url or f"redis://{HOST}:{plan.redis.port}/0"
     parts = urlsplit(base)
     number = parts.path.strip("/") or "0"
@@ -99,7 +99,7 @@ def redis_urls(plan: StackPlan) -> dict[str, str]:
 
 
 def context_text(plan: StackPlan) -> str:
-    """The configuration file of a stack."""
+    """Return the text of a stack's configuration file."""
     urls = redis_urls(plan)
     lines = ['namespace = "finality"']
     for site in plan.clusters:
@@ -116,13 +116,13 @@ def context_text(plan: StackPlan) -> str:
 
 
 def set_current(home: Path, text: str) -> None:
-    """Leave the configuration in the stack's folder and as the current one."""
+    """Write the configuration to the stack's folder and to `current.toml`."""
     write_file(home / "context.toml", text.encode())
     write_file(home.parent / "current.toml", text.encode())
 
 
 def unset_current(home: Path) -> None:
-    """Take the configuration away; the current one too, if it is this stack's."""
+    """Delete the stack's configuration, and also `current.toml` if it belongs to this stack."""
     current = home.parent / "current.toml"
     own = home / "context.toml"
     try:

@@ -1,7 +1,8 @@
-"""Waiting for servers: each is asked until it answers, dies, or the deadline passes; what is awaited has a name.
+"""Waits for servers to become ready, by polling each until it responds, it exits, or the deadline passes.
 
-A broker is ready when it answers a metadata request and knows every broker of its cluster: a listening port alone says
-nothing in KRaft, where ports open long before the broker has a controller. Redis is ready when it answers PING.
+A broker is ready when it responds to a metadata request and knows every broker of its cluster. An open port is not
+enough, because in KRaft mode ports open long before the broker has a controller. Redis is ready when it responds to
+PING.
 """
 
 from __future__ import annotations
@@ -23,8 +24,8 @@ __all__ = ["await_all", "explain", "knows", "knows_itself", "pings"]
 
 POLL_S = 0.05
 ASK_S = 2.0
-BROKER_S = 5.0  # a broker that shares its cores with others answers late
-TELL_S = 5.0  # of silence, then a line about what is still awaited
+BROKER_S = 5.0  # A broker that shares its cores with others responds slowly.
+TELL_S = 5.0  # The interval between progress messages that list the servers that are not ready yet.
 
 Question = Callable[[], bool]
 
@@ -32,9 +33,9 @@ Question = Callable[[], bool]
 def await_all(
     wanted: Mapping[str, tuple[ServerProcess | None, Question]], deadline_s: float, progress: Callable[[str], None]
 ) -> None:
-    """Wait until every question is answered with yes.
+    """Wait until every readiness check returns true.
 
-    Raises `DependencyError` as soon as a process has ended, or after `deadline_s` seconds, naming what is missing.
+    Raises a `DependencyError` that names the server as soon as its process exits, or after `deadline_s` seconds.
     """
     started = told = time.monotonic()
     missing = dict(wanted)
@@ -58,7 +59,7 @@ def await_all(
 
 
 def explain(process: ServerProcess, what: str) -> str:
-    """One line about a process that failed: its last words, the place of its log, and what to do."""
+    """Return one line about a failed process, with its last logged error, the path of its log, and advice."""
     words = process.last_words()
     free = os.statvfs(process.log.parent) if process.log.parent.exists() else None
     room = free.f_bavail * free.f_frsize if free else 1 << 40
@@ -75,17 +76,17 @@ def explain(process: ServerProcess, what: str) -> str:
 
 
 def knows(bootstrap: str, count: int) -> bool:
-    """Whether the broker there answers and knows that many brokers."""
+    """Return whether the broker responds and knows at least `count` brokers."""
     return len(_brokers(bootstrap)) >= count
 
 
 def knows_itself(bootstrap: str, node: int) -> bool:
-    """Whether the broker there answers and its controller lets it take part."""
+    """Return whether the broker responds and is registered with its controller."""
     return node in _brokers(bootstrap)
 
 
 def pings(url: str) -> bool:
-    """Whether a Redis-compatible server answers there."""
+    """Return whether a Redis-compatible server responds to PING at this URL."""
     client = redis.Redis.from_url(url, socket_connect_timeout=ASK_S, socket_timeout=ASK_S)
     try:
         return bool(client.ping())
@@ -101,7 +102,8 @@ def _brokers(bootstrap: str) -> set[int]:
         socket.create_connection((host, int(port)), ASK_S).close()
     except OSError:
         return set()
-    silent = logging.Logger("finality.stack.probe", logging.CRITICAL + 1)  # librdkafka tells every refused connection
+    # librdkafka would otherwise log every refused connection.
+    silent = logging.Logger("finality.stack.probe", logging.CRITICAL + 1)
     client = AdminClient({"bootstrap.servers": bootstrap, "log_level": 0}, logger=silent)
     try:
         return set(client.list_topics(timeout=BROKER_S).brokers)

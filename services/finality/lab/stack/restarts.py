@@ -49,7 +49,7 @@ class _Watched:
                 self._schedule(f"could not be started: {error}")
 
     def _has_died(self) -> bool:
-        """The record also tells of a server that another command has started in the meantime."""
+        """Also check the process record, which shows a server that another command has started in the meantime."""
         server = self._server
         return server.pid is None and any(row.name == server.name and row.pid is None for row in recorded(self._home))
 

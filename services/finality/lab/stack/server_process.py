@@ -1,8 +1,8 @@
-"""One server process that outlives the command which started it, and can be found again by any later command.
+"""A server process that outlives the command that started it, and that any later command can find again.
 
-The child itself writes its record (process id and time of birth) before it becomes the server, so there is no moment in
-which it runs unrecorded, whenever the starter dies. A record names a process only while the birth agrees: a number that
-the system gave to a stranger since is never signalled. The child has a session of its own: Ctrl-C does not reach it.
+The child writes its own record (its PID and start time) before it executes the server, so it never runs unrecorded,
+whenever its parent dies. A record identifies a process only while the start time matches, so a reused PID is never
+signalled. The child runs in its own session, so Ctrl-C does not reach it.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from finality.core.errors import DependencyError
 
 __all__ = ["ServerProcess", "recorded"]
 
-LOG_LIMIT = 16 << 20  # bytes; a longer log is put aside at the next start
+LOG_LIMIT = 16 << 20  # In bytes. A longer log is rotated at the next start.
 POLL_S = 0.02
-BIRTH_S = 2.0  # in which a child that was just forked has written its record
+BIRTH_S = 2.0  # The time that a newly forked child has to write its record.
 _BOOT = "/proc/sys/kernel/random/boot_id"
 _LAUNCH = f"""
 record=$1; shift
@@ -40,7 +40,7 @@ _DATED = re.compile(r"\d{4}-\d{2}-\d{2}T")
 
 
 class ServerProcess:
-    """A process by name. home: folder of the stack, with `run/NAME.pid` and `logs/NAME.log`."""
+    """A named process. `home` is the stack's folder, which holds `run/NAME.pid` and `logs/NAME.log`."""
 
     def __init__(self, name: str, home: Path) -> None:
         self.name = name
@@ -50,12 +50,13 @@ class ServerProcess:
         self._log_from = 0
 
     def launch(self, command: Sequence[str | Path], environment: Mapping[str, str], folder: Path) -> None:
-        """Start it and return at once. Raises `DependencyError` when it cannot be started at all."""
+        """Start the process without waiting. Raises `DependencyError` if it cannot be started at all."""
         for directory in (self.log.parent, self._record.parent):
             directory.mkdir(parents=True, exist_ok=True)
         if self.log.exists() and self.log.stat().st_size > LOG_LIMIT:
             os.replace(self.log, self.log.with_suffix(".log.1"))
-        self._record.write_bytes(b"")  # announced: whoever cleans up now waits for the child's own words
+        # An empty record makes a concurrent cleanup wait until the child has filled it in.
+        self._record.write_bytes(b"")
         with self.log.open("ab") as log:
             self._log_from = log.tell()
             self._child = subprocess.Popen(
@@ -70,7 +71,7 @@ class ServerProcess:
 
     @property
     def pid(self) -> int | None:
-        """Process id, or None when it does not run."""
+        """The process ID, or None if it is not running."""
         if self._child is not None:
             return self._child.pid if self._child.poll() is None else None
         return _named(self._record)
@@ -81,7 +82,7 @@ class ServerProcess:
         return None if self._child is None else self._child.poll()
 
     def signal(self, number: signal.Signals) -> bool:
-        """Send a signal. Returns whether there was a process to take it."""
+        """Send a signal, and return whether the process was running."""
         pid = self.pid
         if pid is None:
             return False
@@ -92,27 +93,27 @@ class ServerProcess:
         return True
 
     def kill(self) -> None:
-        """SIGKILL, and wait until it is gone."""
+        """Send SIGKILL, and wait until the process has exited."""
         self.signal(signal.SIGKILL)
         self.wait_gone(30.0)
 
     def pause(self) -> None:
-        """SIGSTOP: its connections stay, nothing is answered."""
+        """Send SIGSTOP. The process keeps its connections, but does not respond."""
         self.signal(signal.SIGSTOP)
 
     def resume(self) -> None:
-        """SIGCONT."""
+        """Send SIGCONT."""
         self.signal(signal.SIGCONT)
 
     def stop(self, patience_s: float = 20.0) -> None:
-        """SIGTERM (a paused process is resumed for it), and SIGKILL after `patience_s`."""
+        """Send SIGTERM, resuming the process if it is paused, and send SIGKILL after `patience_s`."""
         self.signal(signal.SIGTERM)
         self.signal(signal.SIGCONT)
         if not self.wait_gone(patience_s):
             self.kill()
 
     def wait_gone(self, patience_s: float) -> bool:
-        """Wait for the end. Returns False when it still runs after `patience_s`."""
+        """Wait until the process exits. Returns False if it is still running after `patience_s`."""
         deadline = time.monotonic() + patience_s
         while self.pid is not None:
             if time.monotonic() >= deadline:
@@ -122,7 +123,7 @@ class ServerProcess:
         return True
 
     def resident_bytes(self) -> int:
-        """Memory held; 0 when it does not run."""
+        """Return the resident memory, or 0 if the process is not running."""
         pid = self.pid
         if pid is None:
             return 0
@@ -134,7 +135,7 @@ class ServerProcess:
         return int(found.group(1)) * 1024 if found else 0
 
     def last_words(self) -> str:
-        """The log line of this run that tells most about a failure: the last error, else the last line."""
+        """Return the log line since this start that best explains a failure: the last error, or else the last line."""
         try:
             with self.log.open("rb") as log:
                 log.seek(self._log_from)
@@ -148,8 +149,10 @@ class ServerProcess:
 
 
 def _cause(lines: Sequence[str]) -> list[str]:
-    """Exceptions, outermost first, below the line with which a broker gives up; what it logs afterwards, while it takes
-    itself apart, are mere consequences."""
+    """Return the exceptions logged with a broker's fatal error, outermost first.
+
+    Errors that it logs later, while it shuts down, are only consequences.
+    """
     for place, line in enumerate(lines):
         if _GIVES_UP.search(line):
             trace = itertools.takewhile(lambda below: not _DATED.match(below), lines[place + 1 :])
@@ -158,12 +161,12 @@ def _cause(lines: Sequence[str]) -> list[str]:
 
 
 def recorded(home: Path) -> list[ServerProcess]:
-    """Every process that was ever started in this folder and has a record left, running or not."""
+    """Return every process that has a record in this folder, whether or not it is running."""
     return [ServerProcess(path.stem, home) for path in sorted((home / "run").glob("*.pid"))]
 
 
 def _named(record: Path) -> int | None:
-    """The process of a record, if that very process still runs."""
+    """Return the PID in a record, if that same process is still running."""
     lines = _lines(record)
     if lines is None:
         return None
@@ -195,7 +198,9 @@ def _lines(record: Path) -> list[str] | None:
 
 
 def _stat_fields(pid: int) -> list[str] | None:
-    """Fields of /proc/PID/stat after the name: [0] is the state, [19] the time of birth in ticks since boot."""
+    """Return the fields of /proc/PID/stat after the name. [0] is the state, and [19] the start time in ticks since
+    boot.
+    """
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     except OSError:

@@ -1,10 +1,10 @@
 """The local stack: two sites of real Apache Kafka and one Redis-compatible server, from Python packages alone.
 
-`Stack.start` brings it up and returns when every server answers; what was started outlives the starting process until
-`stop_all`. Both sites start side by side. A start that fails or is interrupted ends what it began. A stack that was
-left half started by a killed process is cleaned up first; one that ran before starts again on its data and ports.
+`Stack.start` starts both sites in parallel, and returns when every server responds. The servers outlive the starting
+process, until `stop_all` is called. A start that fails or is interrupted stops what it has started. If a killed process
+left a stack half started, that is cleaned up first. A stack that ran before restarts with its data and ports.
 
-Left out: security, more than one machine, brokers that are not controllers.
+It does not support security, more than one machine, or brokers that are not also controllers.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ __all__ = ["Cluster", "Stack", "silent", "stop_stack"]
 
 
 def silent(line: str) -> None:
-    """Take a line about progress and say nothing."""
+    """Discard a progress message."""
 
 
 class Cluster:
@@ -49,12 +49,12 @@ class Cluster:
 
     @property
     def advertised(self) -> str:
-        """The addresses that clients are told: proxies', where there are some."""
+        """The advertised addresses, which are those of the proxies if there are any."""
         return ",".join(f"{HOST}:{broker.advertised}" for broker in self.brokers)
 
 
 class Stack:
-    """A stack that was started. Made by `start` or `open`; as a context manager it is deleted at the end."""
+    """A stack, as returned by `start` or `open`. When used as a context manager, it is deleted on exit."""
 
     def __init__(self, home: Path, plan: StackPlan, program: KafkaProgram, redis_program: Path | None) -> None:
         self.home = home
@@ -88,15 +88,20 @@ class Stack:
         tied: bool = False,
         progress: Callable[[str], None] = silent,
     ) -> Stack:
-        """Bring a stack up in `directory/name` and wait until all of it answers.
+        """Start a stack in `directory/name`, and wait until all its servers respond.
 
-        port: the first of a block of ports, else free ones; advertised: broker name (`primary-1`) to the port that
-        clients are told; far: the same for clients of a second listener; overrides: broker settings, last word;
-        session_timeout_ms: after which a silent broker counts as dead; tied: the stack is ended and deleted when this
-        process ends, even by SIGKILL. A stack that already runs in this shape is taken as it is.
+        If the stack is already running with the same options, it is used as it is.
 
-        Raises `DependencyError` (no Java, no network, no room, port taken, a server does not start: nothing is left
-        running), `UsageError` (another shape than the stack that is there), `Failed` (another command is at work).
+        - `port` is the first of a block of ports. By default, free ports are chosen.
+        - `advertised` maps a broker's name (`primary-1`) to its advertised port. `far` does the same for a second
+          listener.
+        - `overrides` are broker settings that take precedence over all others.
+        - `session_timeout_ms` is the time after which a silent broker is considered dead.
+        - With `tied`, the stack is stopped and deleted when this process ends, even by SIGKILL.
+
+        Raises `DependencyError` if Java, the network, disk space or a port is unavailable, or a server does not start.
+        Nothing is left running then. Raises `UsageError` if the existing stack has different options, and `Failed` if
+        another command holds its lock.
         """
         wish = Wish(
             name=name,
@@ -136,7 +141,7 @@ class Stack:
 
     @classmethod
     def open(cls, home: Path) -> Stack:
-        """A stack that is there, running or not. Raises `UsageError` when the folder holds none."""
+        """Open an existing stack, whether or not it is running. Raises `UsageError` if the folder holds none."""
         plan = read_plan(home)
         if plan is None:
             raise UsageError(f"no stack in {home}: start it with 'finality stack up --name {home.name}'")
@@ -184,7 +189,7 @@ class Stack:
         return [broker for cluster in self._clusters.values() for broker in cluster.brokers]
 
     def stop_all(self, gently: bool = True) -> None:
-        """End every process; data and logs stay. gently: let them finish, else SIGKILL."""
+        """Stop every process, and keep the data and logs. Without `gently`, the processes get SIGKILL."""
         stop_stack(self.home, delete=False, gently=gently)
 
     def delete(self) -> None:
@@ -194,7 +199,7 @@ class Stack:
             self._guard.release()
 
     def heal(self, deadline_s: float = 60.0) -> None:
-        """Resume what is paused, start what is dead, wait until every broker knows its whole cluster again."""
+        """Resume paused servers, start dead ones, and wait until every broker knows its whole cluster again."""
         servers: list[ServerProcess] = [*self.every_broker, *([self.redis] if self.redis else [])]
         for server in servers:
             server.resume()
@@ -217,9 +222,9 @@ class Stack:
 
 
 def stop_stack(home: Path, delete: bool, gently: bool = True) -> int:
-    """End whatever runs of a stack, also one that was half started or whose plan is lost; returns how many ran.
+    """Stop a stack's processes, even if it is half started or its plan is lost, and return how many were running.
 
-    Raises `Failed` when another command is at work on it.
+    Raises `Failed` if another command holds the stack's lock.
     """
     home = home.absolute()
     with alone(home):

@@ -1,7 +1,7 @@
-"""What a stack consists of, written down before anything starts: names, ports, options, and how far the start came.
+"""The plan of a stack, which is saved before anything starts: its names, ports and options, and its startup phase.
 
-The file is `stack.json` in the stack's folder. `phase` is `starting` until every server answered once: a start that was
-killed is recognised by it and cleaned up by whoever comes next.
+The file is `stack.json` in the stack's folder. `phase` is `starting` until every server has responded once, so the next
+command can recognize a start that was killed, and clean it up.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ SITES = ("primary", "dr")
 
 
 class BrokerPlan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One combined broker and controller. advertised: the port that clients are told, a proxy's or its own.
+    """One combined broker and controller. `advertised` is the port given to clients, either its own or a proxy's.
 
-    far_port: of a second listener, 0 = none; who comes that way is told far_advertised, a proxy's port. So clients of
-    another site can be cut off while those of this one go on.
+    `far_port` is the port of a second listener, or 0 for none, and `far_advertised` is the proxy port that it
+    advertises. With it, clients from another site can be cut off while local clients keep working.
     """
 
     site: str
@@ -43,14 +43,14 @@ class BrokerPlan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class RedisPlan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Our own server (port), or one that was given (url)."""
+    """Either the `port` of the stack's own server, or the `url` of an external one."""
 
     port: int = 0
     url: str = ""
 
 
 class StackPlan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The whole stack. session_timeout_ms: after which a silent broker counts as dead."""
+    """The whole stack. `session_timeout_ms` is the time after which a silent broker is considered dead."""
 
     name: str
     kafka: str
@@ -69,7 +69,7 @@ class StackPlan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def shape(self) -> str:
-        """How many brokers per site, for people."""
+        """The number of brokers at each site, as text such as "3+1"."""
         return "+".join(str(len(self.of_site(site))) for site in self.clusters)
 
     @property
@@ -81,7 +81,7 @@ class StackPlan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def new_cluster_id() -> str:
-    """A cluster id as Kafka makes them; never with a leading '-', which its tool would take for an option."""
+    """Return a new ID in Kafka's format. It never starts with '-', which Kafka's tool would read as an option."""
     while True:
         made = base64.urlsafe_b64encode(uuid.uuid4().bytes).rstrip(b"=").decode()
         if made[0].isalnum():
@@ -89,7 +89,7 @@ def new_cluster_id() -> str:
 
 
 def read_plan(home: Path) -> StackPlan | None:
-    """The plan in a stack's folder, or None when there is none. Raises `UsageError` when it cannot be understood."""
+    """Return the plan in a stack's folder, or None if there is none. Raises `UsageError` if it is unreadable."""
     path = home / "stack.json"
     try:
         return msgspec.json.decode(path.read_bytes(), type=StackPlan)
@@ -102,12 +102,12 @@ def read_plan(home: Path) -> StackPlan | None:
 
 
 def write_plan(home: Path, plan: StackPlan) -> None:
-    """Put the plan down, whole or not at all."""
+    """Save the plan atomically."""
     write_file(home / "stack.json", msgspec.json.format(msgspec.json.encode(plan), indent=1) + b"\n")
 
 
 def write_file(path: Path, content: bytes) -> None:
-    """Replace a file by one rename."""
+    """Replace a file atomically, by a rename."""
     path.parent.mkdir(parents=True, exist_ok=True)
     fresh = path.with_name(path.name + ".fresh")
     fresh.write_bytes(content)

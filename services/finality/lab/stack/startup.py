@@ -1,7 +1,8 @@
-"""How a stack comes up: what is there already, which ports, format, start, wait; and the way back when that fails.
+"""Starts a stack: inspects what exists, chooses ports, formats, starts and waits, and rolls back on failure.
 
-The plan is written before the first process starts and says `starting` until all of them answered. So a killed start is
-seen by the next command; a failed one ends its processes, deletes data that it made itself, and keeps the logs.
+The plan is saved before the first process starts, and its phase is `starting` until all servers have responded. The
+next command can therefore detect a start that was killed. A start that fails stops its processes, deletes the data that
+it created, and keeps the logs.
 """
 
 from __future__ import annotations
@@ -28,13 +29,13 @@ from finality.lab.stack.tcp_ports import choose_ports, is_free, take_ports
 
 __all__ = ["Startup", "Wish"]
 
-TRIES = 3  # with ports of our own choice, when somebody was quicker
-ROOM_BYTES = 64_000_000  # per broker, before it holds anything
+TRIES = 3  # Attempts to start, if another process takes an automatically chosen port first.
+ROOM_BYTES = 64_000_000  # The disk space that an empty broker needs.
 _NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,31}")
 
 
 class Wish(msgspec.Struct, frozen=True):
-    """What is asked for. sites: number of brokers by site."""
+    """The requested options of a stack. `sites` holds the number of brokers at each site."""
 
     name: str
     sites: dict[str, int]
@@ -48,7 +49,7 @@ class Wish(msgspec.Struct, frozen=True):
     far: dict[str, int] = {}
 
     def check(self) -> None:
-        """Raises `UsageError`."""
+        """Raise `UsageError` if an option is invalid."""
         if not _NAME.fullmatch(self.name) or self.name == "current":
             raise UsageError(
                 "a stack name must have 1 to 32 of the characters a-z, 0-9 and '-', and must not be 'current': "
@@ -67,7 +68,7 @@ class Wish(msgspec.Struct, frozen=True):
 
 
 class Startup:
-    """One start. home: the stack's folder, held by the caller; deadline_s: for all servers together."""
+    """One start of a stack. The caller holds the lock on its folder, `home`. `deadline_s` covers all servers."""
 
     def __init__(self, home: Path, wish: Wish, deadline_s: float, progress: Callable[[str], None]) -> None:
         self._home = home
@@ -76,11 +77,11 @@ class Startup:
         self._progress = progress
         self._tries = 0
         self._fresh = True
-        self._kept: frozenset[str] = frozenset()  # ran before; no failure of ours ends them
+        self._kept: frozenset[str] = frozenset()  # These were already running, so a failed start does not stop them.
         self._plan: StackPlan | None = None
 
     def settle(self) -> StackPlan:
-        """Look at what is there and make the plan; cleans up after a start that did not end."""
+        """Inspect the existing stack, clean up after an incomplete start, and return the plan."""
         old = read_plan(self._home)
         running = [process for process in recorded(self._home) if process.pid is not None]
         if old is not None and old.phase != "ready":
@@ -97,7 +98,10 @@ class Startup:
         return self._plan
 
     def bring_up(self, brokers: Sequence[Broker], redis: RedisServer | None, url: str, jars: JarCache) -> bool:
-        """Start what does not run and wait for all of it. Returns False when a port was lost meanwhile: settle anew."""
+        """Start the servers that are not running, and wait for all of them.
+
+        Returns False if another process took a port in the meantime. The caller must then call `settle` again.
+        """
         assert self._plan is not None
         self._tries += 1
         try:
@@ -161,7 +165,10 @@ class Startup:
             broker.formatted()
 
     def _back(self) -> None:
-        """End what was begun. Data that this start made goes, so the next one is free to be another; logs stay."""
+        """Roll back a failed start: stop its processes and keep the logs.
+
+        Data that this start created is deleted, so that the next start may use different options.
+        """
         end_all(self._home, gently=False, spare=self._kept)
         if self._fresh:
             erase(self._home, keep_logs=True)
@@ -180,7 +187,7 @@ class Startup:
         return self._planned({site: new_cluster_id() for site in self._wish.sites}, None)
 
     def _again(self, old: StackPlan, running: bool) -> StackPlan:
-        """The plan for a stack that was there before: its cluster ids, and its ports if they are still to be had."""
+        """Return the plan for an existing stack, which keeps its cluster IDs, and its ports if they are still free."""
         wish = self._wish
         delete = f"'finality stack down --name {old.name} --delete'"
         if old.kafka != KAFKA:
@@ -230,8 +237,9 @@ class Startup:
         )
 
     def _ports(self, count: int, old: StackPlan | None) -> list[int]:
-        """Clients' ports of all brokers, then Redis, then two per broker for the cluster itself, then those for clients
-        from far."""
+        """Return the ports in this order: each broker's client port, Redis, two internal ports per broker, far
+        listeners.
+        """
         if old is not None:
             inner = [port for broker in old.brokers for port in (broker.internal_port, broker.controller_port)]
             far = [broker.far_port for broker in old.brokers if broker.far_port]

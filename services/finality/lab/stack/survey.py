@@ -1,4 +1,4 @@
-"""A look at a stack from outside: which of its processes run, and whether each answers. Starts and needs nothing."""
+"""Reports the status of a stack: which of its processes are running, and whether each responds. It starts nothing."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ __all__ = ["ServerState", "survey"]
 
 
 class ServerState(msgspec.Struct, frozen=True):
-    """One process. state: ready, silent (runs, does not answer) or stopped; megabytes: memory held."""
+    """The status of one process.
+
+    `state` is ready, silent (running but not responding) or stopped. `megabytes` is its resident memory.
+    """
 
     name: str
     state: str
@@ -28,13 +31,13 @@ class ServerState(msgspec.Struct, frozen=True):
     log: str
 
     def document(self) -> dict[str, Any]:
-        """For JSON."""
+        """Return the status as a JSON document."""
         document: dict[str, Any] = msgspec.to_builtins(self)
         return document
 
 
 def survey(home: Path) -> list[ServerState]:
-    """Every process of the stack, Redis last. Raises `UsageError` when there is no plan."""
+    """Return the status of every process in the stack, Redis last. Raises `UsageError` if there is no plan."""
     plan = read_plan(home)
     if plan is None:
         raise UsageError(f"no stack in {home}: start it with 'finality stack up --name {home.name}'")

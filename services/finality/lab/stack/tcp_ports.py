@@ -1,7 +1,7 @@
-"""Ports of a stack: chosen by binding them, all held at once, then let go for the servers to take.
+"""Chooses a stack's ports by binding them all at once, and then releasing them for the servers.
 
-They lie below the range out of which the system serves outgoing connections, so that no client takes one in between.
-Between choosing and taking another stack may still be quicker; the start then sees it and chooses anew.
+They are below the system's ephemeral port range, so that no outgoing connection takes one in between. Another stack may
+still take one first. The start then detects that, and chooses again.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ TRIES = 2_000
 
 
 def choose_ports(count: int) -> list[int]:
-    """That many different free ports. Raises `DependencyError` when the machine has none left."""
+    """Return `count` different free ports. Raises `DependencyError` if there are not enough."""
     chosen: list[int] = []
     with ExitStack() as held:
         for _ in range(TRIES):
@@ -35,7 +35,7 @@ def choose_ports(count: int) -> list[int]:
 
 
 def take_ports(first: int, count: int) -> list[int]:
-    """The ports from `first` on. Raises `DependencyError` that names the first one taken."""
+    """Return `count` consecutive ports from `first`. Raises a `DependencyError` that names the first one in use."""
     with ExitStack() as held:
         for port in range(first, first + count):
             if not 0 < port < 65_536 or not _bound(port, held):
@@ -54,7 +54,8 @@ def is_free(port: int) -> bool:
 
 def _bound(port: int, held: ExitStack) -> bool:
     handle = held.enter_context(socket.socket(socket.AF_INET, socket.SOCK_STREAM))
-    handle.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # as the servers do: old connections may linger
+    # The servers set this too, because old connections may linger.
+    handle.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     try:
         handle.bind((HOST, port))
         handle.listen(1)

@@ -1,1 +1,1 @@
-"""What goes wrong in a simulated run, and when."""
+"""Fault injection for the simulator: which faults occur, when, and what they do."""

@@ -1,8 +1,9 @@
-"""What brokers remove in time, as the plan of the topics allows it: retention and the log cleaner.
+"""Simulates how brokers delete records over time, by retention and by compaction, within the planned topic settings.
 
-Retention is planned longer than anybody is away, so it takes only what every service has behind it: a reader, the state
-that the next life of a replica begins from, the copy at the second site, the dead letters that must carry their bytes.
-The log is kept for much longer, and is not touched here. Who is overtaken all the same stops by name.
+The planned retention is longer than any outage, so it deletes only records that nothing needs any more. A record is
+still needed by a reader that has not reached it, by the checkpoint from which a replica would restart, by the copier,
+or by a dead letter that must include its bytes. The log is retained much longer, and is not touched here. A service
+that retention overtakes anyway stops with a named error.
 """
 
 from __future__ import annotations
@@ -19,14 +20,14 @@ __all__ = ["compact", "overtake", "recreate", "retire"]
 
 
 def compact(site: SimulatedSite) -> None:
-    """The log cleaner runs over `state`, at both sites."""
+    """Compact the `state` topic at both sites."""
     for cluster in filter(None, (site.cluster, site.second and site.second.cluster)):
         for place in cluster.topics["state"]:
             place.compact()
 
 
 def retire(site: SimulatedSite, until: int) -> None:
-    """Old records of source topics and of the input vanish once nobody needs them. until: ns, when to give up."""
+    """Delete the source and input records that are no longer needed. Retry until the time `until`, in ns."""
     owed = owed_sources(site) if site.second is not None else {}
     for place in site.group.places:
         resume = site.group.resume(place)
@@ -43,14 +44,14 @@ def retire(site: SimulatedSite, until: int) -> None:
 
 
 def overtake(site: SimulatedSite) -> None:
-    """Source records vanish before anybody read them: all that are there now."""
+    """Delete all current source records, including those that have not been read."""
     for place in site.group.places:
         partition = site.cluster.topics[place.topic][place.partition]
         partition.retire(len(partition.records))
 
 
 def recreate(site: SimulatedSite, topic: str, until: int) -> None:
-    """Delete a source topic and create it again, once all its records were read. until: ns, when to give up."""
+    """Delete and recreate a source topic once all its records have been read. Retry until the time `until`, in ns."""
     places, partitions = [place for place in site.group.places if place.topic == topic], site.cluster.topics[topic]
     if all(site.group.resume(place) == len(partitions[place.partition].records) for place in places):
         site.group.recreate(topic)
@@ -60,7 +61,7 @@ def recreate(site: SimulatedSite, topic: str, until: int) -> None:
 
 
 def _flushed(site: SimulatedSite, partition: int) -> int:
-    """The input record at which the last flushed state was taken."""
+    """Return the input offset of the latest checkpoint."""
     contents = Contents()
     for record in site.cluster.topics["state"][partition].held():
         contents.read(record.key, record.value)
@@ -69,8 +70,11 @@ def _flushed(site: SimulatedSite, partition: int) -> int:
 
 
 def _projected(site: SimulatedSite, partition: int) -> int:
-    """Where the first entry came from that is not among the dead letters, or that some projector has not passed yet. A
-    position is an offset, or less."""
+    """Return the lowest input offset that a projector may still need.
+
+    That is the input of the first entry that is after the last dead letter, or that some projector has not reached. An
+    input position is never greater than its offset, so it is a safe bound.
+    """
     if not all(loop.plain.drained() for _, loop in site.living() if isinstance(loop, Projection)):
         return 0
     letters, log = (site.cluster.topics[topic][partition] for topic in ("dead-letters", "log"))
@@ -85,8 +89,10 @@ def _projected(site: SimulatedSite, partition: int) -> int:
 
 
 def _copied(site: SimulatedSite, partition: int) -> int:
-    """The last record that the second site holds. A copy that came behind the command by which that site leads does not
-    count there."""
+    """Return the source offset of the last input record that the second site has accepted.
+
+    A record copied after the command that made that site active is rejected there.
+    """
     place = site.cluster.topics["input"][partition]
     if site.second is None:
         return len(place.records)

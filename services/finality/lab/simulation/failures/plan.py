@@ -1,28 +1,28 @@
-"""What goes wrong, as a list that the seed writes before anything runs; so a failing list can be made shorter.
+"""Draws the list of faults from the seed before anything runs, so that a failing list can be shrunk.
 
 | kind | what happens |
 | --- | --- |
-| crash, crash-at | a process dies (at its next named step) and is started again after the span |
-| pause, pause-at | it stands still for the span, and knows nothing of it |
-| split-kafka, split-far, split-redis | it cannot reach that server for the span; far: the other site's |
-| delay | everything between it and Kafka takes up to a hundred times as long |
-| disk-slow | the same for everybody |
-| skew | the clock of a voter is wrong by up to two hours, for the span |
-| twin | a second process of the same voter id runs for the span |
-| liar | a voter reads a damaged record, and believes it |
-| duplicate | appends land twice |
-| hole | ingest begins anew, and the first record of its fresh producer is lost while later ones are taken |
-| redis-lost | exchanges get no answer, and run later or never |
-| redis-forgets, redis-rewinds | the vote store is empty, or as it was seconds ago, leases included |
-| retention | first records vanish that every service has behind it, from source topics and the input |
-| compaction | the cleaner takes from `state` what newer flushes replaced |
-| clock-jump | the clock of a voter is a year ahead or behind, for the span |
+| crash, crash-at | a process dies (-at: at a named step) and is restarted after the span |
+| pause, pause-at | a process is suspended for the span without noticing |
+| split-kafka, split-far, split-redis | a process cannot reach that server for the span (far: the other site) |
+| delay | traffic between a process and Kafka takes up to a hundred times as long |
+| disk-slow | the same for all processes |
+| skew | a voter's clock is wrong by up to two hours for the span |
+| twin | a second process with the same voter ID runs for the span |
+| liar | a voter reads a corrupted record without noticing |
+| duplicate | appends are written twice |
+| hole | ingest restarts, and its new producer's first record is lost while later ones are written |
+| redis-lost | vote exchanges get no response, and are executed late or never |
+| redis-forgets, redis-rewinds | the vote store is emptied, or reverts by some seconds, including its leases |
+| retention | source and input records that no service needs any more are deleted |
+| compaction | records in `state` that newer checkpoints have replaced are deleted |
+| clock-jump | a voter's clock is a year ahead or behind for the span |
 | absurd-times | jobs end with no time, or with one that is decades or centuries off |
-| recreate | a source topic that was read to its end is deleted and created again (without a second site) |
-| long-stop | after all else, the site stops for 1, 8 or 30 days; see `long_stop.py` (without a second site) |
-| takeover | the second site takes over; `step` says how (`takeover.py`) |
-| overtake (only when asked for) | source records vanish unread: ingest stops by name, until a command names the loss |
-| truncate (only when asked for) | the log loses its last records: then everybody who had read them must stop by name |
+| recreate | a fully read source topic is deleted and created again (only with one site) |
+| long-stop | at the end, the site stops for 1, 8 or 30 days; see `long_stop.py` (only with one site) |
+| takeover | the second site becomes active; `step` gives the kind of failover (`takeover.py`) |
+| overtake (only on request) | unread source records are deleted; ingest stops until a command declares the gap |
+| truncate (only on request) | the log loses its last records; all that read them must stop with a named error |
 """
 
 from __future__ import annotations
@@ -68,11 +68,15 @@ STEPS = {
 }
 _VOTERS = ("skew", "twin", "liar")
 _FOR_ALL = ("duplicate", "disk-slow", "retention", "compaction", *ON_DEMAND)
-_WRONG = ("skew", "liar")  # a quorum can bear one voter that is wrong, not two: log time would follow them
+# A quorum tolerates one faulty voter. Two could move log time, so these faults all hit the same voter.
+_WRONG = ("skew", "liar")
 
 
 class Fault(NamedTuple):
-    """at, span: simulated seconds. target: a process, "" where everybody is meant. step: for `-at` kinds."""
+    """One fault. `at` and `span` are in simulated seconds.
+
+    `target` is a process, or "" for all of them. `step` is the named step for the `-at` kinds.
+    """
 
     at: float
     kind: str
@@ -86,7 +90,7 @@ class Fault(NamedTuple):
 
 
 def draw_faults(dice: Random, kinds: Sequence[str], processes: Sequence[str], seconds: float) -> list[Fault]:
-    """A list for one seed: few or many, in order of time."""
+    """Draw the faults for one seed, in time order."""
     faults = []
     wrong = ""
     ageing, kinds = [kind for kind in kinds if kind in _AGEING], [kind for kind in kinds if kind not in _AGEING]
@@ -103,7 +107,7 @@ def draw_faults(dice: Random, kinds: Sequence[str], processes: Sequence[str], se
         if kind == "split-far" and "c1" in processes:
             target = dice.choice([name for name in processes if name.startswith("c")])
         steps = STEPS[target[0]] if kind in AT_STEP else ()
-        if kind in AT_STEP and not steps:  # a standby replica has no named steps
+        if kind in AT_STEP and not steps:  # A standby replica has no named steps.
             kind = kind.removesuffix("-at")
         step = dice.choice(steps) if steps else ""
         span = dice.choice((0.05, 0.5, 2.0, 7.0, 15.0)) * (0.5 + dice.random())
@@ -117,7 +121,7 @@ def draw_faults(dice: Random, kinds: Sequence[str], processes: Sequence[str], se
 
 
 def draw_takeover(dice: Random, kinds: Sequence[str], seconds: float) -> list[Fault]:
-    """Whether the second site takes over, how and when."""
+    """Draw whether there is a failover, and if so its kind and time."""
     kind = dice.choice(("", *kinds, *kinds))
     at = round((0.1 + 0.8 * dice.random()) * seconds, 3)
     return [Fault(at, "takeover", "", 0.0, kind)] if kind else []

@@ -1,4 +1,4 @@
-"""Faults, brought about: what each kind does to a site, and how everything is made whole again."""
+"""Injects each kind of fault into a simulated site, and removes all faults at the end."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _YEAR = 365 * 86_400 * SECOND
 
 
 def strike(site: SimulatedSite, fault: Fault) -> None:
-    """Let a fault happen now, and end after its span."""
+    """Inject a fault now, and schedule its end after its span."""
     site.world.note(f"fault.{fault.kind}", fault.target)
     span = int(fault.span * SECOND)
     if fault.kind in AT_STEP:
@@ -29,9 +29,9 @@ def strike(site: SimulatedSite, fault: Fault) -> None:
 
 
 def heal(site: SimulatedSite) -> None:
-    """No fault is left: every process lives, every link is up, every clock is right.
+    """Remove all faults: start every process, restore every link, and correct every clock.
 
-    The last thing that happens is that the vote store forgets everything; nobody may rely on what he once told it.
+    The vote store is also emptied, to prove that no process relies on what it stored there earlier.
     """
     for place in site.places:
         place.store.forget()
@@ -109,7 +109,7 @@ def _strike_one(site: SimulatedSite, fault: Fault, span: int) -> None:
 
 
 def _strike_all(site: SimulatedSite, fault: Fault, span: int) -> None:
-    """Set what the kind sets; `heal` and the end of the span set it back."""
+    """Inject a fault that has no single target. It is undone at the end of its span, or by `heal`."""
     world, cluster = site.world, site.cluster
     memories = [held for place in site.places for held in (place.store, place.rows)]
     if fault.kind == "disk-slow":

@@ -1,7 +1,8 @@
-"""A model of a consumer group over source topics: partitions move between members, and a frozen member does not know.
+"""A model of a consumer group on the source topics, including rebalances that a paused member does not notice.
 
-A member that was not heard of for ten seconds loses its partitions to the others, and goes on with what it had fetched
-until it asks again: its commits are refused, its appends land. Left out: callbacks, strategies, several groups.
+A member that is silent for ten seconds loses its partitions to the others. Until its next poll it continues with the
+records that it had fetched: its commits are refused, but its appends succeed. Callbacks, assignment strategies and
+multiple groups are not modelled.
 """
 
 from __future__ import annotations
@@ -27,8 +28,11 @@ def _name_of(place: SourcePartition) -> tuple[str, int]:
 
 
 class ModelGroup:
-    """The coordinator. places: all source partitions. committed: next offset to read, by place. former: the
-    partitions of topics that were deleted and created again."""
+    """The group coordinator.
+
+    `places` lists all source partitions, and `committed` holds the next offset to read for each. `former` holds the
+    partitions of topics that were deleted and created again.
+    """
 
     def __init__(self, cluster: ModelCluster, topics: Sequence[str]) -> None:
         self.cluster = cluster
@@ -45,7 +49,7 @@ class ModelGroup:
         self._heard: dict[ModelGroupReader, int] = {}
 
     def resume(self, place: SourcePartition) -> int:
-        """The next offset to read: the committed one, without any the first; or behind a gap that a command closed."""
+        """Return the next offset to read: the committed one or else the first, moved past any gap that was closed."""
         records = self.cluster.topics["control"][0].records
         for record in records[self._control_read :]:
             self._control.read(record)
@@ -54,7 +58,7 @@ class ModelGroup:
         return self._control.over_gaps(place.topic_id, place.partition, self.committed.get(place, first))
 
     def recreate(self, topic: str) -> None:
-        """The topic is empty and has a new id. As in Kafka, its members keep it and notice nothing."""
+        """Recreate the topic, empty and with a new ID. As in Kafka, members keep their assignment and do not notice."""
         partitions = self.cluster.topics[topic]
         self.former |= {place: partitions[place.partition] for place in self.places if place.topic == topic}
         self.cluster.topics[topic] = [Partition(topic, partition.number) for partition in partitions]
@@ -63,7 +67,7 @@ class ModelGroup:
         ]
 
     def hear(self, member: ModelGroupReader) -> list[SourcePartition]:
-        """A member asks what it holds now. Partitions that it should give up are free afterwards."""
+        """Handle a member's heartbeat: revoke the partitions that it must give up, and return its assignment."""
         now = self.cluster.world.now
         self._heard[member] = now
         for other, heard in list(self._heard.items()):
@@ -78,22 +82,25 @@ class ModelGroup:
         return [place for place in self.places if self._owners[_name_of(place)] is member]
 
     def leave(self, member: ModelGroupReader) -> None:
-        """A member is gone, or taken for dead."""
+        """Remove a member that has left or timed out."""
         self._heard.pop(member, None)
         for place, owner in self._owners.items():
             if owner is member:
                 self._owners[place] = None
 
     def commit(self, member: ModelGroupReader, offsets: Sequence[tuple[SourcePartition, int]]) -> None:
-        """Store offsets of places that the member holds. Raises `Retry` otherwise."""
+        """Commit offsets. Raises `Retry` unless the member owns all these partitions."""
         if any(self._owners[_name_of(place)] is not member for place, _ in offsets):
             raise Retry("the group moved on")
         self.committed.update(offsets)
 
 
 class ModelGroupReader:
-    """A `GroupReader` of the process that makes it. owed: by topic id and partition, offsets from which on records must
-    be read again, whatever was committed."""
+    """A `GroupReader` for the process that creates it.
+
+    `owed` returns the offsets, by topic ID and partition, from which records must be read again regardless of the
+    committed offsets.
+    """
 
     def __init__(
         self, group: ModelGroup, link: NetworkLink, owed: Callable[[], dict[tuple[str, int], int]] = dict
@@ -107,24 +114,24 @@ class ModelGroupReader:
         self._closed: list[SourcePartition] = []
 
     def poll(self, limit: int, timeout_s: float) -> list[RawRecord]:
-        """Up to `limit` records of partitions held now."""
+        """Return up to `limit` records from the currently assigned partitions."""
         self._follow()
         found = self._take(limit)
         self._world.sleep(int(timeout_s * SECOND) if not found else self._link.delay())
         return found
 
     def opened(self) -> list[tuple[SourcePartition, int]]:
-        """Sessions opened since the last call."""
+        """Return the partitions assigned since the last call, each with its start offset."""
         opened, self._opened = self._opened, []
         return opened
 
     def closed(self) -> list[SourcePartition]:
-        """Partitions that went away since the last call."""
+        """Return the partitions revoked since the last call."""
         closed, self._closed = self._closed, []
         return closed
 
     def unread(self) -> dict[SourcePartition, int]:
-        """Nobody asks here."""
+        """Return nothing, because the simulation does not use this."""
         return {}
 
     def topic_ids(self) -> dict[str, str]:
@@ -176,8 +183,11 @@ class ModelGroupReader:
 
 
 class ModelLag:
-    """A `LagWatch`: log time is held while a source record older than a second is unread, and while nobody answers.
-    own: the sources are those of the watcher's own site; another one that does not answer holds nothing."""
+    """A `LagWatch` that holds log time while a source record older than a second is unread, or no broker responds.
+
+    `own` is true if the sources are at the watcher's own site. An unreachable source at another site does not hold log
+    time.
+    """
 
     def __init__(self, group: ModelGroup, link: NetworkLink, own: bool = True) -> None:
         self._own = own
@@ -188,7 +198,7 @@ class ModelLag:
         self._answer = ""
 
     def held(self) -> str:
-        """Why log time is held, "" while it may run."""
+        """Return why log time is held, or "" if it may advance."""
         now = self._world.now
         if now - self._looked_at >= _LOOK and not self._link.is_cut:
             self._looked_at = now

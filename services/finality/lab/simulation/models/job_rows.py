@@ -1,6 +1,7 @@
-"""A model of the store of the table of jobs: rows beside a mark, lost and brought back together.
+"""A model of the job table's storage: rows and a progress marker, which are lost and restored together.
 
-It shares the vote store's fate, since one Redis holds both. Left out: the bound on the number of jobs.
+It suffers the same faults as the vote store, because one Redis holds both. The limit on the number of jobs is not
+modelled.
 """
 
 from __future__ import annotations
@@ -14,35 +15,35 @@ from finality.lab.simulation.world import MS, World
 __all__ = ["ModelRowStore", "ModelRows"]
 
 _TIMEOUT = 250 * MS
-_LONGEST = 100  # bytes of places in one row
-_Held = dict[int, tuple[bytes, dict[bytes, bytes]]]  # by partition: mark, rows by job
+_LONGEST = 100  # The maximum length of a row's list of offsets, in bytes.
+_Held = dict[int, tuple[bytes, dict[bytes, bytes]]]  # For each partition, the progress marker and the rows by job.
 
 
 class ModelRows:
-    """The content. forget, save, rewind: as of the vote store's store."""
+    """The stored rows. `forget`, `save` and `rewind` work as in the model of the vote store."""
 
     def __init__(self) -> None:
         self.held: _Held = {}
         self._saved: _Held = {}
 
     def forget(self) -> None:
-        """Everything is gone."""
+        """Delete everything."""
         self.held = {}
 
     def save(self) -> None:
-        """A snapshot for `rewind`."""
+        """Take a snapshot for `rewind`."""
         self._saved = {partition: (mark, dict(rows)) for partition, (mark, rows) in self.held.items()}
 
     def rewind(self) -> None:
-        """All is as it was at the snapshot."""
+        """Restore the snapshot."""
         self.held = {partition: (mark, dict(rows)) for partition, (mark, rows) in self._saved.items()}
 
     def mark(self, partition: int) -> bytes:
-        """The mark that stands, b"" for none."""
+        """Return the partition's progress marker, or b"" if it has none."""
         return self.held.get(partition, (b"", {}))[0]
 
     def write(self, writes: Sequence[Extension]) -> None:
-        """Take the writes that follow on the mark."""
+        """Apply each write whose expected marker equals the stored one."""
         for write in writes:
             mark, rows = self.held.get(write.partition, (b"", {}))
             if mark != write.before:
@@ -72,7 +73,7 @@ class ModelRowStore:
     def exchange(self, writes: Sequence[Extension], partitions: Iterable[int]) -> dict[int, bytes] | None:
         """See `ReadModelStore.exchange`."""
         if self._link.is_cut:
-            if self._dice.random() < 0.5:  # it arrived, its answer did not
+            if self._dice.random() < 0.5:  # The request arrived, but its response was lost.
                 self._world.after(int(self._dice.random() * _TIMEOUT), lambda: self._rows.write(writes))
             self._world.sleep(_TIMEOUT)
             return None
@@ -83,4 +84,4 @@ class ModelRowStore:
         return marks
 
     def close(self) -> None:
-        """Nothing to free."""
+        """Do nothing, because there are no resources to release."""

@@ -1,15 +1,16 @@
-"""A model of one Kafka cluster: partitions as lists, and clients whose appends land late, twice, or never.
+"""A model of one Kafka cluster, with partitions as lists, and appends that are written late, twice or never.
 
-What a client of the real thing may see, it may see here:
+It reproduces what a client of real Kafka can observe:
 
-* an append is acknowledged before or after its reader sees the record, or never, though it landed;
-* an append in doubt lands after its writer gave up, dropped its producer, or died;
-* a record lands twice (the broker forgot a producer's numbers), but never out of one producer's order;
-* the first record of a fresh producer is lost and a later one taken; the lost one is then refused (*hole*);
-* an end offset is as old as the question; a reader sees what landed some time after that;
-* a partition loses its last records (*truncation*); its readers then stop by name;
-* its first records go (*retention*), and who would read them stops by name; or values whose key comes again later
-  (*compaction*), and readers step over the holes.
+* An append is acknowledged before or after a reader sees the record, or never although it was written.
+* An append with an unknown result is written after its writer has given up, dropped its producer or died.
+* A record is written twice (the broker forgot the producer's sequence numbers), but one producer's records are never
+  reordered.
+* A new producer's first record is lost, a later one is written, and the lost one is then refused (a *hole*).
+* An end offset is as old as the request for it, and a reader sees a record some time after it was written.
+* A partition loses its last records (*truncation*), and its readers then stop with a named error.
+* A partition loses its first records (*retention*), and a reader that needs them stops with a named error.
+* Records whose key occurs again later are removed (*compaction*), and readers skip the missing offsets.
 """
 
 from __future__ import annotations
@@ -29,9 +30,15 @@ _EPOCH_MS = 1_700_000_000_000
 
 
 class Partition:
-    """One partition. records: all that ever landed and was not cut off, for checkers; brokers still hold those that
-    `held` gives. landed: when each became readable (ns). authors: which life of which process sent it. cuts: where it
-    ended each time after records had vanished from its end. first: the first offset that retention left."""
+    """One partition.
+
+    - `records` holds every record that was written and not truncated, for the checkers. `held` returns those that the
+      broker still has.
+    - `landed` holds the time at which each became readable, in ns.
+    - `authors` holds the process incarnation that sent each.
+    - `cuts` holds the end offset after each truncation.
+    - `first` is the first offset that retention has left.
+    """
 
     def __init__(self, topic: str, number: int) -> None:
         self.topic = topic
@@ -42,29 +49,29 @@ class Partition:
         self.cuts: list[int] = []
         self.readers: list[ModelReader] = []
         self.first = 0
-        self._cleaned: set[int] = set()  # offsets that compaction took
-        self._settled = 0  # nulls below were there at the last cleaning
+        self._cleaned: set[int] = set()  # The offsets that compaction has removed.
+        self._settled = 0  # Tombstones below this offset existed at the last compaction.
 
     def held(self, start: int = 0, end: int | None = None) -> list[Record]:
-        """What is still there from an offset on, up to another one."""
+        """Return the records that still exist from offset `start` up to `end`."""
         records = self.records[max(start, self.first) : end]
         return [row for row in records if row.offset not in self._cleaned] if self._cleaned else records
 
     def overtaken(self, start: int) -> IntegrityFault:
-        """The fault of who stands before the beginning."""
+        """Return the error for a reader whose offset is before the first retained one."""
         where = f"topic {self.topic}, partition {self.number}"
         return IntegrityFault("RETENTION_OVERTOOK", f"{where} begins at {self.first}, behind {start}")
 
     def reached(self) -> int:
-        """The offset that every reader has reached."""
+        """Return the offset that every reader has reached."""
         return min([reader.position(self.number) for reader in self.readers], default=0)
 
     def retire(self, before: int) -> None:
-        """Retention takes what lies below an offset."""
+        """Delete the records below an offset, as retention does."""
         self.first = max(self.first, before)
 
     def compact(self) -> None:
-        """The cleaner takes each value whose key comes again later, and each null that it saw the last time."""
+        """Remove each record whose key occurs again later, and each tombstone that the previous compaction saw."""
         last = {record.key: record.offset for record in self.records}
         for record in self.records[:-1]:
             if last[record.key] != record.offset or (record.value is None and record.offset < self._settled):
@@ -73,8 +80,11 @@ class Partition:
 
 
 class ModelCluster:
-    """Topics by name. twice: chance that an append lands twice. holes: chance that a fresh producer's first is lost.
-    watch: told of every record that lands."""
+    """A cluster, with its topics by name.
+
+    `twice` is the probability that an append is written twice, and `holes` that a new producer's first record is lost.
+    `watch` is called for every record that is written.
+    """
 
     def __init__(self, world: World, topics: Mapping[str, int]) -> None:
         self.world = world
@@ -84,13 +94,13 @@ class ModelCluster:
         self.watch: Callable[[Partition, Record], None] = lambda partition, record: None
 
     def behave(self) -> None:
-        """No more chances of trouble."""
+        """Stop injecting duplicates and holes."""
         self.twice = self.holes = 0.0
 
     def append(
         self, topic: str, partition: int, key: bytes | None, value: bytes | None, headers: Headers, author: str = ""
     ) -> int:
-        """A record lands now; its offset."""
+        """Write a record now, and return its offset."""
         place = self.topics[topic][partition]
         offset = len(place.records)
         timestamp = _EPOCH_MS + self.world.now // MS
@@ -104,7 +114,7 @@ class ModelCluster:
         return offset
 
     def truncate(self, topic: str, partition: int, keep: int) -> None:
-        """An unclean election: only the first `keep` records remain."""
+        """Simulate an unclean leader election, after which only the first `keep` records remain."""
         place = self.topics[topic][partition]
         for rows in (place.records, place.landed, place.authors):
             del rows[keep:]
@@ -112,7 +122,7 @@ class ModelCluster:
 
 
 class ModelReader:
-    """A `RecordReader` of the process that makes it."""
+    """A `RecordReader` for the process that creates it."""
 
     def __init__(self, cluster: ModelCluster, link: NetworkLink, topic: str, starts: Mapping[int, int]) -> None:
         self._world = cluster.world
@@ -130,12 +140,12 @@ class ModelReader:
             place.readers.append(self)
 
     def hear(self) -> None:
-        """Something landed: whoever waits for it wakes up when it has come over."""
+        """Wake the process after the network delay if it is waiting, because a record was written."""
         if self._task.is_listening:
             self._world.wake(self._task, self._lag)
 
     def poll(self, limit: int, timeout_s: float) -> list[Record]:
-        """Up to `limit` records; with a time to wait it returns when anything comes to this process, or earlier."""
+        """Return up to `limit` records. A wait ends as soon as any record reaches this process, and may end earlier."""
         self._ask()
         found = self._take(limit)
         if timeout_s > 0:
@@ -176,7 +186,7 @@ class ModelReader:
         self._cuts[place.number] = len(place.cuts)
 
     def _ask(self) -> None:
-        """Ends are asked for every second; the answer is as old as the question."""
+        """Request the end offsets every second. A response holds the offsets from the time of its request."""
         now = self._world.now
         if self._asked is not None and now >= self._asked[1]:
             at, _, ends = self._asked
@@ -188,42 +198,44 @@ class ModelReader:
             self._next_ask = now + _ENDS_EVERY
 
     def position(self, partition: int) -> int:
-        """The next offset."""
+        """Return the next offset to read."""
         return self._positions[partition]
 
     def end(self, partition: int) -> End | None:
-        """The newest end that was answered."""
+        """Return the most recently received end offset."""
         return self._ends.get(partition)
 
     def hurry(self) -> None:
-        """Ask for the ends soon."""
+        """Request the end offsets soon."""
         self._next_ask = min(self._next_ask, self._world.now + 100 * MS)
 
     def seek(self, partition: int, offset: int) -> None:
-        """Go on from `offset`."""
+        """Continue reading from `offset`."""
         self._positions[partition] = offset
 
     def close(self) -> None:
-        """Hear nothing more."""
+        """Stop receiving records."""
         for place in self._places.values():
             if self in place.readers:
                 place.readers.remove(self)
 
 
 class _Producer:
-    """One idempotent producer: its records arrive in order in each partition. waiting: ticket to partition."""
+    """An idempotent producer, whose records arrive in order in each partition. `waiting` maps tickets to partitions."""
 
     def __init__(self) -> None:
         self.is_dropped = False
         self.error = ""
         self.last_arrival: dict[int, int] = {}
         self.waiting: dict[int, int] = {}
-        self.stopped: set[int] = set()  # partitions in which nothing of it lands any more
+        self.stopped: set[int] = set()  # The partitions in which none of its further records are written.
 
 
 class ModelAppender:
-    """An `Appender` of the process that makes it. timeout_s: after which an append is given up; None: never. author:
-    who that is, for checkers."""
+    """An `Appender` for the process that creates it.
+
+    An append times out after `timeout_s`, or never if that is None. `author` identifies the process for the checkers.
+    """
 
     def __init__(
         self, cluster: ModelCluster, link: NetworkLink, topic: str, timeout_s: float | None = 10.0, author: str = ""
@@ -244,7 +256,7 @@ class ModelAppender:
     def append(
         self, partition: int, key: bytes | None, value: bytes | None, headers: Headers, timestamp: int = 0
     ) -> int:
-        """Send a record; see the module's head for what may become of it."""
+        """Send a record. The module docstring lists what can happen to it."""
         self._ticket += 1
         ticket, producer, now = self._ticket, self._producer, self._world.now
         producer.waiting[ticket] = partition
@@ -260,18 +272,18 @@ class ModelAppender:
         if self._timeout is not None and arrival - now > self._timeout:
             self._world.after(self._timeout, lambda: self._report(producer, ticket, -1, "TIMED_OUT"))
             if self._dice.random() < 0.5:
-                return ticket  # it never got out of the queue
+                return ticket  # The record never left the client's queue.
         record = (partition, key, value, tuple(headers))
         self._world.after(arrival - now, lambda: self._land(producer, ticket, record))
         return ticket
 
     def poll(self) -> list[Delivery]:
-        """Reports since the last call."""
+        """Return the delivery reports since the last call."""
         reports, self._reports = self._reports, []
         return reports
 
     def flush(self, timeout_s: float) -> int:
-        """Wait for reports."""
+        """Wait for the delivery reports, and return how many are still outstanding."""
         due = self._world.now + int(timeout_s * SECOND)
         while self._producer.waiting and self._world.now < due:
             self._is_flushing = True
@@ -280,19 +292,19 @@ class ModelAppender:
         return len(self._producer.waiting)
 
     def reset(self) -> None:
-        """Drop the producer; what is on its way may still land."""
+        """Replace the producer. Records in flight may still be written."""
         self._producer.is_dropped = True
         self._producer = _Producer()
         self._reports = []
 
     def close(self) -> None:
-        """As `reset`."""
+        """The same as `reset`."""
         self.reset()
 
     def _land(self, producer: _Producer, ticket: int, record: tuple[int, bytes | None, bytes | None, Headers]) -> None:
         partition = record[0]
         if producer.is_dropped and self._dice.random() < 0.3:
-            producer.stopped.add(partition)  # from here on it was still in the queue that was purged
+            producer.stopped.add(partition)  # This record and all later ones were still in the purged queue.
         if producer.error or partition in producer.stopped:
             return
         offset = self._cluster.append(self._topic, *record, self._author)
@@ -310,7 +322,7 @@ class ModelAppender:
             self._world.wake(self._task)
 
     def _fail(self, producer: _Producer) -> None:
-        """A fatal error: every append in flight is answered by it."""
+        """Simulate a fatal producer error, which fails every append in flight."""
         producer.error = "OUT_OF_ORDER_SEQUENCE_NUMBER"
         for ticket in list(producer.waiting):
             self._report(producer, ticket, -1, producer.error)

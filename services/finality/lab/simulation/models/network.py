@@ -1,7 +1,7 @@
-"""The way between one process and one server: slow, cut, or losing answers, for a time.
+"""A model of the network link between one process and one server, which can be slow or down for a time.
 
-A request that is under way when the link is cut may have arrived or not; who asked cannot know. Links say when a
-message arrives, models decide what that means.
+A request that is in flight when the link goes down may or may not have arrived, and the sender cannot know which. A
+link only determines when a message arrives. The server models decide its effect.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ __all__ = ["NetworkLink"]
 
 
 class NetworkLink:
-    """slow: factor on every delay. cut_until: nothing arrives before (ns)."""
+    """A network link. `slow` multiplies every delay, and nothing arrives before the time `cut_until`, in ns."""
 
     def __init__(self, world: World, name: str, typical_us: int) -> None:
         self._world = world
@@ -26,11 +26,11 @@ class NetworkLink:
 
     @property
     def is_cut(self) -> bool:
-        """Nothing arrives now."""
+        """Whether the link is down now."""
         return self._world.now < self.cut_until
 
     def delay(self) -> int:
-        """ns that a message takes which is sent now. In a cut, clients send again until it is over."""
+        """Return the delay in ns of a message sent now. While the link is down, clients retry until it is back."""
         way = int(self._typical * self.slow * (0.5 + self._dice.expovariate(1.0)))
         waiting = max(self.cut_until - self._world.now, 0)
         return waiting + way + (int(self._dice.random() * 50 * MS) if waiting else 0)

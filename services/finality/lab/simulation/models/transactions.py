@@ -1,8 +1,8 @@
-"""A model of the transaction sink at its port: batches that land whole, once, or not at all, whoever else writes.
+"""A model of the transactional sink's interface: a batch is written whole and once, or not at all, even with rivals.
 
-A coordinator counts an epoch for each transactional id; who begins raises it, and what the one before had open ends
-then, committed or not. The rules inside a sink (T1 to T6) are the real one's; here only what they promise is kept: a
-tail is read after the fence, and nothing of an older epoch lands behind it.
+A coordinator keeps an epoch for each transactional ID. A new producer increments it, which ends the previous producer's
+open transaction, committed or not. The model does not implement the real sink's rules (T1 to T6), only what they
+guarantee: the last record is read after fencing, and nothing from an older epoch is written after it.
 """
 
 from __future__ import annotations
@@ -28,13 +28,13 @@ class Coordinator:
         self.epochs: dict[str, int] = {}
 
     def begin(self, name: str) -> int:
-        """Fence whoever wrote before."""
+        """Fence the previous producer, and return the new epoch."""
         self.epochs[name] = self.epochs.get(name, 0) + 1
         return self.epochs[name]
 
 
 class ModelSink:
-    """A `Sink` to one partition of a topic. tail_of: what its last record says of the source."""
+    """A `Sink` for one partition of a topic. `tail_of` derives the source position from the partition's records."""
 
     def __init__(
         self,
@@ -51,7 +51,7 @@ class ModelSink:
         self._partition = partition
         self._tail_of = tail_of
         self._name = f"{topic}/{partition}"
-        self._attempt = 0  # rises with each beginning; what belongs to an older one is not listened to
+        self._attempt = 0  # Incremented at each reopening. Responses to an older attempt are ignored.
         self._reports: list[SinkReport] = []
         self._under_way = False
         self._due = 0
@@ -61,7 +61,7 @@ class ModelSink:
         self._begin()
 
     def poll(self) -> list[SinkReport]:
-        """What happened since the last call."""
+        """Return the reports since the last call."""
         if self._under_way and self._world.now > self._due:
             self._begin_again()
         reports, self._reports = self._reports, []
@@ -87,11 +87,11 @@ class ModelSink:
 
     @property
     def ready(self) -> bool:
-        """Open, and nothing under way."""
+        """Whether the sink is open and has no transaction in progress."""
         return self._is_open and not self._under_way
 
     def close(self) -> None:
-        """Listen to nothing more; a commit on its way may still land."""
+        """Ignore all further responses. A commit in flight may still succeed."""
         self._attempt += 1
         self._is_open = False
 

@@ -1,9 +1,10 @@
-"""A model of the vote store: a store that forgets, goes back in time, brings leases back, and answers late or never.
+"""A model of the vote store that can lose its data, revert to a snapshot, revive leases, and respond late or never.
 
-The store keeps what the product's scripts keep (leases, proposals, rows with the last votes and the lowest conflict);
-its own words are plain Python. It and real servers are held to the same rules by
-`tests/support/servers/ledger_conformance.py`.
-Left out: several stores, and the pause that a client makes after a failure.
+It stores what the product's Lua scripts store (leases, proposals, and each voter's latest votes and lowest conflict),
+but is written in plain Python. `tests/support/servers/ledger_conformance.py` checks the model and real servers against
+the same rules.
+
+Multiple stores and the client's backoff after a failure are not modelled.
 """
 
 from __future__ import annotations
@@ -32,7 +33,9 @@ _PROPOSAL_TTL = 10 * SECOND
 
 
 class _Content:
-    """What the store holds, by partition; rows by (partition, voter). Leases and proposals with the time they end."""
+    """The stored data. Leases and proposals are kept by partition with their expiry times, rows by
+    (partition, voter).
+    """
 
     def __init__(self) -> None:
         self.leases: dict[int, tuple[str, str, int]] = {}
@@ -41,7 +44,9 @@ class _Content:
 
 
 class ModelStore:
-    """See the module's head. lost, late: chances that an exchange gets no answer, and that it runs only later."""
+    """The model server. `lost` is the probability that an exchange gets no response, and `late` that it then
+    runs late.
+    """
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -52,23 +57,23 @@ class ModelStore:
         self._saved_at = 0
 
     def behave(self) -> None:
-        """No more chances of trouble."""
+        """Stop injecting lost and late exchanges."""
         self.lost = self.late = 0.0
 
     def forget(self) -> None:
-        """Everything is gone."""
+        """Delete everything."""
         self._now = _Content()
 
     def save(self) -> None:
-        """A snapshot for `rewind`."""
+        """Take a snapshot for `rewind`."""
         self._saved, self._saved_at = self._copy(self._now, 0), self.world.now
 
     def rewind(self) -> None:
-        """The store is as it was at the snapshot, and leases run on as they would have then."""
+        """Restore the snapshot. Each lease gets back the remaining time that it had then."""
         self._now = self._copy(self._saved, self.world.now - self._saved_at)
 
     def write(self, writes: Sequence[Write], replica: str, boot: str) -> None:
-        """Run the scripts."""
+        """Apply the writes as the Lua scripts would."""
         for write in writes:
             if isinstance(write, LeaseWrite):
                 self._lease(write, replica, boot)
@@ -80,7 +85,7 @@ class ModelStore:
                     self._now.proposals[write.partition] = (write.proposal, self.world.now + _PROPOSAL_TTL)
 
     def view(self, partition: int, voters: Collection[str]) -> PartitionView:
-        """What a reader sees of a partition."""
+        """Return a reader's view of a partition."""
         now, content = self.world.now, self._now
         owner, boot, until = content.leases.get(partition, ("", "", 0))
         lease = LeaderLease(owner, boot, (until - now + MS - 1) // MS) if until > now else None
@@ -118,7 +123,7 @@ class ModelStore:
 
     @staticmethod
     def _copy(content: _Content, older: int) -> _Content:
-        """The same content; what runs out does so `older` ns later."""
+        """Return a copy of the data in which everything expires `older` ns later."""
         copy = _Content()
         copy.leases = {place: (owner, boot, end + older) for place, (owner, boot, end) in content.leases.items()}
         copy.proposals = {place: (proposal, end + older) for place, (proposal, end) in content.proposals.items()}
@@ -127,7 +132,7 @@ class ModelStore:
 
 
 class ModelVoteStore:
-    """A `VoteStore` of one process."""
+    """A `VoteStore` for one process."""
 
     def __init__(self, store: ModelStore, link: NetworkLink, replica: str, boot: str) -> None:
         self._store = store
@@ -143,7 +148,8 @@ class ModelVoteStore:
         """See `VoteStore.exchange`."""
         store, world = self._store, self._world
         if self._link.is_cut or self._dice.random() < store.lost:
-            if self._dice.random() < 0.5:  # it did arrive; its answer did not, or it runs when the server wakes up
+            # The request arrived, but its response was lost or the server executes it after a stall.
+            if self._dice.random() < 0.5:
                 late = int(self._dice.random() * (5 * SECOND if self._dice.random() < store.late else _TIMEOUT))
                 world.after(late, lambda: store.write(writes, self._replica, self._boot))
             world.sleep(_TIMEOUT)
@@ -155,4 +161,4 @@ class ModelVoteStore:
         return views
 
     def close(self) -> None:
-        """Nothing to free."""
+        """Do nothing, because there are no resources to release."""

@@ -1,1 +1,1 @@
-"""Java programs that the stack needs: found or downloaded, and checked against the lock file."""
+"""Finds or downloads Java and Kafka's jars for the local stack, and checks the jars against the lock file."""

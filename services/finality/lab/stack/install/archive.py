@@ -1,9 +1,9 @@
-"""Kafka's classes, parsed once and mapped into every broker: a broker then starts with half the processor time.
+"""Maintains a Java class data archive of Kafka's classes, which halves the CPU time of a broker's start.
 
-The first broker on a machine writes down which classes it loads; the next start makes Java's class data archive out of
-that list, beside the jars (64 MB, some seconds, once). The first start pays nothing. Java itself checks that the
-archive fits its version and the jars and goes on without it otherwise, so it can break nothing; where it cannot be made
-or kept, there is none.
+The first broker on a machine records which classes it loads. The next start builds the archive from that list, next to
+the jars (64 MB, a few seconds, once), so the first start is not slowed down. Java itself checks that the archive
+matches its version and the jars, and otherwise ignores it, so it cannot break anything. If the archive cannot be built
+or stored, brokers run without one.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from pathlib import Path
 __all__ = ["ClassArchive"]
 
 MAKE_S = 300.0
-KEPT = 3  # archives
+KEPT = 3  # The number of archives to keep.
 
 
 def _build_of(java: Path) -> tuple[str, int]:
-    """What identifies a Java. Copies of one build, as in several virtual environments, can share an archive."""
+    """Return what identifies a Java build. Its copies, as in several virtual environments, can share an archive."""
     home = java.resolve().parents[1]
     try:
         return (home / "release").read_text("utf-8", "replace"), (home / "lib" / "modules").stat().st_size
@@ -45,7 +45,7 @@ class ClassArchive:
         self._growing = self._folder / f"classes-{key}.lst.{os.getpid()}"
 
     def options(self) -> list[str]:
-        """Options of a Java that uses the archive, if there is one."""
+        """Return the JVM options that use the archive, if there is one."""
         try:
             there = self._file.stat().st_size > 0
         except OSError:
@@ -53,18 +53,18 @@ class ClassArchive:
         return [f"-XX:SharedArchiveFile={self._file}"] if there else []
 
     def recording(self) -> list[str]:
-        """Options for one broker that writes its classes down, if nobody did before."""
+        """Return the JVM options that make one broker record its classes, unless they were recorded before."""
         if self._file.exists() or self._list.exists() or not os.access(self._folder, os.W_OK):
             return []
         return [f"-XX:DumpLoadedClassList={self._growing}"]
 
     def recorded(self) -> None:
-        """The broker answers: what it loaded until now is the list. It may go on writing; that does no harm."""
+        """Use the classes loaded so far as the list, now that the broker responds. Later additions are harmless."""
         with suppress(FileNotFoundError):
             os.replace(self._growing, self._list)
 
     def make(self, progress: Callable[[str], None]) -> None:
-        """Make the archive, when there is a list for it and nobody else is at it."""
+        """Build the archive, if there is a class list and no other process is building it."""
         if self._file.exists() or not self._list.exists():
             return
         try:
@@ -75,13 +75,13 @@ class ClassArchive:
                         "creating a class archive for Kafka (first run only), which halves the brokers' startup time"
                     )
                     self._dump()
-        except OSError:  # another process makes it, or the folder cannot be written
+        except OSError:  # Another process is building it, or the folder is read-only.
             return
 
     def _dump(self) -> None:
         self._clean()
         fresh, classes = self._file.with_suffix(".fresh"), self._file.with_suffix(".fresh.lst")
-        whole = self._list.read_text(errors="replace").rpartition("\n")[0]  # the last line may still be written
+        whole = self._list.read_text(errors="replace").rpartition("\n")[0]  # The last line may be incomplete.
         lines = [line.partition(" id:")[0] for line in whole.splitlines() if not line.startswith(("#", "@cp"))]
         classes.write_text("\n".join(lines) + "\n")
         shared = ["-Xshare:dump", f"-XX:SharedClassListFile={classes}", f"-XX:SharedArchiveFile={fresh}"]
@@ -94,12 +94,15 @@ class ClassArchive:
         if made:
             os.replace(fresh, self._file)
         else:
-            self._file.touch()  # an empty one says: not with this Java
+            self._file.touch()  # An empty file records that this Java cannot build an archive.
         classes.unlink(missing_ok=True)
         fresh.unlink(missing_ok=True)
 
     def _clean(self) -> None:
-        """Leave a few archives, of other Javas on this machine; what is older goes. Who has one open keeps it."""
+        """Delete all but the newest few archives, which other Java builds may use.
+
+        A JVM that has one open is unaffected.
+        """
         files = sorted(self._folder.glob("classes-*"), key=lambda file: file.stat().st_mtime, reverse=True)
         archives = {file.stem for file in [file for file in files if file.suffix == ".jsa"][: KEPT - 1]}
         for file in files:

@@ -1,10 +1,9 @@
-"""Kafka's jars on this machine: fetched once, checked by hash, kept in the user's cache folder, reused without network.
+"""Caches Kafka's jars in the user's cache folder. They are fetched once, checked by hash, and reused offline.
 
-A jar is taken from the cache, else copied out of a local Maven repository that has it, else downloaded. It enters the
-cache by one rename, after its size and SHA-256 agreed with the shipped lock, so that a cut download or a full disk
-never leaves half a jar behind. A warm start looks at sizes only (46 `stat` calls); hashes are compared again when a
-broker failed to start. What is downloaded comes through `jgo`, so its settings (mirrors) and the usual proxy variables
-hold.
+A jar is taken from the cache, or else copied from a local Maven repository, or else downloaded. It is renamed into the
+cache only after its size and SHA-256 match the shipped lock file, so an interrupted download or a full disk never
+leaves a partial jar. A warm start checks only the sizes (46 `stat` calls), and the hashes are checked again if a broker
+fails to start. Downloads use `jgo`, so its mirror settings and the usual proxy variables apply.
 """
 
 from __future__ import annotations
@@ -28,12 +27,12 @@ from finality.lab.stack.install.lock import Jar, JarLock
 __all__ = ["JarCache", "cache_folders", "local_repository"]
 
 TIMEOUT_S = 30
-PAUSES_S = (0.5, 2.0, 6.0, 0.0)  # after each attempt at a jar: a repository may be away for some seconds
-STEP_BYTES = 8_000_000  # of a download, between two lines about it
+PAUSES_S = (0.5, 2.0, 6.0, 0.0)  # The pause after each download attempt. A repository may be down for a few seconds.
+STEP_BYTES = 8_000_000  # The bytes downloaded between two progress messages.
 
 
 def cache_folders(environment: Mapping[str, str]) -> list[Path]:
-    """Where the cache may be, best first: the user's cache folder, then `.finality/cache` for a read-only home."""
+    """Return the possible cache folders, best first: the user's, then `.finality/cache` for a read-only home."""
     base = environment.get("XDG_CACHE_HOME")
     if base:
         first = Path(base)
@@ -45,12 +44,12 @@ def cache_folders(environment: Mapping[str, str]) -> list[Path]:
 
 
 def local_repository(environment: Mapping[str, str]) -> Path:
-    """Maven's own cache, of which a copy is as good as a download."""
+    """Return the local Maven repository, from which jars can be copied instead of downloaded."""
     return Path(environment.get("M2_REPO") or Path.home() / ".m2" / "repository")
 
 
 class JarCache:
-    """The jars of one lock. folders: candidates, best first; progress: takes lines for people."""
+    """The jars of one lock file. `folders` are the possible caches, best first, and `progress` receives messages."""
 
     def __init__(
         self, folders: Sequence[Path], lock: JarLock, repository: Path, progress: Callable[[str], None]
@@ -61,7 +60,7 @@ class JarCache:
         self._progress = progress
 
     def provide(self) -> list[Path]:
-        """All jars, in the order of the lock. Raises `DependencyError`: no network, no space, no folder."""
+        """Return all jars in lock file order. Raises `DependencyError` without network, space or a writable folder."""
         for folder in self._folders:
             if not self._missing(folder):
                 return [folder / jar.name for jar in self._lock.jars]
@@ -77,7 +76,7 @@ class JarCache:
         return [folder / jar.name for jar in self._lock.jars]
 
     def damaged(self) -> list[Path]:
-        """Jars whose content is not what the lock says; each is removed, so that the next start fetches it again."""
+        """Delete and return the jars that do not match the lock file, so that the next start fetches them again."""
         found = []
         for folder in self._folders:
             for jar in self._lock.jars:
@@ -128,7 +127,10 @@ class JarCache:
                     self._progress(f"{what}: {_megabytes(done)} of {_megabytes(total)} MB")
 
     def _checked(self, jar: Jar, fetch: Callable[[Jar], Path]) -> Path:
-        """Download until size and hash agree. A repository out of reach is one line, not a trace."""
+        """Download a jar, retrying until its size and hash match.
+
+        A failure is reported in one line, without a traceback.
+        """
         import requests
 
         reason = ""
@@ -137,7 +139,8 @@ class JarCache:
                 path = fetch(jar)
             except requests.RequestException as error:
                 reason = _short(error)
-            except RuntimeError as error:  # jgo: no repository gave it, be it absent or the server in trouble
+            # jgo raises this if no repository returned the jar, whether it is missing or the server failed.
+            except RuntimeError as error:
                 reason = str(error)
             else:
                 if _size(path) == jar.size and _is(path, jar):
@@ -173,14 +176,14 @@ def _fetcher(scratch: Path) -> Callable[[Jar], Path]:
 
 @contextmanager
 def _alone(folder: Path, progress: Callable[[str], None]) -> Iterator[None]:
-    """Only one process fills the cache; the others wait for it and then find it full."""
+    """Lock the cache, so that only one process fills it. The others wait, and then find it complete."""
     with (folder / ".lock").open("w") as handle:
         try:
             fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             progress(f"another process is filling {folder}; waiting for it")
             fcntl.flock(handle, fcntl.LOCK_EX)
-        for left in folder.glob("download-*"):  # of a process that was killed
+        for left in folder.glob("download-*"):  # These were left by a process that was killed.
             shutil.rmtree(left, ignore_errors=True)
         yield
 
@@ -211,7 +214,7 @@ def _megabytes(size: int) -> str:
 
 
 def _short(error: Exception) -> str:
-    """The innermost reason of a network error: the outer ones repeat addresses and objects."""
+    """Return the innermost cause of a network error. The outer ones only repeat addresses and object names."""
     inner: BaseException = error
     while inner.args and isinstance(inner.args[0], BaseException):
         inner = inner.args[0]

@@ -1,12 +1,13 @@
-"""The exact jars that make one broker: coordinates, size and SHA-256 of each, written once and shipped.
+"""The lock file of a broker's jars, with the Maven coordinates, size and SHA-256 of each. It is shipped with the
+package.
 
-Resolving at run time would let a repository decide what runs here, and a download cut short would look like a jar. So
-the set is resolved by a person (`python -m finality.lab.stack.install.lock > kafka-jars.toml`, in this folder) and only
-fetched by everybody else. Kafka and its logging binding are resolved as two environments: together, the binding's
-parent would replace versions that Kafka chose. The file names no host.
+Resolving the jars at run time would let a repository decide what runs here, and a truncated download would go
+unnoticed. So a maintainer resolves them once (`python -m finality.lab.stack.install.lock > kafka-jars.toml`, in this
+folder), and users only fetch them. Kafka and its logging binding are resolved separately, because otherwise the
+binding's parent POM would override versions that Kafka chose. The file names no host.
 
-Other programs of the same Kafka get locks of their own, which hold what the broker's lacks: name their coordinates
-behind that command.
+Other programs of the same Kafka release get their own lock files, with only the jars that the broker's lacks. To create
+one, pass their coordinates to that command.
 """
 
 from __future__ import annotations
@@ -23,11 +24,11 @@ import msgspec
 __all__ = ["Jar", "JarLock", "load_lock"]
 
 KAFKA = "4.3.1"
-LOG4J = "2.25.4"  # what Kafka 4.3.1 chose for log4j-api and log4j-core
+LOG4J = "2.25.4"  # The version of log4j-api and log4j-core that Kafka 4.3.1 uses.
 
 
 class Jar(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One file. at: group:artifact:version; size in bytes."""
+    """One jar. `at` is its group:artifact:version, and `size` is in bytes."""
 
     at: str
     size: int
@@ -54,12 +55,12 @@ class JarLock(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def size(self) -> int:
-        """Bytes of all jars."""
+        """The total size of the jars, in bytes."""
         return sum(jar.size for jar in self.jars)
 
 
 def load_lock(more: Sequence[Path] = ()) -> JarLock:
-    """The broker's jars, from the lock that this package ships. more: further locks of the same Kafka to add."""
+    """Load the shipped lock file of the broker's jars, and add the lock files in `more`, for the same Kafka release."""
     own = msgspec.toml.decode((files(__package__ or __name__) / "kafka-jars.toml").read_bytes(), type=JarLock)
     others = [msgspec.toml.decode(path.read_bytes(), type=JarLock) for path in more]
     assert all(lock.kafka == own.kafka for lock in others)
@@ -67,9 +68,9 @@ def load_lock(more: Sequence[Path] = ()) -> JarLock:
 
 
 def resolve(wanted: Sequence[str], known: Sequence[Jar] = ()) -> str:
-    """Resolve coordinates anew and return the text of a lock file. known: jars to leave out.
+    """Resolve Maven coordinates, and return the text of a lock file without the jars in `known`.
 
-    Needs the network and the wheel `jgo`.
+    Requires network access and the `jgo` package.
     """
     from jgo.env import EnvironmentBuilder
     from jgo.maven import MavenContext
@@ -89,7 +90,7 @@ def resolve(wanted: Sequence[str], known: Sequence[Jar] = ()) -> str:
     there = {jar.at.rpartition(":")[0] for jar in known}
     for jar in found.values():
         if jar.at.rpartition(":")[0] in there:
-            continue  # one version of each on a class path: the broker's
+            continue  # The class path may hold only one version of an artifact, and the broker's wins.
         lines += ["[[jars]]", f'at = "{jar.at}"', f"size = {jar.size}", f'sha256 = "{jar.sha256}"', ""]
     return "\n".join(lines)
 
