@@ -74,7 +74,9 @@ def _measure(stack, engine, index_url):
             sender.send(_runs("report", _DEPENDANTS, time.time_ns()))
             time.sleep(2 * number)  # The rounds meet different stages of the work on these runs.
             busy.append(_latency(sender, receiver, f"blue{_ROUNDS + number}"))
-            print(f"dependants: round {number + 1}: {busy[-1]:.1f} s, and {calm[number]:.1f} s without them", flush=True)
+            print(
+                f"dependants: round {number + 1}: {busy[-1]:.1f} s, and {calm[number]:.1f} s without them", flush=True
+            )
             time.sleep(_REST_S)
     return [
         Row(f"{engine}, {name}", figure(busy), "s", note=f"{figure(busy) / figure(calm):.2f} times that without them")

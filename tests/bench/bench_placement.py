@@ -24,7 +24,7 @@ from finality.features.placement.admission import Capacity, admit_policies
 from finality.features.placement.book import Claim
 from finality.features.placement.evidence import Run
 from finality.features.placement.nodes import Use, node_of
-from finality.features.placer.desk import Desk
+from finality.features.placer.desk import PlacerState
 from finality.features.placer.server import PlacerServer
 from finality.runtime.run_loop import spare_collector
 from finality.runtime.telemetry.serve_pages import Address
@@ -41,10 +41,10 @@ _ACTIONS = [{"type": "topology_aware_placement", "param": "nvlink"}, {"type": "p
 _STABLE = {"finality.dev/require-stable-resources": "true", "finality.dev/exclude-node-if-cpu-drift-above": "0.5"}
 
 
-def _busy_desk() -> Desk:
+def _busy_desk() -> PlacerState:
     """Nodes with reports and ten Pods each, zone and tenant quotas, a policy, and 500 runs of the series."""
     tenants = {"t": "gold", **{f"t{number}": "silver" for number in range(20)}}
-    desk, chance = Desk(PlacementOptions(tenants=tenants, zones={"a": ZoneOptions(0.9, 100_000)})), Random(1)
+    desk, chance = PlacerState(PlacementOptions(tenants=tenants, zones={"a": ZoneOptions(0.9, 100_000)})), Random(1)
     engine, now = desk.engine, time.time()
     for number, name in enumerate(_NODES):
         labels = {"finality.dev/class": f"c{number % 8}", "nvlink": str(number % 4 == 0).lower()}
@@ -106,7 +106,7 @@ def placement() -> list[Table]:
     return [Table("Placement on 1,000 nodes", rows)]
 
 
-def _solver_ms(desk: Desk) -> float:
+def _solver_ms(desk: PlacerState) -> float:
     head = {"apiVersion": "finality.dev/v1alpha1", "kind": "StatefulJob"}
     spec = {"limits": {"latency": "1h"}, "predicates": [{"name": "rows", "cel": "rows_out >= 0.9 * rows_in"}]}
     trees = [head | {"metadata": {"name": f"c{number}", "tenant": "t"}, "spec": spec} for number in range(100)]

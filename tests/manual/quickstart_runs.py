@@ -22,7 +22,7 @@ from finality.core.event import Event
 from finality.features.actions.known_actions import ACTIONS, LOADED, KnownAction, KnownActions
 from finality.features.actions.orders import ORDER, Done
 from finality.features.alerts.problem import Problem
-from finality.features.alerts.standing import ALERT, Standing
+from finality.features.alerts.standing import ALERT, StoredAlert
 from finality.features.contracts.apply import Applied
 from finality.runtime.telemetry.serve_pages import Address
 from manual.pages import fenced
@@ -70,6 +70,6 @@ def _add_notes(gate: GateCase, case: ApiCase, job: str, failed_ms: int) -> None:
             done = Done(job, "rerun", 1, "done", failed_ms, request="./nightly.sh tuesday 2")
             gate.gate.say(ORDER, entry["id"], msgspec.to_builtins(done))
         elif entry.get("outcome") == "VIOLATED":
-            alert = Standing("default", "nightly", "VIOLATED")
+            alert = StoredAlert("default", "nightly", "VIOLATED")
             alert.add(Problem("VIOLATED", "default", "nightly", job, {}, {}, gate.now), failed_ms, 1)
             gate.gate.say(ALERT, "nightly", msgspec.to_builtins(alert))

@@ -17,7 +17,7 @@ import typer.main
 import yaml
 
 from finality.cli.main import PANELS, command_line
-from finality.core.figures import FIGURES, Meaning
+from finality.core.figures import FIGURES, MetricDefinition
 
 ROOT = Path(__file__).resolve().parents[2]
 CLI_FOLDER = ROOT / "docs/reference/cli"
@@ -178,7 +178,7 @@ def _metrics() -> str:
     )
 
 
-def _metric_row(name: str, meaning: Meaning, rules: Sequence[dict[str, Any]]) -> tuple[str, ...]:
+def _metric_row(name: str, meaning: MetricDefinition, rules: Sequence[dict[str, Any]]) -> tuple[str, ...]:
     series = re.compile(rf"\b{name}(_bucket|_sum|_count)?\b")
     alerts = dict.fromkeys(rule["alert"] for rule in rules if "alert" in rule and series.search(rule["expr"]))
     labels, text = ", ".join(map(_literal, meaning.labels)), _escaped(meaning.text).rstrip(".") + "."

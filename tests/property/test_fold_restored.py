@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 
-from finality.core.jobs.fold import Fold, Made
+from finality.core.jobs.fold import EmittedEntry, Fold
 from finality.core.jobs.state import State
 from finality.core.log.genesis import Genesis, decode_genesis
 from finality.core.records import KIND, Record
@@ -25,7 +25,7 @@ TESTS = Path(__file__).parents[1]
 def step(fold: Fold, position: int, record: Record) -> list[tuple[int, int, bytes]]:
     """One record; its entries."""
     kind = dict(record.headers)[KIND] or b""
-    made: list[Made] = fold.step(position, kind, record.key, record.value, record.headers)
+    made: list[EmittedEntry] = fold.step(position, kind, record.key, record.value, record.headers)
     return [(row.index, row.ordinal, row.entry) for row in made]
 
 

@@ -12,9 +12,9 @@ from finality.core.log.accept_input import Home
 from finality.core.plurals import counted
 from finality.runtime.notes import note
 from finality.site.fork.progress import ProgressLines
-from finality.site.takeover import Wanted, take_over
+from finality.site.takeover import TakeoverRequest, take_over
 from finality.site.takeover.failback import View, fail_back, missing, step_of
-from finality.site.takeover.way_back import WayBack
+from finality.site.takeover.way_back import FailbackSteps
 
 __all__ = ["failback"]
 
@@ -42,9 +42,9 @@ def failback(
     context = context_of(ctx)
 
     def lead(target: Home) -> None:
-        take_over(context, Wanted(planned=True, forced=False, to=target.site), wait, note)
+        take_over(context, TakeoverRequest(planned=True, forced=False, to=target.site), wait, note)
 
-    way = WayBack(context, to, wait, lead, creates=not no_create, progress=ProgressLines(note))
+    way = FailbackSteps(context, to, wait, lead, creates=not no_create, progress=ProgressLines(note))
     view, created = fail_back(way, note, prepare=prepare, dry_run=dry_run)
     if created:
         note(f"created {counted(len(created), 'topic')}; if Kafka uses ACLs, run 'finality setup apply --acls'")

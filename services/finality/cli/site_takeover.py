@@ -9,7 +9,7 @@ import typer
 from finality.cli.context import context_of
 from finality.cli.output import show_json
 from finality.runtime.notes import note
-from finality.site.takeover import Wanted, take_over
+from finality.site.takeover import TakeoverRequest, take_over
 
 __all__ = ["failover", "switchover", "takeover"]
 
@@ -91,7 +91,7 @@ def takeover(
 
     Example: finality site takeover --planned
     """
-    wanted = Wanted(planned, forced, to, fenced, accept_fork, behind, max(behind / 300, 30.0))
+    wanted = TakeoverRequest(planned, forced, to, fenced, accept_fork, behind, max(behind / 300, 30.0))
     document = take_over(context_of(ctx), wanted, wait, note, dry_run=dry_run)
     if json:
         show_json(document)

@@ -10,7 +10,7 @@ import typer
 from finality.cli.context import context_of
 from finality.core.errors import DependencyError
 from finality.runtime.notes import note
-from finality.site.takeover import Wanted, take_over
+from finality.site.takeover import TakeoverRequest, take_over
 from finality.site.takeover.ask import Sites, ask
 from finality.site.takeover.watch_over import Policy, Sight, Watcher, run_program, words_of
 
@@ -48,7 +48,7 @@ def watch(
         return Sight(leads, seen[leads].trouble or ("" if seen[leads].voters else "no voter is running there"))
 
     def lead(fenced: str) -> None:
-        wanted = Wanted(planned=False, forced=True, to=site, fenced=fenced, accept_fork=not fence)
+        wanted = TakeoverRequest(planned=False, forced=True, to=site, fenced=fenced, accept_fork=not fence)
         take_over(context, wanted, _WAIT_S, note)
 
     watcher = Watcher(site, policy, look, run_program, lead, note)

@@ -12,7 +12,7 @@ import msgspec
 
 from finality.api.documents import Job
 from finality.client.errors import LostPlace, Unavailable
-from finality.client.leader import Leader
+from finality.client.leader import SiteSelector
 from finality.client.server import Server
 
 __all__ = ["Changes"]
@@ -33,7 +33,7 @@ class Changes(Iterator[Job]):
     `place` is its current position. Save it and pass it to `Finality.changes` to resume in another process.
     """
 
-    def __init__(self, leader: Leader, place: str, patience: float) -> None:
+    def __init__(self, leader: SiteSelector, place: str, patience: float) -> None:
         self.place = place
         self._leader = leader
         self._patience = patience

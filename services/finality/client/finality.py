@@ -28,7 +28,7 @@ from finality.api.documents import (
 from finality.api.http.limits import OPERATION_BODY
 from finality.client.changes import Changes
 from finality.client.errors import NotEnded, Refused, Unavailable
-from finality.client.leader import Leader
+from finality.client.leader import SiteSelector
 from finality.client.operations import Operations
 from finality.client.server import Server
 from finality.core.errors import UsageError
@@ -79,7 +79,7 @@ class Finality(Operations):
     ) -> None:
         if not urls:
             raise UsageError("specify the URL of the API, such as https://finality.example.com:8443")
-        self._leader = Leader([Server(url, token, tls, on_stale) for url in urls])
+        self._leader = SiteSelector([Server(url, token, tls, on_stale) for url in urls])
         self._timeout = timeout
         self._patience = patience
 

@@ -18,7 +18,7 @@ from finality.client.errors import Unavailable
 from finality.client.server import Server
 from finality.core.errors import FinalityError
 
-__all__ = ["Leader"]
+__all__ = ["SiteSelector"]
 
 T = TypeVar("T")
 _FRESH_S = 10.0  # The active site is looked up again after this time.
@@ -27,7 +27,7 @@ _RARELY = 10
 _PATIENCE_S = 5.0  # The timeout of a lookup at each server.
 
 
-class Leader:
+class SiteSelector:
     """Orders the servers so that the active site comes first, and falls back to the others."""
 
     def __init__(self, servers: Sequence[Server], clock: Callable[[], float] = time.monotonic) -> None:

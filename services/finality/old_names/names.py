@@ -23,7 +23,11 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "ValidatorOptions": "finality.components.validator:ValidatorOptions",
         "ValidatorService": "finality.components.validator:ValidatorService",
     },
-    "finality.features.alerts.news": {"KNOWN": "finality.features.alerts.standing:KNOWN", "UTC": "datetime:UTC"},
+    "finality.features.alerts.news": {
+        "News": "AlertNotification",
+        "KNOWN": "finality.features.alerts.standing:KNOWN",
+        "UTC": "datetime:UTC",
+    },
     "finality.core.results.achievement": {
         "BUILT_IN": "finality.core.contracts.document:BUILT_IN",
         "verdict_of": "finality.old_names.achievement:verdict_of",
@@ -52,6 +56,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
     },
     "finality.api.access.gate": {"SESSION": "finality.api.access.tokens:SESSION"},
     "finality.api.access.keeper": {
+        "Keeper": "TokenRefresher",
         "USE": "finality.api.access.tokens:USE",
         "FORGOTTEN_NS": "finality.core.notes:FORGOTTEN_NS",
     },
@@ -116,6 +121,7 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "MAX_INT": "finality.core.hashing:MAX_INT",
     },
     "finality.core.jobs.job_rules": {
+        "Lack": "UnmetTerms",
         "Reconciler": "JobRules",
     },
     "finality.core.log.read_entries": {
@@ -281,4 +287,20 @@ NAMES = {  # module: old name: new name, with its module where that is another
         "ReconcilerPorts": "ReconcilerInterfaces",
         "TICK": "finality.core.records:TICK",
     },
+    "finality.core.figures": {"Meaning": "MetricDefinition"},
+    "finality.core.jobs.fold": {"Made": "EmittedEntry"},
+    "finality.core.jobs.entries": {"Made": "EmittedEntry"},
+    "finality.core.jobs.unmet_terms": {"Lack": "UnmetTerms"},
+    "finality.core.results.plain_record": {"Said": "EntrySummary"},
+    "finality.workers.reconciler.partition": {"Place": "PartitionContext"},
+    "finality.verify.refold.life": {"Life": "JobLifecycle"},
+    "finality.runtime.run_loop": {"Together": "CombinedLoop"},
+    "finality.features.actions.targets.means": {"Means": "ExecutionContext"},
+    "finality.features.alerts.postman": {"Postman": "SenderThread"},
+    "finality.features.alerts.standing": {"Standing": "StoredAlert", "Told": "DeliveryState"},
+    "finality.features.drills.ground": {"Ground": "DrillServers"},
+    "finality.client.leader": {"Leader": "SiteSelector"},
+    "finality.site.takeover.way_back": {"WayBack": "FailbackSteps"},
+    "finality.site.takeover.judge": {"Wanted": "TakeoverRequest", "Seen": "ObservedSite"},
+    "finality.site.fork.told": {"Told": "DivergedOutcome"},
 }

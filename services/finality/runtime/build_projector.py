@@ -20,7 +20,7 @@ from finality.kafka.setup.topic_plan import write_limit
 from finality.runtime.build import slot_of
 from finality.runtime.gathering import OUTPUT_BEAT_S, gathering
 from finality.runtime.report_progress import ProgressReports
-from finality.runtime.run_loop import Loop, Together
+from finality.runtime.run_loop import CombinedLoop, Loop
 from finality.runtime.service_log import SERVICE_LOG, tell_troubles
 from finality.runtime.start_check import require_start
 from finality.site.log_reader import origin_of
@@ -38,7 +38,7 @@ def projector_of(site: OpenSite, slot: str, probe: StepHook | None = None) -> Lo
     """Build the projector's loops: the output topics, and the job table if Redis is configured."""
     plain = plain_projector_of(site, slot, probe)
     table = [read_model_writer_of(site, slot)] if site.redis.all and site.context.outputs.job_table else []
-    return Together(plain, *table, ProgressReports(site, plain))
+    return CombinedLoop(plain, *table, ProgressReports(site, plain))
 
 
 def plain_projector_of(site: OpenSite, slot: str, probe: StepHook | None = None) -> Projector:

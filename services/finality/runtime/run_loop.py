@@ -22,7 +22,17 @@ from finality.runtime.free_memory import FREED_MEMORY
 from finality.runtime.service_log import ServiceLog, plain_lines
 from finality.runtime.telemetry.pulse import Pulse
 
-__all__ = ["Loop", "Stop", "SystemClock", "Together", "drain", "patiently", "run_loop", "run_steps", "spare_collector"]
+__all__ = [
+    "CombinedLoop",
+    "Loop",
+    "Stop",
+    "SystemClock",
+    "drain",
+    "patiently",
+    "run_loop",
+    "run_steps",
+    "spare_collector",
+]
 
 T = TypeVar("T")
 
@@ -57,7 +67,7 @@ def drain(loop: Loop) -> None:
         getattr(loop, "drain", lambda: None)()
 
 
-class Together:
+class CombinedLoop:
     """Runs several loops in one thread by stepping each in turn."""
 
     def __init__(self, *loops: Loop) -> None:

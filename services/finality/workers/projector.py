@@ -35,7 +35,7 @@ from finality.core.log.read_entries import CertifiedEntry, LogView
 from finality.core.names import PLAIN_TOPICS
 from finality.core.portion import Portion
 from finality.core.records import Record
-from finality.core.results.plain_record import TOPICS, PlainRecords, Said, read_said
+from finality.core.results.plain_record import TOPICS, EntrySummary, PlainRecords, read_said
 from finality.core.transfer import Transfer
 
 __all__ = ["Projector", "ProjectorOptions"]
@@ -71,7 +71,7 @@ class _Target:
     def __init__(self, link: Transfer, begins: int) -> None:
         self.link = link
         self.begins = begins
-        self.read: deque[tuple[CertifiedEntry, Said]] = deque()
+        self.read: deque[tuple[CertifiedEntry, EntrySummary]] = deque()
         self.opened = 0
         self.opened_at = -1
         self.timed: tuple[int, int] | None = None
@@ -242,7 +242,7 @@ class Projector:
                         self._count(said)
             read.popleft()
 
-    def _count(self, said: Said) -> None:
+    def _count(self, said: EntrySummary) -> None:
         if said.kind == "outcome":
             self.outcomes[said.outcome] += "RERUN" not in said.marks  # The original job counts for its chain.
         elif said.kind == "amendment":

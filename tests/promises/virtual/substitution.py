@@ -156,7 +156,7 @@ def _threads(installation):
         "features.scripts.background:keep_trying": lambda *given: installation.spawn(retries(*given)),
         "runtime.task_thread:repeat": repeat,
         "features.scripts.background:Background": background,
-        "features.alerts.postman:Postman": _Postman,
+        "features.alerts.postman:SenderThread": _Postman,
         "features.topics.registry.watch:SchemaWatch": lambda *_: None,  # It only warns about changed schemas.
     }
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 import msgspec
 
 from finality.api.access.gate import Believed, Gate, SignedIn
-from finality.api.access.keeper import Keeper
+from finality.api.access.keeper import TokenRefresher
 from finality.api.access.tokens import TOKEN, Grade, Made, Token, make
 from finality.core.errors import DependencyError
 from finality.core.notes import note_key
@@ -26,7 +26,7 @@ class GateCase:
     def __init__(self, issuer: Believed | None = None, is_local: bool = False) -> None:
         self.now = 1_000 * DAY_NS
         self.kept = KeptNotes()
-        self.keeper = Keeper(self.kept, self)
+        self.keeper = TokenRefresher(self.kept, self)
         self.gate = Gate(self.keeper, issuer, self, is_local)
 
     def wall_ns(self) -> int:

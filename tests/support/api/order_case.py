@@ -12,7 +12,7 @@ from finality.features.actions.limits import Limits
 from finality.features.actions.loop import Executor
 from finality.features.actions.memory import Memory
 from finality.features.actions.order import Order
-from finality.features.actions.targets import Means, Result, carry_out
+from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.runtime.service_log import ServiceLog, plain_lines
 from finality.settings import ActionOptions
 from support.api.kept_notes import KeptNotes
@@ -108,7 +108,7 @@ class OrderCase:
         self.notes = self.notes.read_again(self.now)
 
         def work(action: Action, order: Order, is_again: bool) -> Result:
-            return carry_out(action, Means(self.options, action.spec, order, is_again=is_again))
+            return carry_out(action, ExecutionContext(self.options, action.spec, order, is_again=is_again))
 
         made = Executor(
             _Member(self.topic),

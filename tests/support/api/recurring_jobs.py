@@ -23,7 +23,7 @@ from finality.api.routes.alerts import alert_routes
 from finality.core.contracts.read_yaml import load_contract
 from finality.core.log.genesis import FOLD_VERSION, decode_genesis, encode_genesis
 from finality.features.alerts.problem import Problem
-from finality.features.alerts.standing import ALERT, Standing
+from finality.features.alerts.standing import ALERT, StoredAlert
 from finality.features.contracts.apply import Applied
 from finality.lab.example_jobs import recurring_events
 from finality.runtime.telemetry.serve_pages import Address
@@ -60,7 +60,7 @@ def current_fold() -> AbstractContextManager[object]:
 def _open_alerts(gate: GateCase) -> None:
     now = gate.now // 10**6 - 95 * 60_000
     for contract, series, jobs in (("nightly-data", "", 2), ("default", "crm-sync", 3)):
-        alert = Standing("default", contract, "VIOLATED", series=series)
+        alert = StoredAlert("default", contract, "VIOLATED", series=series)
         for number in range(jobs):
             alert.add(Problem("VIOLATED", "default", contract, f"default/a/b/c/{number}", {}, {}, gate.now), now, 1)
         gate.gate.say(ALERT, contract, msgspec.to_builtins(alert))

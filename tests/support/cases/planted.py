@@ -26,7 +26,7 @@ from msgspec.structs import replace
 from finality.core.contracts.contract import Contract
 from finality.core.hashing import chain_next, stream_id
 from finality.core.interfaces import Appender, Clock, RecordReader
-from finality.core.jobs.fold import Fold, Made
+from finality.core.jobs.fold import EmittedEntry, Fold
 from finality.core.log.accept_blocks import Block, BlockRow, VoterRow, decode_log_record, encode_log_record
 from finality.core.log.genesis import decode_genesis
 from finality.core.records import EVENT, KIND, Headers, Record
@@ -179,10 +179,10 @@ def spoil(folds: Sequence[Fold], plants: Sequence[str]) -> None:
                 _keep_the_older(fold.state)
 
 
-def _lying(step: Callable[..., list[Made]], position: int) -> Callable[..., list[Made]]:
+def _lying(step: Callable[..., list[EmittedEntry]], position: int) -> Callable[..., list[EmittedEntry]]:
     told: list[int] = []
 
-    def lie(at: int, *record: Any) -> list[Made]:
+    def lie(at: int, *record: Any) -> list[EmittedEntry]:
         made = step(at, *record)
         if at >= position and made and not told:
             told.append(at)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from finality.api.access.gate import Gate
-from finality.api.access.keeper import Keeper
+from finality.api.access.keeper import TokenRefresher
 from finality.api.access.tokens import SESSIONS, TOKENS, Session, Token, make
 from finality.core.interfaces import Delivery
 from finality.core.names import Names
@@ -12,7 +12,7 @@ from finality.core.results.agent_reports import INTERVENTIONS, Interventions
 from finality.core.results.nodes import NODES, NodeReport
 from finality.features.actions.orders import ORDERS, Done
 from finality.features.alerts.silences import SILENCES, Silence
-from finality.features.alerts.standing import ALERTS, Standing
+from finality.features.alerts.standing import ALERTS, StoredAlert
 from finality.host.notes import NotesHub
 from finality.kafka.notes_topic import FollowedNotes
 
@@ -64,12 +64,12 @@ class LoadedApi:
             INTERVENTIONS.put(notes, ident, Interventions(ident, "n", ()), self.now)
             ORDERS.put(notes, ident, Done(ident, "rerun", 1, "done", 1), self.now)
             SESSIONS.put(notes, ident, Session("", "", str(2 * self.now)), self.now)
-            ALERTS.put(notes, ident, Standing("acme", ident, "FAILED", turn=1), self.now)
+            ALERTS.put(notes, ident, StoredAlert("acme", ident, "FAILED", turn=1), self.now)
             if int(ident) % 2:  # Each silence also has an audit entry.
                 SILENCES.put(notes, ident, Silence(ident, "*", "disks", "ann", 1), self.now, by="ann")
         self.link.unread = list(notes.lacking("home", self.now).items())
         hub = NotesHub(lambda shared: FollowedNotes({}, Names.of("test"), "home", shared, clock=self, link=self.link))
-        self.keeper, self.other = Keeper(hub.view(), self), hub.view()
+        self.keeper, self.other = TokenRefresher(hub.view(), self), hub.view()
         self.gate = Gate(self.keeper, None, self)
         self.keeper.step()
 
@@ -92,7 +92,7 @@ class LoadedApi:
         )
         gate.sign_out(gate.sign_in(self.token.text).text)
         ORDERS.put(self.other.notes, ident, Done(ident, "rerun", 1, "done", 1), now)
-        ALERTS.put(self.other.notes, ident, Standing("acme", ident, "FAILED", turn=1), now)
+        ALERTS.put(self.other.notes, ident, StoredAlert("acme", ident, "FAILED", turn=1), now)
         self.other.settle(1)
         self.keeper.step()
         assert self.visitor().name == "ann"

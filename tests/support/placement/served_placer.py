@@ -14,7 +14,7 @@ from finality.features.placement.documents import STATUS, iso_time
 from finality.features.placement.evidence import Run
 from finality.features.placement.nodes import Use, node_of
 from finality.features.placer.claims import ClaimsFront
-from finality.features.placer.desk import Desk
+from finality.features.placer.desk import PlacerState
 from finality.features.placer.extender import Extender
 from finality.features.placer.reporting import Reporting
 from finality.features.placer.server import PlacerServer
@@ -52,7 +52,7 @@ def serving(desk):
 @contextmanager
 def served_placer(say, job=""):
     """Yields the API's link to it. say: receives its status. job: the key for which the link finds decisions."""
-    desk = Desk(PlacementOptions(tenants={"shop": "gold", "lab": "silver", "<b>batch": "bronze"}))
+    desk = PlacerState(PlacementOptions(tenants={"shop": "gold", "lab": "silver", "<b>batch": "bronze"}))
     for number in range(6):
         labels = {"finality.dev/delay-ms": "30"}
         desk.engine.book.set_node(node_of("default", f"node-{number}", "ab"[number % 2], Use(8_000, 32 << 30), labels))

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from finality.features.actions.order import Order
-from finality.features.actions.targets import Means, carry_out
+from finality.features.actions.targets import ExecutionContext, carry_out
 from finality.settings import ActionOptions
 from serve.conftest import serve
 from support.api.order_case import action_of
@@ -161,5 +161,8 @@ def test_a_deployment_is_restarted_once_and_not_by_a_dry_run(cluster: Cluster, t
         f"/apis/apps/v1/namespaces/{space.name}/deployments/api",
     )
     for is_rehearsal, generation in ((True, 1), (False, 2), (False, 2)):
-        until(lambda dry=is_rehearsal: carry_out(action, Means(options, action.spec, order, dry)).ok, "the restart")
+        until(
+            lambda dry=is_rehearsal: carry_out(action, ExecutionContext(options, action.spec, order, dry)).ok,
+            "the restart",
+        )
         assert cluster.ask("GET", deployment)["metadata"]["generation"] == generation

@@ -10,7 +10,7 @@ import pytest
 
 from finality.features.actions.http_client import Away, InDoubt
 from finality.features.actions.order import Order
-from finality.features.actions.targets import Means, Result, carry_out
+from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.settings import ActionOptions
 from serve.conftest import serve
 from support.api.order_case import action_of
@@ -45,7 +45,9 @@ class Request:
         self.order = Order("rerun", 1, ("c", "v"), "1", secrets.token_hex(16), "a/slurm/c/job/1", str(time.time_ns()))
 
     def run(self, programs: tuple[str, ...] = PROGRAMS, **flags: bool) -> Result:
-        return carry_out(self.action, Means(ActionOptions(commands=programs), self.action.spec, self.order, **flags))
+        return carry_out(
+            self.action, ExecutionContext(ActionOptions(commands=programs), self.action.spec, self.order, **flags)
+        )
 
 
 def test_a_rerun_is_the_next_attempt_within_one_budget(serve, stack1, slurm: SlurmCluster, tmp_path: Path) -> None:

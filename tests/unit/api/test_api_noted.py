@@ -17,7 +17,7 @@ from finality.core.job_key import job_key
 from finality.core.notes import Notes, note_key
 from finality.features.actions.orders import ORDER, Done
 from finality.features.alerts.problem import Problem
-from finality.features.alerts.standing import ALERT, Standing
+from finality.features.alerts.standing import ALERT, StoredAlert
 from support.api.api_case import ApiCase, model_events
 from support.histories.borg_history import Written
 
@@ -70,7 +70,7 @@ def test_orders_of_a_job_are_listed_the_newest_first(client: TestClient[Any], no
 def test_a_probe_that_fails_is_shown_on_open_jobs_of_its_contract(client: TestClient[Any], notes: Notes) -> None:
     contract = said(client, JOB, "contract-state").json()["contract"][0]
     now = time.time_ns()
-    alert = Standing("acme", contract, "PROBE")
+    alert = StoredAlert("acme", contract, "PROBE")
     alert.add(Problem("PROBE", "acme", contract, JOB, {}, {}, now, text="HTTP 503"), now // 10**6, 1)
     notes.say(note_key(ALERT, "1"), msgspec.to_builtins(alert), now)
     client.take()  # type: ignore[attr-defined]

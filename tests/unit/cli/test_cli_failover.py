@@ -14,8 +14,8 @@ from finality.cli import site_takeover
 from finality.cli.main import command_line
 from finality.core.errors import UsageError
 from finality.core.interfaces import ActiveSite
-from finality.site.takeover import Wanted
-from finality.site.takeover.judge import Seen, judge
+from finality.site.takeover import TakeoverRequest
+from finality.site.takeover.judge import ObservedSite, judge
 
 CONFIGURATION = """
 [sites.primary]
@@ -24,13 +24,13 @@ kafka = {"bootstrap.servers" = "primary.invalid:9092"}
 kafka = {"bootstrap.servers" = "dr.invalid:9092"}
 """
 ACTIVE = ActiveSite(1, "primary", 1)
-SITES = {"primary": Seen(leads=ACTIVE), "dr": Seen(leads=ACTIVE, voters={"r1": 2})}
+SITES = {"primary": ObservedSite(leads=ACTIVE), "dr": ObservedSite(leads=ACTIVE, voters={"r1": 2})}
 
 
 class Call(NamedTuple):
     """The arguments that a command passed to `take_over`."""
 
-    wanted: Wanted
+    wanted: TakeoverRequest
     wait: float
     dry_run: bool
 
@@ -47,7 +47,9 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     def run(*arguments: str) -> tuple[Result, list[Call]]:
         calls = []
 
-        def take_over(context: object, wanted: Wanted, wait: float, note: object, dry_run: bool) -> dict[str, Any]:
+        def take_over(
+            context: object, wanted: TakeoverRequest, wait: float, note: object, dry_run: bool
+        ) -> dict[str, Any]:
             calls.append(Call(wanted, wait, dry_run))
             move = judge(wanted, SITES)
             moved = {"from": move.old, "to": move.target.site, "epoch": move.target.epoch, "ordered": not dry_run}

@@ -16,7 +16,7 @@ from finality.core.errors import DependencyError, UsageError
 from finality.features.actions.http_client import Away
 from finality.features.actions.order import read_order
 from finality.features.actions.service import actions_of
-from finality.features.actions.targets import Means, carry_out
+from finality.features.actions.targets import ExecutionContext, carry_out
 from finality.features.alerts.service import Alerting
 from finality.features.alerts.try_receivers import try_receivers
 from finality.runtime.log_lines import secrets_of
@@ -60,7 +60,7 @@ def act(context: Context, url: str) -> bool:
     order, action = read_order(case.topic.values[0]), action_of(f'http: {{url: "{url}/run"}}')
     assert order is not None
     with suppress(Away):
-        return carry_out(action, Means(context.actions, action.spec, order)).ok
+        return carry_out(action, ExecutionContext(context.actions, action.spec, order)).ok
     return False
 
 

@@ -12,17 +12,20 @@ from finality.core.errors import FinalityError, IntegrityFault
 from finality.core.interfaces import ActiveSite
 from finality.site.roles import Said, roles_of
 from finality.site.takeover import give_again, run
-from finality.site.takeover.judge import Move, Seen, Wanted, judge
+from finality.site.takeover.judge import Move, ObservedSite, TakeoverRequest, judge
 
 FIRST = ActiveSite(1, "a", 1)
-A = Seen(leads=FIRST, voters={"r1": 2}, quorum=1)
-B = Seen(leads=FIRST, voters={"s1": 2, "s2": 2}, quorum=2, lag=(12, 0.4))
-PLANNED, FORCED = Wanted(planned=True, forced=False), Wanted(planned=False, forced=True, fenced="power off")
-AWAY = Seen(trouble="no broker answers")
+A = ObservedSite(leads=FIRST, voters={"r1": 2}, quorum=1)
+B = ObservedSite(leads=FIRST, voters={"s1": 2, "s2": 2}, quorum=2, lag=(12, 0.4))
+PLANNED, FORCED = (
+    TakeoverRequest(planned=True, forced=False),
+    TakeoverRequest(planned=False, forced=True, fenced="power off"),
+)
+AWAY = ObservedSite(trouble="no broker answers")
 MOVED = ActiveSite(2, "b", 1)
 
 
-def seen(**changes: Seen) -> dict[str, Seen]:
+def seen(**changes: ObservedSite) -> dict[str, ObservedSite]:
     return {"a": A, "b": B, **changes}
 
 
@@ -46,8 +49,8 @@ def test_a_generation_that_was_made_for_the_return_is_named() -> None:
 @pytest.mark.parametrize(
     ("wanted", "sites", "code", "says"),
     [
-        (Wanted(False, False), seen(), 2, "either --planned or --forced"),
-        (Wanted(True, True), seen(), 2, "either --planned or --forced"),
+        (TakeoverRequest(False, False), seen(), 2, "either --planned or --forced"),
+        (TakeoverRequest(True, True), seen(), 2, "either --planned or --forced"),
         (PLANNED._replace(to="c"), seen(), 2, "unknown site 'c'"),
         (PLANNED._replace(to="a"), seen(), 2, "a is already active, in epoch 1"),
         (PLANNED, {"a": A}, 2, "--to SITE"),
@@ -74,14 +77,16 @@ def test_a_generation_that_was_made_for_the_return_is_named() -> None:
     ],
     ids=str,
 )
-def test_a_refusal_says_what_to_do(wanted: Wanted, sites: dict[str, Seen], code: int, says: str) -> None:
+def test_a_refusal_says_what_to_do(
+    wanted: TakeoverRequest, sites: dict[str, ObservedSite], code: int, says: str
+) -> None:
     with pytest.raises(FinalityError) as refusal:
         judge(wanted, sites)
     assert (refusal.value.exit_code, says in str(refusal.value)) == (code, True), refusal.value
     assert "\n" not in str(refusal.value)
 
 
-def after(age_s: float, **changes: Any) -> dict[str, Seen]:
+def after(age_s: float, **changes: Any) -> dict[str, ObservedSite]:
     """Some time after b was told to take over."""
     told = {"leads": MOVED, "age_s": age_s, **changes}
     return seen(a=A._replace(**told), b=B._replace(**told))
@@ -102,7 +107,7 @@ def test_the_same_words_go_on_with_a_takeover_and_never_undo_it() -> None:
 def test_the_command_that_the_status_advises_is_accepted_at_any_age() -> None:
     said = {"a": Said(FIRST, False, 1), "b": Said(MOVED, True, 1)}
     assert roles_of("a", True, said)["debts"][0]["why"].endswith("finality site failover --accept-fork --to b")
-    wanted, active = Wanted(False, True, "b", accept_fork=True), after(9_999.0, epoch=2, is_forced=True)["b"]
+    wanted, active = TakeoverRequest(False, True, "b", accept_fork=True), after(9_999.0, epoch=2, is_forced=True)["b"]
     for old in (A, A._replace(leads=MOVED, age_s=inf, epoch=2, has_missed_takeover=True)):
         assert judge(wanted, seen(a=old, b=active)) == ("a", MOVED, False, True)
     third = after(9_999.0, epoch=2) | {"c": A}

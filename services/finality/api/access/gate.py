@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple, Protocol
 
 from finality.api.access.code_flow import People
-from finality.api.access.keeper import Keeper
+from finality.api.access.keeper import TokenRefresher
 from finality.api.access.origins import is_direct, is_foreign
 from finality.api.access.register import Guest, visitor_of
 from finality.api.access.tokens import SESSIONS, Session, make, parts_of
@@ -45,7 +45,7 @@ class Gate:
     until the first token or issuer is configured.
     """
 
-    def __init__(self, keeper: Keeper, issuer: Believed | None, clock: Clock, is_local: bool = False) -> None:
+    def __init__(self, keeper: TokenRefresher, issuer: Believed | None, clock: Clock, is_local: bool = False) -> None:
         self._keeper = keeper
         self.issuer = issuer
         self._clock = clock
@@ -64,7 +64,7 @@ class Gate:
         return self.notes
 
     def has_read(self, offset: int) -> bool:
-        """See `Keeper.has_read`."""
+        """See `TokenRefresher.has_read`."""
         return self._keeper.has_read(offset)
 
     @property

@@ -19,7 +19,7 @@ from finality.core.interfaces import Clock
 from finality.core.notes import Followed, note_key
 from finality.runtime.service_log import SERVICE_LOG
 
-__all__ = ["Followed", "Keeper", "repeat"]
+__all__ = ["Followed", "TokenRefresher", "repeat"]
 
 _TIMEOUT_S = 5.0
 _HOUR_NS = 3_600 * 10**9
@@ -41,7 +41,7 @@ def repeat(work: Callable[[], None], every_s: float, name: str) -> threading.Eve
     return end
 
 
-class Keeper:
+class TokenRefresher:
     """Follows the notes topic and keeps the access data up to date.
 
     `register` has the valid tokens and sessions, and `notes` has all notes, for the routes. `is_locked` is true if a

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import partial
 
 from finality.api.access.gate import Gate
-from finality.api.access.keeper import Keeper, repeat
+from finality.api.access.keeper import TokenRefresher, repeat
 from finality.api.access.lockdown import is_locked
 from finality.clock import SystemClock
 from finality.core.errors import DependencyError, UsageError
@@ -33,7 +33,7 @@ def access_of(context: Context, site: str, *, is_local: bool = False, notes: Fol
     """
     clusters = {name: KafkaSettings.of(row.kafka) for name, row in context.sites.items()}
     context.site(site)
-    keeper = Keeper(notes or FollowedNotes(clusters, Names.of(context.namespace), site), SystemClock())
+    keeper = TokenRefresher(notes or FollowedNotes(clusters, Names.of(context.namespace), site), SystemClock())
     keeper.ends_with(repeat(keeper.step, _STEP_S, "notes"))
     if not context.api.oidc.issuer:
         if is_local and len(clusters) > 1:
@@ -56,7 +56,7 @@ def access_of(context: Context, site: str, *, is_local: bool = False, notes: Fol
     return Gate(keeper, issuer, SystemClock(), is_local)
 
 
-def _ask_other_sites(keeper: Keeper, clusters: Mapping[str, KafkaSettings], names: Names) -> None:
+def _ask_other_sites(keeper: TokenRefresher, clusters: Mapping[str, KafkaSettings], names: Names) -> None:
     """Read each other site's notes once. This site may have been unreachable when the first token was created."""
     for site in sorted(keeper.unread_sites):
         if keeper.is_locked:

@@ -22,15 +22,15 @@ __all__ = [
     "ControlEntry",
     "DeltaEntry",
     "DigestEntry",
+    "EmittedEntry",
     "Entry",
-    "Made",
     "OutcomeEntry",
     "RejectedEntry",
     "encode_entry",
 ]
 
 
-class Made(msgspec.Struct, gc=False):
+class EmittedEntry(msgspec.Struct, gc=False):
     """One entry: its index in the partition's chain, its ordinal among the record's entries, its canonical bytes."""
 
     index: int

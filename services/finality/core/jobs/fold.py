@@ -45,8 +45,8 @@ from finality.core.jobs.entries import (
     ControlEntry,
     DeltaEntry,
     DigestEntry,
+    EmittedEntry,
     Entry,
-    Made,
     OutcomeEntry,
     RejectedEntry,
     encode_entry,
@@ -109,12 +109,14 @@ class Fold:
         self.fast = FastEvents(self.state, rules, usual) if isinstance(self.state, FastState) else None
         self._usual = self.fast or usual
 
-    def step(self, position: int, kind: bytes, key: bytes | None, value: bytes | None, headers: Headers) -> list[Made]:
+    def step(
+        self, position: int, kind: bytes, key: bytes | None, value: bytes | None, headers: Headers
+    ) -> list[EmittedEntry]:
         """Fold the accepted record at `position` (genesis, position 1, is folded by the constructor)."""
         state = self.state
         state.position = position
         wants_digest = False
-        made: list[Made] = []
+        made: list[EmittedEntry] = []
         if kind == EVENT:
             if self._is_new(headers) and not self._usual.fold((value or b"",), 0, made):
                 self._fold_event(position, value or b"")
@@ -143,7 +145,7 @@ class Fold:
             self._digest(position)
         return [*made, *self._collect(len(made))] if self._out else made
 
-    def let_end(self, until: int = 0) -> list[Made]:
+    def let_end(self, until: int = 0) -> list[EmittedEntry]:
         """Finish a dry run by firing each job's pending wait for a revision, a settle time or an action.
 
         Deadlines fire only up to `until`, the end of the recording, because a job may have ended after that.
@@ -163,14 +165,14 @@ class Fold:
                 self.reconciler.fire(due[0], key, due[1])
         return self._collect()
 
-    def _fold_pack(self, position: int, value: bytes | None, headers: Headers) -> list[Made]:
+    def _fold_pack(self, position: int, value: bytes | None, headers: Headers) -> list[EmittedEntry]:
         """Fold the events of a pack in order.
 
         A digest follows if the position is a multiple of `digest_every`, as for any record, and also if the entry index
         passed such a multiple. Otherwise, hundreds of times as many events could fall between two digests.
         """
         first, every = self.state.index, self._digest_every
-        made: list[Made] = []
+        made: list[EmittedEntry] = []
         try:
             pack = read_pack(value, headers)
         except Rejected as refusal:
@@ -346,13 +348,13 @@ class Fold:
         rank = RANKS[entry.kind] if type(entry) is OutcomeEntry else _RANK_OF[type(entry)]
         self._out.append((rank, entry, job))
 
-    def _collect(self, first: int = 0) -> list[Made]:
+    def _collect(self, first: int = 0) -> list[EmittedEntry]:
         """Sort, number and encode the queued entries. `first` is the ordinal of the first one."""
         out = self._out
         self._out = []
         if len(out) > 1:
             out.sort(key=_rank)
-        made: list[Made] = []
+        made: list[EmittedEntry] = []
         index = self.state.index
         for rank, entry, job in out:
             ordinal = first + len(made)
@@ -374,7 +376,7 @@ class Fold:
                 entry.digest, entry.items = self.state.digest()
                 self.digest = entry
             encoded = fitted(entry) if type(entry) is DeltaEntry or type(entry) is OutcomeEntry else encode_entry(entry)
-            made.append(Made(index, ordinal, _KINDS[rank], encoded))
+            made.append(EmittedEntry(index, ordinal, _KINDS[rank], encoded))
         self.state.index = index
         self.state.bury()
         return made

@@ -59,7 +59,7 @@ from finality.core.jobs.selection import contract_of, open_job, select_again
 from finality.core.jobs.state import State
 from finality.core.jobs.time_limits import wait_after_pause
 from finality.core.jobs.timers import CASCADE, COMMAND, DEADLINE, HOLD, LEASE, SETTLE
-from finality.core.jobs.unmet_terms import Lack, lack_of
+from finality.core.jobs.unmet_terms import UnmetTerms, lack_of
 
 __all__ = ["LIFE", "MAX_CASCADE", "JobRules"]
 
@@ -82,7 +82,7 @@ class JobRules:
         self.emit = emit
         self._counts = counts
         self._ended_roots: list[str] = []
-        self._waiting: dict[Contract, dict[str, Lack]] = {}
+        self._waiting: dict[Contract, dict[str, UnmetTerms]] = {}
 
     # -- evidence -----------------------------------------------------------------------------
 
@@ -301,7 +301,7 @@ class JobRules:
             waiting.add_findings(entry, job)
         self.emit(entry, job)
 
-    def lack_of_phase(self, job: Job, contract: Contract) -> Lack:
+    def lack_of_phase(self, job: Job, contract: Contract) -> UnmetTerms:
         """Return the cached delta of an open job without special state, under a contract on phase and times.
 
         It depends only on the contract and the phase.

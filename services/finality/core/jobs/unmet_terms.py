@@ -12,12 +12,12 @@ from finality.core.jobs.job import BEYOND_LIMIT, NO_TIME, Job
 from finality.core.jobs.outcome import judge, marks_of, reached_stages
 from finality.core.jobs.time_limits import open_limits
 
-__all__ = ["Lack", "Missed", "lack_of", "missed_deadline"]
+__all__ = ["Missed", "UnmetTerms", "lack_of", "missed_deadline"]
 
 Items = dict[str, str]
 
 
-class Lack(NamedTuple):
+class UnmetTerms(NamedTuple):
     """The content of a delta. Two deltas with the same `signature` are equivalent, so the second is not published."""
 
     expected: dict[str, str]
@@ -28,7 +28,7 @@ class Lack(NamedTuple):
     signature: str
 
 
-def lack_of(job: Job, contract: Contract, due: bool, late: int = 0, now: int = 0) -> Lack:
+def lack_of(job: Job, contract: Contract, due: bool, late: int = 0, now: int = 0) -> UnmetTerms:
     """Compute a job's current delta and its signature. `late` is how long the job is overdue, in ns."""
     actual, delta = judge(job, contract)
     if job.flags & BEYOND_LIMIT and job.due:
@@ -42,7 +42,7 @@ def lack_of(job: Job, contract: Contract, due: bool, late: int = 0, now: int = 0
     stages = reached_stages(job, contract) if contract.stages else ()
     missing = [f"{item}={verdict}" for item, verdict in delta.items()]
     signature = intern(" ".join(["due" if due else "pending", job.phase, *missing, *marks, *stages]))
-    return Lack(expected, actual, delta, marks, stages, signature)
+    return UnmetTerms(expected, actual, delta, marks, stages, signature)
 
 
 class Missed(NamedTuple):

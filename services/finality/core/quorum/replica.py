@@ -31,7 +31,7 @@ from finality.accelerator import ACCELERATOR
 from finality.core.errors import IntegrityFault, UsageError
 from finality.core.hashing import chain_next
 from finality.core.jobs.entries import DigestEntry
-from finality.core.jobs.fold import Fold, Made
+from finality.core.jobs.fold import EmittedEntry, Fold
 from finality.core.jobs.state import State
 from finality.core.log.accept_blocks import (
     Block,
@@ -173,7 +173,7 @@ class Replica:
             self._compare_ahead()
         return len(made)
 
-    def _extend(self, made: list[Made], read: InputTip) -> None:
+    def _extend(self, made: list[EmittedEntry], read: InputTip) -> None:
         """Extend the replica's chain with new entries.
 
         A new fold version applies from the index after its control entry.
@@ -188,7 +188,7 @@ class Replica:
         self.chain = chain
         self.number = made[-1].index
 
-    def _extend_fast(self, made: list[Made], read: InputTip) -> None:
+    def _extend_fast(self, made: list[EmittedEntry], read: InputTip) -> None:
         """As `_extend`, for entries among which there is no control entry."""
         last = (self.tip.stream, self._version, made[0].index - 1, self.chain)
         rows = self._kernels.extend_chain(last, made, read.position, read.chain, OwnEntry)

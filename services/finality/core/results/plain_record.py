@@ -26,9 +26,9 @@ __all__ = [
     "INDEX",
     "MARK_TYPE",
     "TOPICS",
+    "EntrySummary",
     "PlainRecords",
     "Projected",
-    "Said",
     "index_of",
     "project",
     "read_said",
@@ -53,7 +53,7 @@ _TYPES: dict[str, Pair] = {kind: ("ce_type", f"dev.finality.{kind}.v1".encode())
 _TYPES["mark"] = ("ce_type", MARK_TYPE)
 
 
-class Said(msgspec.Struct, gc=False):
+class EntrySummary(msgspec.Struct, gc=False):
     """The fields of an entry that are needed to build its output record.
 
     If `sha256` is set, the record's value is the raw input record at `position`, which has that hash. `code` is the
@@ -69,7 +69,7 @@ class Said(msgspec.Struct, gc=False):
     marks: tuple[str, ...] = ()
 
 
-read_said = msgspec.json.Decoder(Said).decode
+read_said = msgspec.json.Decoder(EntrySummary).decode
 
 
 class PlainRecords:

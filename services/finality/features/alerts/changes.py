@@ -16,7 +16,7 @@ from finality.core.interfaces import Clock
 from finality.core.note_collections import Collection
 from finality.core.notes import Notes
 from finality.features.alerts.http_post import Answer, receiver_route
-from finality.features.alerts.news import News
+from finality.features.alerts.news import AlertNotification
 from finality.features.alerts.receivers.chosen import kind_of
 from finality.features.alerts.receivers.kind import Verdict
 from finality.features.alerts.sender import Senders, retry_pause_ms
@@ -46,10 +46,10 @@ class _Sent(msgspec.Struct, frozen=True):
 _SENT = Collection("audit-sent", _Sent, key="RECEIVER", about="The changes that were sent to a receiver")
 
 
-def news_of_change(change: Change) -> News:
+def news_of_change(change: Change) -> AlertNotification:
     """A change as a message for any kind of receiver."""
     ident = f"change-{change.id}"
-    return News(ident, 1, True, change.tenant, change.name, _CAUSE, 0, (), change.at, 0, "", change=change)
+    return AlertNotification(ident, 1, True, change.tenant, change.name, _CAUSE, 0, (), change.at, 0, "", change=change)
 
 
 class _UnsentChanges:

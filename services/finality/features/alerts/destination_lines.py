@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from finality.features.alerts.line import Line, ReceiverHealth
 from finality.features.alerts.outbox.machine import Outbox
 from finality.features.alerts.receivers.kind import Verdict
-from finality.features.alerts.standing import Standing, Told
+from finality.features.alerts.standing import DeliveryState, StoredAlert
 from finality.features.series.destinations import is_destination, receiver_for
 from finality.options import ReceiverOptions
 
@@ -37,9 +37,9 @@ class DestinationLines:
         """The lines that are in use."""
         return list(self._lines.values())
 
-    def assign(self, outbox: Outbox, alerts: Mapping[str, Standing]) -> list[tuple[Line, dict[str, Standing]]]:
+    def assign(self, outbox: Outbox, alerts: Mapping[str, StoredAlert]) -> list[tuple[Line, dict[str, StoredAlert]]]:
         """Return each allowed destination's line with its alerts, and close the lines that are no longer needed."""
-        grouped: dict[_Key, dict[str, Standing]] = defaultdict(dict)
+        grouped: dict[_Key, dict[str, StoredAlert]] = defaultdict(dict)
         for ident, alert in alerts.items() if outbox.choices.choices or self._has_lists() else ():
             wanted = outbox.backlogs.get(ident, ()) if alert.has_misses else outbox.choices.of_condition(alert)
             for name in filter(is_destination, (*wanted, *alert.told)):
@@ -78,7 +78,7 @@ class DestinationLines:
     def _has_lists(self) -> bool:
         return any(receiver.allow for receiver in self._receivers.values())
 
-    def _problems(self, outbox: Outbox, grouped: Mapping[_Key, Mapping[str, Standing]]) -> list[ReceiverHealth]:
+    def _problems(self, outbox: Outbox, grouped: Mapping[_Key, Mapping[str, StoredAlert]]) -> list[ReceiverHealth]:
         found: dict[str, ReceiverHealth] = {}
         for (tenant, name), alerts in grouped.items():
             line = self._lines.get((tenant, name))
@@ -92,7 +92,7 @@ class DestinationLines:
         return list(found.values())
 
 
-def _failing_since(line: Line | None, told: Told | None) -> int:
+def _failing_since(line: Line | None, told: DeliveryState | None) -> int:
     """The time of the first failed request, or 0 if it is unknown. The alert may be far older than its destination."""
     if line is None:
         return 0

@@ -15,7 +15,7 @@ from finality.features.alerts.outbox.delivery import GIVEN_UP_MS
 from finality.features.alerts.outbox.digest import describe_alert
 from finality.features.alerts.outbox.grouping import ending_of
 from finality.features.alerts.outbox.records import MISSES, RETENTION_MS, Miss
-from finality.features.alerts.standing import ALERTS, Standing, Told, alert_id
+from finality.features.alerts.standing import ALERTS, DeliveryState, StoredAlert, alert_id
 
 __all__ = ["MAX_ENDED", "ended_alerts"]
 
@@ -28,10 +28,10 @@ class _Ended(NamedTuple):
     id: str
     ended: int
     misses: list[Miss]
-    stored: Standing | None
+    stored: StoredAlert | None
 
 
-def ended_alerts(notes: Notes, now: int, quiet: int, sees: Callable[[str], bool], ident: str = "") -> list[Standing]:
+def ended_alerts(notes: Notes, now: int, quiet: int, sees: Callable[[str], bool], ident: str = "") -> list[StoredAlert]:
     """The latest `MAX_ENDED` alerts of the tenants that `sees` accepts, newest first. `ident` selects one ID."""
     alerts = {key: alert for key, alert in ALERTS.all(notes, now * 10**6).items() if sees(alert.tenant)}
     misses = defaultdict[str, list[Miss]](list)
@@ -46,11 +46,11 @@ def ended_alerts(notes: Notes, now: int, quiet: int, sees: Callable[[str], bool]
     return [_described(one) for one in wanted[:MAX_ENDED]]
 
 
-def _is_in_open_alert(miss: Miss, alert: Standing | None) -> bool:
+def _is_in_open_alert(miss: Miss, alert: StoredAlert | None) -> bool:
     return alert is not None and alert.is_open and alert.turn == miss.turn and miss.ended >= alert.opened
 
 
-def _endings(alert: Standing | None, misses: list[Miss], quiet: int) -> Iterator[_Ended]:
+def _endings(alert: StoredAlert | None, misses: list[Miss], quiet: int) -> Iterator[_Ended]:
     groups = list(_split(misses, quiet))
     if alert is not None and not alert.is_open and alert.turn:
         is_latest = bool(groups) and any(miss.ended >= alert.opened for miss in groups[-1])
@@ -78,11 +78,11 @@ def _id_of(misses: list[Miss]) -> str:
     receipts = (receipt for miss in misses if miss.carrier == miss.alert for receipt in miss.receipts.values())
     sent = next((receipt.detail for receipt in receipts if receipt.state == "sent"), "")
     first = misses[0]
-    alert = Standing(first.tenant, first.contract, first.earlier_cause or first.cause)
+    alert = StoredAlert(first.tenant, first.contract, first.earlier_cause or first.cause)
     return sent or alert_id(alert, first.run.job, first.fingerprint)
 
 
-def _described(found: _Ended) -> Standing:
+def _described(found: _Ended) -> StoredAlert:
     alert = found.stored.copy() if found.stored else _restored(found)
     if found.misses:
         describe_alert(alert, found.misses)
@@ -93,13 +93,13 @@ def _described(found: _Ended) -> Standing:
     alert.more = alert.most
     receipts = [(name, one) for miss in found.misses for name, one in miss.receipts.items() if one.reaches and one.at]
     told = [name for name, one in alert.told.items() if one.how == "taken"]
-    alert.told = {name: Told(True, "taken", alert.turn, 0, 0) for name in (*told, *dict(receipts))}
+    alert.told = {name: DeliveryState(True, "taken", alert.turn, 0, 0) for name in (*told, *dict(receipts))}
     return alert
 
 
-def _restored(found: _Ended) -> Standing:
+def _restored(found: _Ended) -> StoredAlert:
     first = found.misses[0]
-    return Standing(
+    return StoredAlert(
         first.tenant,
         first.contract,
         first.cause,

@@ -15,11 +15,11 @@ from finality.core.interfaces import Clock, Log
 from finality.features.alerts.audience import mismatch
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.live_messages import Threads
-from finality.features.alerts.news import News, news_of
+from finality.features.alerts.news import AlertNotification, news_of
 from finality.features.alerts.outbox.delivery import GIVEN_UP_MS, Backlog, condition_backlog, is_repeat, next_message
 from finality.features.alerts.receivers.kind import BatchKind, Kind, Verdict
 from finality.features.alerts.sender import Channel, Senders, retry_pause_ms
-from finality.features.alerts.standing import Standing, Told
+from finality.features.alerts.standing import DeliveryState, StoredAlert
 from finality.outbound.route import Route
 from finality.runtime.set_aside import SetAside
 from finality.settings import ReceiverOptions
@@ -47,8 +47,8 @@ class ReceiverHealth(NamedTuple):
 
 class _Request(NamedTuple):
     ident: str
-    before: Told | None
-    message: Told
+    before: DeliveryState | None
+    message: DeliveryState
     attempt: int
 
 
@@ -77,7 +77,7 @@ class Line:
         log: Log,
         clock: Clock,
         route: Route | None = None,
-        top_cause: Callable[[Standing], str] = lambda alert: "",
+        top_cause: Callable[[StoredAlert], str] = lambda alert: "",
         senders: Senders | None = None,
         *,
         channel: Channel | None = None,
@@ -113,7 +113,7 @@ class Line:
             self.channel.disable()
 
     def step(
-        self, alerts: Mapping[str, Standing], now: int, silenced: Collection[str], acknowledged: Collection[str] = ()
+        self, alerts: Mapping[str, StoredAlert], now: int, silenced: Collection[str], acknowledged: Collection[str] = ()
     ) -> set[str]:
         """Deliver alerts without an outbox. Return the keys of those that have changed."""
         changed = self.take(alerts, now)
@@ -131,30 +131,32 @@ class Line:
         """The keys of the alerts that the outstanding request is about."""
         return {request.ident for request in self._requests}
 
-    def wants(self, alert: Standing) -> bool:
+    def wants(self, alert: StoredAlert) -> bool:
         """Whether this receiver gets such alerts."""
         if alert.is_summary:
             return self.name in alert.receivers
         return not mismatch(self.name, self._options, alert.tenant, alert.contract, alert.cause, alert.receivers)
 
-    def backlog(self, alert: Standing, is_silenced: bool) -> Backlog:
+    def backlog(self, alert: StoredAlert, is_silenced: bool) -> Backlog:
         """See `condition_backlog`."""
         return condition_backlog(alert, self.name, self.wants(alert), is_silenced, self.renewed)
 
     def prepare(
         self,
-        alerts: Mapping[str, Standing],
+        alerts: Mapping[str, StoredAlert],
         now: int,
         backlog: Callable[[str], Backlog],
         acknowledged: Collection[str],
-        complete: Callable[[str, News, Told], News] = lambda ident, news, message: news,
+        complete: Callable[[str, AlertNotification, DeliveryState], AlertNotification] = lambda ident, news, message: (
+            news
+        ),
     ) -> set[str]:
         """Prepare the most urgent request. Return the keys of the alerts that must be stored before `dispatch`."""
         if self._must_recall:
             self._recall(alerts, now)
         if self._requests or not self.channel.is_ready():
             return set()
-        batch: list[tuple[_Request, News]] = []
+        batch: list[tuple[_Request, AlertNotification]] = []
         for request in self._most_urgent(alerts, now, backlog, acknowledged):
             alert = alerts[request.ident]
             with self._failed.guard(alert.title):
@@ -165,7 +167,12 @@ class Line:
         self._requests = self._render(alerts, batch, now)
         return {one.ident for one in self._requests if self._mark_as_leaving(alerts[one.ident], one)}
 
-    def follow(self, alerts: Mapping[str, Standing], now: int, complete: Callable[[str, News], News]) -> None:
+    def follow(
+        self,
+        alerts: Mapping[str, StoredAlert],
+        now: int,
+        complete: Callable[[str, AlertNotification], AlertNotification],
+    ) -> None:
         """Make the live messages of these alerts show what is failing now."""
         if self._threads is None:
             return
@@ -183,7 +190,7 @@ class Line:
             self.channel.give(self._prepared, self._requests[0].attempt)
         self._prepared = None
 
-    def take(self, alerts: Mapping[str, Standing], now: int, wait_s: float = 0) -> set[str]:
+    def take(self, alerts: Mapping[str, StoredAlert], now: int, wait_s: float = 0) -> set[str]:
         """Record the response, if it has arrived or arrives in time. Return the keys of the alerts that changed."""
         answer = self.channel.answer(wait_s)
         requests = self._requests
@@ -215,7 +222,7 @@ class Line:
     def _tick(self) -> int:
         return self._clock.monotonic_ns() // NS_PER_MS
 
-    def _recall(self, alerts: Mapping[str, Standing], now: int) -> None:
+    def _recall(self, alerts: Mapping[str, StoredAlert], now: int) -> None:
         """Restore the channel's rate budget from the stored alerts.
 
         A record has only the time of its last message, so the earlier ones count as equally recent.
@@ -225,12 +232,14 @@ class Line:
         counts = {told.at: 1 + min(told.reminders, len(told.updates)) + (not told.open) for told in sent}
         self.channel.recall([max(0, now - at) for at, count in counts.items() for _ in range(count)])
 
-    def _news(self, alert: Standing, message: Told, *, has_top_cause: bool) -> News:
+    def _news(self, alert: StoredAlert, message: DeliveryState, *, has_top_cause: bool) -> AlertNotification:
         news = news_of(alert, message.turn, message.open, self._link)
         top_cause = self._top_cause(alert) if message.open and has_top_cause else ""
         return news._replace(reminder=message.reminders, top_cause=top_cause, is_late=message.is_late)
 
-    def _render(self, alerts: Mapping[str, Standing], batch: list[tuple[_Request, News]], now: int) -> list[_Request]:
+    def _render(
+        self, alerts: Mapping[str, StoredAlert], batch: list[tuple[_Request, AlertNotification]], now: int
+    ) -> list[_Request]:
         """Prepare the request, and return what it covers. A message that cannot be rendered is set aside."""
         if len(batch) > 1:
             with suppress(Exception):  # The loop below reports the message that has caused it.
@@ -245,7 +254,7 @@ class Line:
             return self._render(alerts, rendered, now)
         return [request for request, _ in rendered[-1:]]
 
-    def _mark_as_leaving(self, alert: Standing, request: _Request) -> bool:
+    def _mark_as_leaving(self, alert: StoredAlert, request: _Request) -> bool:
         """Record that the receiver may get the message, and return whether that has changed the alert."""
         _, before, message, _ = request
         if not is_repeat(before, message):
@@ -256,7 +265,7 @@ class Line:
             return True
         return False
 
-    def _apply(self, alert: Standing, request: _Request, answer: Answer, verdict: Verdict, fault: str) -> bool:
+    def _apply(self, alert: StoredAlert, request: _Request, answer: Answer, verdict: Verdict, fault: str) -> bool:
         """Record a response in an alert, and return whether that is worth a write."""
         known = _stored(alert, self.name)
         alert.faults = {name: text for name, text in {**alert.faults, self.name: fault}.items() if text}
@@ -271,7 +280,11 @@ class Line:
         return known != _stored(alert, self.name)
 
     def _most_urgent(
-        self, alerts: Mapping[str, Standing], now: int, backlog: Callable[[str], Backlog], acknowledged: Collection[str]
+        self,
+        alerts: Mapping[str, StoredAlert],
+        now: int,
+        backlog: Callable[[str], Backlog],
+        acknowledged: Collection[str],
     ) -> list[_Request]:
         """Choose the next message or batch. One that keeps failing or only repeats another must not delay the rest."""
         due = []
@@ -334,7 +347,7 @@ class Line:
         was_answered = bool(answer.status) or not answer.arrived
         self._pauses[request.ident] = _Pause(request.attempt, until, request.message.identity, was_answered)
 
-    def _refused(self, alert: Standing, request: _Request, fault: str) -> None:
+    def _refused(self, alert: StoredAlert, request: _Request, fault: str) -> None:
         """Record a rejection. A receiver that rejects an update must still be notified when the alert ends."""
         before = request.before
         message = request.message
@@ -352,7 +365,7 @@ def _is_retried(answer: Answer, verdict: Verdict) -> bool:
     return verdict is Verdict.LATER or (verdict is Verdict.TAKEN and bool(answer.deferred))
 
 
-def _stored(alert: Standing, name: str) -> tuple[Told | None, str | None]:
+def _stored(alert: StoredAlert, name: str) -> tuple[DeliveryState | None, str | None]:
     """Return a receiver's state in an alert for comparison. The time is left out, because it is not worth a write."""
     told = alert.told.get(name)
     return told and replace(told, at=0), alert.faults.get(name)

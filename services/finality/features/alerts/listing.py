@@ -16,7 +16,7 @@ from finality.features.alerts.outbox.records import CLOSINGS
 from finality.features.alerts.recovery import Recoveries, Recovery
 from finality.features.alerts.redacted import redacted_alert
 from finality.features.alerts.silences import SILENCES, Silence, silence_of_alert
-from finality.features.alerts.standing import ALERTS, BrokenJob, Standing
+from finality.features.alerts.standing import ALERTS, BrokenJob, StoredAlert
 from finality.features.alerts.why import MISSES_OF_JOB
 from finality.features.series.profile import Profile
 from finality.features.series.registry import Registry
@@ -32,7 +32,7 @@ _PROBES = Index(
 class Listed(NamedTuple):
     """A listed alert. `silence` is the ID of its active silence, or "". `key` is its note's key, if it is open."""
 
-    alert: Standing
+    alert: StoredAlert
     silence: str
     key: str = ""
 
@@ -93,11 +93,11 @@ class Listing:
         return [Listed(redacted_alert(alert, self._notes, now), "") for alert in found]
 
 
-def _silence_of(alert: Standing, silences: Mapping[str, Silence], now: int) -> str:
+def _silence_of(alert: StoredAlert, silences: Mapping[str, Silence], now: int) -> str:
     return silence_of_alert(silences, alert, now, (alert.id, alert.summary))
 
 
-def _newest_first(alerts: Mapping[str, Standing]) -> list[Standing]:
+def _newest_first(alerts: Mapping[str, StoredAlert]) -> list[StoredAlert]:
     return sorted(alerts.values(), key=lambda row: (-row.opened, row.id))
 
 

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from finality.core.note_collections import Collection, Expiry
 from finality.core.notes import Notes
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import News
+from finality.features.alerts.news import AlertNotification
 from finality.features.alerts.receivers.slack_bot import THREAD_ERRORS, SlackBot
 from finality.features.alerts.receivers.slack_card import Card, card_of
 from finality.features.alerts.redacted import redacted_news
@@ -78,7 +78,7 @@ class Threads:
         self._notes = notes
         self._outstanding: _Outstanding | None = None
 
-    def post(self, news: News, now: int) -> Post:
+    def post(self, news: AlertNotification, now: int) -> Post:
         """Return the request for a notification. `now` is ms UTC."""
         key = f"{news.id}/{self._name}"
         known = MESSAGES.get(self._notes, key, now * 10**6)
@@ -112,7 +112,7 @@ class Threads:
             MESSAGES.put(self._notes, f"{key}/{ts}", replace(reply, channel_id=channel_id, ts=ts), now * 10**6)
         MESSAGES.put(self._notes, key, head, now * 10**6)
 
-    def follow(self, news: News, now: int) -> None:
+    def follow(self, news: AlertNotification, now: int) -> None:
         """Request an edit of an open alert's message if it no longer shows what is failing.
 
         Edits do not notify users.
@@ -126,11 +126,11 @@ class Threads:
             )
             MESSAGES.put(self._notes, key, replace(head, is_stale=True), now * 10**6)
 
-    def _head(self, news: News, now: int) -> LiveMessage:
+    def _head(self, news: AlertNotification, now: int) -> LiveMessage:
         message = self._message(news._replace(reminder=0, is_update=False), now)
         return replace(message, is_open=news.is_open, gist=_gist(news) if news.is_open else "")
 
-    def _continues(self, known: LiveMessage, news: News) -> bool:
+    def _continues(self, known: LiveMessage, news: AlertNotification) -> bool:
         """An ending whose response was lost is repeated in the same thread."""
         is_here = (known.receiver, known.channel) == (self._receiver, self._bot.channel)
         return is_here and (known.is_open or (known.turn == news.turn and not news.is_open))
@@ -141,7 +141,7 @@ class Threads:
             MESSAGES.put(self._notes, f"{key}/{known.ts}", replace(known, is_open=False), now * 10**6)
             MESSAGES.delete(self._notes, key, now * 10**6)
 
-    def _message(self, news: News, now: int, *, shows_error: bool = True) -> LiveMessage:
+    def _message(self, news: AlertNotification, now: int, *, shows_error: bool = True) -> LiveMessage:
         named = {job.job for job in (news.root, *news.jobs) if job is not None}
         jobs = tuple(sorted(job for job in named if REDACTIONS.get(self._notes, job, now * 10**6) is None))
         card = card_of(news, shows_error=shows_error)
@@ -156,14 +156,14 @@ class Threads:
         return replace(message, redacted=redacted, jobs=jobs, without=without)
 
 
-def _gist(news: News) -> str:
+def _gist(news: AlertNotification) -> str:
     """A hash of the card. It leaves out what is not worth an edit, such as how often one series has failed."""
     number = 1 if news.series else news.number
     card = card_of(news._replace(reminder=0, is_update=False, top_cause="", budget_figures=(), number=number))
     return sha256(msgspec.json.encode(card)).hexdigest()[:8]
 
 
-def _as_if_redacted(news: News, jobs: tuple[str, ...], now: int) -> News:
+def _as_if_redacted(news: AlertNotification, jobs: tuple[str, ...], now: int) -> AlertNotification:
     """The outbox forgets what a message said, so its redacted form is prepared when it is sent."""
     notes = Notes()  # These are never stored.
     for job in jobs:

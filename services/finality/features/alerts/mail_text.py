@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from textwrap import indent
 
-from finality.features.alerts.news import News, brief_of
+from finality.features.alerts.news import AlertNotification, brief_of
 from finality.features.alerts.problem import NOTICES
 from finality.features.alerts.standing import BrokenJob
 from finality.features.alerts.times import moment
@@ -12,7 +12,7 @@ from finality.features.alerts.times import moment
 __all__ = ["mail_text"]
 
 
-def mail_text(news: News) -> str:
+def mail_text(news: AlertNotification) -> str:
     """The body of the email."""
     facts = news.change.lines if news.change else _lines([row for row in brief_of(news) if row[0] != "Also"])
     links = _lines([("Runbook", news.runbook), ("Open in Finality", news.link)])
@@ -21,7 +21,7 @@ def mail_text(news: News) -> str:
     return "\n\n".join(filter(None, paragraphs))
 
 
-def _run(news: News, job: BrokenJob) -> str:
+def _run(news: AlertNotification, job: BrokenJob) -> str:
     """Describe a run, without what the first paragraph has already said about the run in the title."""
     is_subject = news.subject is not None and job.job == news.subject.job and not news.is_summary
     rows = [] if is_subject else [("Error", job.error), *(("Unmet", text) for text in job.unmet), *job.place]

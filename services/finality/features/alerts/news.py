@@ -8,14 +8,14 @@ from urllib.parse import quote, urlencode
 
 from finality.clock import rfc3339
 from finality.features.alerts.problem import ENDINGS, NOTICES
-from finality.features.alerts.standing import ANY_CONTRACT, BrokenJob, Standing
+from finality.features.alerts.standing import ANY_CONTRACT, BrokenJob, StoredAlert
 from finality.features.alerts.times import moment
 from finality.features.alerts.title import title_of
 from finality.features.alerts.wording import one_line
 from finality.features.series.profile import NO_PROFILE, Profile, with_texts_of
 from finality.site.audit.changes import Change
 
-__all__ = ["News", "brief_of", "iso", "moment", "news_of", "text_of", "words_of"]
+__all__ = ["AlertNotification", "brief_of", "iso", "moment", "news_of", "text_of", "words_of"]
 
 _SHOWN = {
     "DRIFT": {"owing": "true"},
@@ -27,7 +27,7 @@ _LISTED = 5
 _KEY = "/%-._~:@!$'()*+,;="  # characters of a job key that need no escaping in a URL
 
 
-class News(NamedTuple):
+class AlertNotification(NamedTuple):
     """A notification that an alert is open or has ended.
 
     - `id`: the same for the opening and the ending, and if the alert soon reopens.
@@ -77,7 +77,7 @@ class News(NamedTuple):
     is_root_ok: bool = False  # The root has recovered, but a run that followed from it has not.
     former_root: str = ""  # The series of that root, once `for_people` has replaced it.
 
-    def for_people(self) -> News:
+    def for_people(self) -> AlertNotification:
         """Return the notification as people should see it.
 
         Once the root has recovered, people need the run that still fails, and its owner. Programs still get the root.
@@ -205,12 +205,12 @@ class News(NamedTuple):
         return f"{self.base}/jobs/{quote(job.replace('%', '%25'), safe=_KEY)}"
 
 
-def news_of(alert: Standing, turn: int, is_open: bool, link: str) -> News:
+def news_of(alert: StoredAlert, turn: int, is_open: bool, link: str) -> AlertNotification:
     """Build the notification that an alert is open or has ended, even if it has since reopened.
 
     `link` is the dashboard's URL.
     """
-    return News(
+    return AlertNotification(
         alert.id,
         turn,
         is_open,
@@ -238,7 +238,7 @@ def _listed(names: Sequence[str], count: int) -> str:
     return f"{shown} and {count - _LISTED:,} more" if count > _LISTED else shown
 
 
-def brief_of(news: News) -> list[tuple[str, str]]:
+def brief_of(news: AlertNotification) -> list[tuple[str, str]]:
     """The lines below a title on a phone. Each is a label and users' text."""
     subject = news.subject
     if news.mark:
@@ -271,7 +271,7 @@ def brief_of(news: News) -> list[tuple[str, str]]:
     return [row for row in (*rows, *facts) if row[1]]
 
 
-def _other_jobs(news: News, subject: BrokenJob) -> list[BrokenJob]:
+def _other_jobs(news: AlertNotification, subject: BrokenJob) -> list[BrokenJob]:
     """One run of each other series or host. A dependant without an error of its own is only named as affected."""
     jobs = news.jobs
     if news.is_incident and any(job.job == subject.job for job in jobs):
@@ -282,7 +282,7 @@ def _other_jobs(news: News, subject: BrokenJob) -> list[BrokenJob]:
     return list(found.values())[1:]
 
 
-def _responsible(news: News, job: BrokenJob) -> str:
+def _responsible(news: AlertNotification, job: BrokenJob) -> str:
     """The owner and the runbook of another job, where they are not those of the message."""
     own = news.profile_of(job)
     rows = (("owner", own.owner, news.profile.owner), ("runbook", own.runbook, news.runbook))

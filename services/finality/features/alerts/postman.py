@@ -9,12 +9,12 @@ from finality.features.alerts.http_post import Answer, Post, http_post
 from finality.outbound.route import Route
 from finality.runtime.set_aside import report_item
 
-__all__ = ["Postman"]
+__all__ = ["SenderThread"]
 
 _TIMEOUT_S = 20.0
 
 
-class Postman:
+class SenderThread:
     """A sender thread. `is_away` means that a request is in flight or its response has not been collected."""
 
     def __init__(self, name: str, route: Route | None = None) -> None:

@@ -9,7 +9,7 @@ from finality.core.notes import Notes
 from finality.features.alerts.outbox import grouping
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.outbox.records import MISSES
-from finality.features.alerts.standing import ALERTS, Standing
+from finality.features.alerts.standing import ALERTS, StoredAlert
 
 __all__ = ["Recoveries", "Recovery"]
 
@@ -35,7 +35,7 @@ class Recoveries:
         _MISSES_OF_ALERT.attach(notes)
         _FAILING.attach(notes)
 
-    def find(self, notes: Notes, key: str, alert: Standing, quiet_ms: int, now_ns: int) -> Recovery | None:
+    def find(self, notes: Notes, key: str, alert: StoredAlert, quiet_ms: int, now_ns: int) -> Recovery | None:
         """The recovery of the open alert with this note key, or None while anything that it names is failing."""
         if alert.is_summary:
             return self._of_summary(notes, alert, quiet_ms, now_ns)
@@ -51,7 +51,7 @@ class Recoveries:
         recovered = max(miss.ended for miss in own)
         return Recovery(recovered, max(recovered, grouping.ends_at(alert, own, quiet_ms)))
 
-    def _of_summary(self, notes: Notes, summary: Standing, quiet_ms: int, now_ns: int) -> Recovery | None:
+    def _of_summary(self, notes: Notes, summary: StoredAlert, quiet_ms: int, now_ns: int) -> Recovery | None:
         found = []
         for key in summary.members:
             member = ALERTS.get(notes, key, now_ns)

@@ -5,15 +5,15 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from finality.core.notes import Notes
-from finality.features.alerts.news import News
-from finality.features.alerts.standing import BrokenJob, Standing
+from finality.features.alerts.news import AlertNotification
+from finality.features.alerts.standing import BrokenJob, StoredAlert
 from finality.features.redaction.records import REDACTIONS
 from finality.index.redaction import REDACTED
 
 __all__ = ["redacted_alert", "redacted_news"]
 
 
-def redacted_alert(alert: Standing, notes: Notes, now: int) -> Standing:
+def redacted_alert(alert: StoredAlert, notes: Notes, now: int) -> StoredAlert:
     """The alert as it may be listed. Its labels come from its runs, so they are hidden too. now: ms UTC."""
     if not any(job and REDACTIONS.get(notes, job.job, now * 10**6) for job in (alert.root, *alert.worst)):
         return alert
@@ -22,7 +22,7 @@ def redacted_alert(alert: Standing, notes: Notes, now: int) -> Standing:
     return replace(alert, worst=worst, root=alert.root and _shown(alert.root, notes, now))
 
 
-def redacted_news(news: News, notes: Notes, now: int) -> News:
+def redacted_news(news: AlertNotification, notes: Notes, now: int) -> AlertNotification:
     """The notification as it may be sent. Its top cause could quote a hidden label."""
     jobs = tuple(_shown(job, notes, now) for job in news.jobs)
     root = news.root and _shown(news.root, notes, now)

@@ -18,7 +18,7 @@ from finality.clock import MS_PER_S, NS_PER_MS
 from finality.core.interfaces import Clock
 from finality.core.notes import Notes
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.postman import Postman
+from finality.features.alerts.postman import SenderThread
 from finality.features.alerts.progress import UNWANTED, Unwanted
 from finality.features.alerts.receivers.kind import Kind, Verdict
 from finality.outbound.route import Route
@@ -139,7 +139,7 @@ class _Sender:
         self._kind = kind
         self._clock = clock
         self._lock = Lock()
-        self._postman = Postman(name, route)
+        self._postman = SenderThread(name, route)
         self._channels = 1
         self._queue: deque[tuple[Channel, Post, int]] = deque()
         self._answers: dict[Channel, Answer] = {}

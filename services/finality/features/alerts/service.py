@@ -29,7 +29,7 @@ from finality.features.alerts.http_post import receiver_route
 from finality.features.alerts.line import GIVEN_UP_MS, Line, ReceiverHealth
 from finality.features.alerts.live_messages import Threads
 from finality.features.alerts.message_editor import MessageEditor
-from finality.features.alerts.news import News
+from finality.features.alerts.news import AlertNotification
 from finality.features.alerts.outbox.delivery import Backlog, condition_backlog
 from finality.features.alerts.outbox.digest import describe_news, describe_present
 from finality.features.alerts.outbox.machine import Outbox
@@ -43,7 +43,7 @@ from finality.features.alerts.receivers.slack_bot import SlackBot
 from finality.features.alerts.redacted import redacted_news
 from finality.features.alerts.sender import Channel, Senders
 from finality.features.alerts.silences import Silence, silences_of
-from finality.features.alerts.standing import ALERTS, Standing, Told, short_name
+from finality.features.alerts.standing import ALERTS, DeliveryState, StoredAlert, short_name
 from finality.features.series.destinations import DESTINATIONS
 from finality.features.series.registry import Registry
 from finality.runtime.service_log import SERVICE_LOG, ServiceLog
@@ -83,7 +83,7 @@ class Alerting:
         options: AlertOptions,
         notes: Followed,
         clock: Clock,
-        top_cause: Callable[[Standing], str] = lambda alert: "",
+        top_cause: Callable[[StoredAlert], str] = lambda alert: "",
         senders: Senders | None = None,
     ) -> None:
         """Take ownership of `notes`: only this object may write to them, and it closes them.
@@ -363,7 +363,7 @@ class Alerting:
             threads=Threads(name, receiver, kind, self._notes) if isinstance(kind, SlackBot) else None,
         )
 
-    def _prepare(self, line: Line, outbox: Outbox, alerts: Mapping[str, Standing], now: int) -> None:
+    def _prepare(self, line: Line, outbox: Outbox, alerts: Mapping[str, StoredAlert], now: int) -> None:
         def is_dropped(ident: str) -> bool:
             return bool(line.channel.tenant) and line.name not in outbox.destinations_of(ident)
 
@@ -373,7 +373,7 @@ class Alerting:
             is_wanted = not is_dropped(ident) if line.channel.tenant else line.wants(alert)
             return condition_backlog(alert, line.name, is_wanted, outbox.is_silenced(alert, now), line.renewed)
 
-        def complete(ident: str, news: News, message: Told) -> News:
+        def complete(ident: str, news: AlertNotification, message: DeliveryState) -> AlertNotification:
             news = describe_news(news, alerts[ident], outbox.misses.find("carrier", ident), line.name, message)
             closing = None if news.is_open else CLOSINGS.get(self._notes, news.id, now * 10**6)
             if closing is not None and closing.opened == news.opened and news.why == "closed" and not news.dismissal:
@@ -387,7 +387,7 @@ class Alerting:
             if alert.remind and ((alert.id in known and known[alert.id].covers(alert.opened)) or is_dropped(ident))
         }
 
-        def current(ident: str, news: News) -> News:
+        def current(ident: str, news: AlertNotification) -> AlertNotification:
             news = describe_present(news, alerts[ident], outbox.misses.find("carrier", ident), line.name)
             news = news._replace(is_held=outbox.has_recovered_for(ident, line.name))
             return redacted_news(news, self._notes, now)

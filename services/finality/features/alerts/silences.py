@@ -18,7 +18,7 @@ from finality.core.note_collections import Collection, Expiry, Limit
 from finality.core.notes import Notes
 from finality.features.alerts.news import iso
 from finality.features.alerts.recurrence import Every, every_of
-from finality.features.alerts.standing import Standing
+from finality.features.alerts.standing import StoredAlert
 from finality.features.series.profile import NO_PROFILE, Profile
 from finality.site.audit.notes import audited_as
 from finality.sources.reading.times import zone_of
@@ -125,7 +125,7 @@ def silence_over(
     return next(found, "")
 
 
-def silence_of_alert(silences: Mapping[str, Silence], alert: Standing, now: int, ids: tuple[str, ...]) -> str:
+def silence_of_alert(silences: Mapping[str, Silence], alert: StoredAlert, now: int, ids: tuple[str, ...]) -> str:
     """The ID of a silence if each series of the alert is covered by one, or "". `ids` are the alert's own IDs."""
     if not silences:
         return ""

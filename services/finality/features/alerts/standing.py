@@ -36,8 +36,8 @@ __all__ = [
     "UNFINISHED",
     "WORST",
     "BrokenJob",
-    "Standing",
-    "Told",
+    "DeliveryState",
+    "StoredAlert",
     "alert_id",
     "described",
     "fingerprint",
@@ -121,7 +121,7 @@ class BrokenJob(msgspec.Struct, frozen=True, omit_defaults=True):
         return self.series == _cut(series, _NAME)
 
 
-class Told(msgspec.Struct, frozen=True, omit_defaults=True):
+class DeliveryState(msgspec.Struct, frozen=True, omit_defaults=True):
     """The delivery state of an alert for one receiver.
 
     - `open`: whether the last message said that the alert is open or has ended.
@@ -151,7 +151,7 @@ class Told(msgspec.Struct, frozen=True, omit_defaults=True):
         return self.open, self.turn, self.reminders
 
 
-class Standing(msgspec.Struct, omit_defaults=True):
+class StoredAlert(msgspec.Struct, omit_defaults=True):
     """The stored state of an alert.
 
     - `id`: the key by which receivers identify it.
@@ -188,7 +188,7 @@ class Standing(msgspec.Struct, omit_defaults=True):
     jobs: dict[str, int] = {}
     gone: dict[str, int] = {}
     worst: tuple[BrokenJob, ...] = ()
-    told: dict[str, Told] = {}
+    told: dict[str, DeliveryState] = {}
     series: str = ""
     receivers: tuple[str, ...] = ()
     remind: int = 0
@@ -207,7 +207,7 @@ class Standing(msgspec.Struct, omit_defaults=True):
     profile: Profile = NO_PROFILE  # Silences and filters select the alert by this.
     root_profile: Profile | None = None  # It is set if the root has another owner or runbook than `profile`.
 
-    def copy(self) -> Standing:
+    def copy(self) -> StoredAlert:
         """A copy that can be changed without affecting this alert."""
         return msgspec.structs.replace(self, jobs=dict(self.jobs), gone=dict(self.gone), told=dict(self.told))
 
@@ -360,7 +360,7 @@ class Standing(msgspec.Struct, omit_defaults=True):
 
 ALERTS = Collection(
     ALERT,
-    Standing,
+    StoredAlert,
     key="HASH",
     about="A job alert, and what each receiver was sent",
     expiry=Expiry("While it is open, then for 3 days (7 for a condition) or `alerts.quiet`, whichever is longer"),
@@ -373,7 +373,7 @@ def ident_of(tenant: str, contract: str, cause: str, series: str = "", receivers
     return _hash("\0".join((tenant, contract, cause, *((series, *receivers) if series or receivers else ()))))
 
 
-def alert_id(alert: Standing, job: str, occasion: int) -> str:
+def alert_id(alert: StoredAlert, job: str, occasion: int) -> str:
     """Derive an alert's ID. With a miss's fingerprint, a validator that has lost the note derives the same ID again."""
     return _hash("\0".join((alert.tenant, alert.contract, alert.cause, job, str(occasion))))
 

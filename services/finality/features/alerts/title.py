@@ -14,7 +14,7 @@ from finality.features.alerts.standing import KNOWN, BrokenJob
 from finality.features.alerts.times import moment
 
 if TYPE_CHECKING:
-    from finality.features.alerts.news import News
+    from finality.features.alerts.news import AlertNotification
 
 __all__ = ["title_of"]
 
@@ -34,7 +34,7 @@ _OVER = {
 _WITHOUT_RECOVERY = {"aged": "Aged out without a recovery", "closed": "Closed by an operator"}
 
 
-def title_of(news: News) -> list[str]:
+def title_of(news: AlertNotification) -> list[str]:
     """The parts of the title."""
     if news.mark:
         return ["this is a sample alert" if news.is_open else "Resolved: the sample alert has ended"]
@@ -50,7 +50,7 @@ def title_of(news: News) -> list[str]:
     return _joined([prefix], _problem(news), _after("; ", news.top_cause))
 
 
-def _problem(news: News) -> list[str]:
+def _problem(news: AlertNotification) -> list[str]:
     root = news.subject
     if news.cause in NOTICES and root is not None:
         return ["", root.text, ""]
@@ -77,18 +77,18 @@ def _problem(news: News) -> list[str]:
     return _joined(parts, [f"; this happened at {moment(root.since)}"]) if news.is_late else parts
 
 
-def _is_about_one_job(news: News, root: BrokenJob) -> bool:
+def _is_about_one_job(news: AlertNotification, root: BrokenJob) -> bool:
     has_series = bool(root.series) and news.cause in ENDINGS
     return bool(root.what) and (has_series or news.number == 1 or news.is_incident)
 
 
-def _extent(news: News, root: BrokenJob) -> str:
+def _extent(news: AlertNotification, root: BrokenJob) -> str:
     if others := news.affected_count - any(map(root.is_of, news.affected)):
         return f" ({others:,} more series affected)"
     return f" ({news.number:,} runs)" if news.number > 1 and not news.is_incident else ""
 
 
-def _count(news: News) -> list[str]:
+def _count(news: AlertNotification) -> list[str]:
     jobs = counted(news.number, "run" if news.series else "job", grouped=True)
     if news.number > KNOWN and news.cause not in ENDINGS:
         jobs = f"more than {KNOWN:,} jobs"
@@ -96,7 +96,7 @@ def _count(news: News) -> list[str]:
     return [f"{jobs} of ", _group(news), f" {one if news.number == 1 else several}"]
 
 
-def _recovery(news: News) -> list[str]:
+def _recovery(news: AlertNotification) -> list[str]:
     """Return the title of an ending.
 
     A condition such as AT_RISK also ends when its job misses the contract, so its title is only "Resolved".
@@ -122,7 +122,7 @@ def _recovery(news: News) -> list[str]:
     return _joined(parts, [f"; at {moment(root.since)} "], subject, [f" {what}"], _after(": ", root.reason))
 
 
-def _healthy(news: News) -> list[str]:
+def _healthy(news: AlertNotification) -> list[str]:
     """Only the series that have really recovered are called OK. Others may have left the alert by ageing."""
     root = news.subject
     count = len(news.recovered)
@@ -137,25 +137,25 @@ def _healthy(news: News) -> list[str]:
     return ["", f"{first} ({news.tenant})", rest]
 
 
-def _lead(news: News, word: str) -> str:
+def _lead(news: AlertNotification, word: str) -> str:
     return f"{word}, but still watched" if news.is_open else f"{word}{_lasted(news)}"
 
 
-def _lasted(news: News) -> str:
+def _lasted(news: AlertNotification) -> str:
     """Say how long the alert lasted. Return "" if the receiver never saw it open, or if it has reopened since."""
     lasted_ms = news.ended - news.opened
     return f" after {rounded_duration(lasted_ms * 10**6)}" if lasted_ms > 0 and not news.is_late else ""
 
 
-def _name(news: News, job: BrokenJob) -> str:
+def _name(news: AlertNotification, job: BrokenJob) -> str:
     return f"{job.series or job.title} ({news.tenant})"
 
 
-def _group(news: News) -> str:
+def _group(news: AlertNotification) -> str:
     return f"{news.series or news.contract} ({news.tenant})"
 
 
-def _contract(news: News) -> str:
+def _contract(news: AlertNotification) -> str:
     return f"{news.contract} ({news.tenant})"
 
 

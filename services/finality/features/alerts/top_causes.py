@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from finality.core.errors import FinalityError
 from finality.features.alerts.problem import ENDINGS
-from finality.features.alerts.standing import Standing
+from finality.features.alerts.standing import StoredAlert
 from finality.features.causes.from_index import indexed_report
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
@@ -30,7 +30,7 @@ class TopCauses:
         self._jobs = jobs
         self._lines: dict[tuple[str, int, int], str] = {}
 
-    def __call__(self, alert: Standing) -> str:
+    def __call__(self, alert: StoredAlert) -> str:
         """The line, or "" if there is no common cause. An index that does not respond never holds up an alert."""
         if alert.count < _MANY or alert.cause not in ENDINGS:
             return ""
@@ -44,7 +44,7 @@ class TopCauses:
                 self._lines[key] = ""
         return self._lines[key]
 
-    def _line(self, alert: Standing) -> str:
+    def _line(self, alert: StoredAlert) -> str:
         since = min([alert.opened, *(job.since for job in alert.worst)]) - _BEFORE_MS
         contract = "" if alert.is_summary else alert.contract
         query = JobQuery(tenant=alert.tenant, contract=contract, series=alert.series, since=max(since, 0) * 10**6)

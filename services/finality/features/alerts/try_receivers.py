@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from finality.core.errors import UsageError
 from finality.features.alerts.http_post import Answer, http_post, receiver_route
-from finality.features.alerts.news import News
+from finality.features.alerts.news import AlertNotification
 from finality.features.alerts.receivers.alertmanager import Alertmanager
 from finality.features.alerts.receivers.chosen import kind_of
 from finality.features.alerts.receivers.kind import Verdict
@@ -99,10 +99,12 @@ def _destination_tests(options: AlertOptions, tenants: frozenset[str] | None) ->
     return commands
 
 
-def sample_news(link: str, now: int, tenant: str = "test") -> News:
+def sample_news(link: str, now: int, tenant: str = "test") -> AlertNotification:
     """Return an opening that is marked as a test. `now` is ms UTC."""
     job = BrokenJob(f"{tenant}/finality/alerts/test/1", {"phase": "SUCCEEDED"}, {"phase": "FAILED"}, now, 1)
-    return News(f"test-{token_hex(12)}", 1, True, tenant, "alerts-test", "VIOLATED", 1, (job,), now, 0, link, _MARK)
+    return AlertNotification(
+        f"test-{token_hex(12)}", 1, True, tenant, "alerts-test", "VIOLATED", 1, (job,), now, 0, link, _MARK
+    )
 
 
 def _shown(answer: Answer) -> str:

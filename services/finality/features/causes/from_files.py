@@ -9,7 +9,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from finality.core.contracts.contract import Contract
-from finality.core.jobs.fold import Made
+from finality.core.jobs.fold import EmittedEntry
 from finality.features.causes.documents import Explanation
 from finality.features.causes.graph import explain
 from finality.features.contracts.rehearsal import Rehearsal
@@ -27,10 +27,10 @@ class Recording(Rehearsal):
     """A dry run that also keeps every entry of each job."""
 
     def __init__(self, contracts: Sequence[Contract]) -> None:
-        self._entries: dict[str, list[Made]] = defaultdict(list)
+        self._entries: dict[str, list[EmittedEntry]] = defaultdict(list)
         super().__init__(contracts)
 
-    def _take(self, entries: Iterable[Made]) -> None:
+    def _take(self, entries: Iterable[EmittedEntry]) -> None:
         made = list(entries)
         for entry in made:
             if entry.kind in _SAYS or entry.kind == "command":

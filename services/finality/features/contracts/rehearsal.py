@@ -19,7 +19,7 @@ from finality.core.event import MAX_TIME, Event, encode_event
 from finality.core.hashing import encode
 from finality.core.job_key import parse_job_key
 from finality.core.jobs.describing.in_entries import NAMING, names_of
-from finality.core.jobs.fold import Fold, Made
+from finality.core.jobs.fold import EmittedEntry, Fold
 from finality.core.log.genesis import FOLD_VERSION, Genesis, Parameters, Voters
 from finality.core.plurals import counted
 from finality.core.records import COMMAND, EVENT, EVIDENCE
@@ -112,7 +112,7 @@ class Rehearsal:
         self._position += 1
         self._take(self._fold.step(self._position, kind, None, value, ()))
 
-    def _take(self, entries: Iterable[Made]) -> None:
+    def _take(self, entries: Iterable[EmittedEntry]) -> None:
         for entry in entries:
             if entry.kind in _SAYS:
                 document = msgspec.json.decode(entry.entry)

@@ -11,7 +11,7 @@ from typing import Any
 from finality.core.errors import FinalityError, UsageError
 from finality.core.plurals import counted
 from finality.features.drills.around import Around, new_namespace, remove_dead, remove_drill, remove_votes
-from finality.features.drills.ground import Ground, clusters, local_stack
+from finality.features.drills.ground import DrillServers, clusters, local_stack
 from finality.features.drills.journal import Journal
 from finality.features.drills.report import KEY, new_folder, report_of, signing_key, write_report
 from finality.features.drills.run import Drill, Seen
@@ -48,7 +48,7 @@ def conduct(
 
 def _drill(
     told: ScenarioFile,
-    ground: Ground,
+    ground: DrillServers,
     real: Context | None,
     folder: Path,
     tell: Tell,
@@ -92,7 +92,7 @@ def _told(seen: Seen) -> str:
 
 def _ground(
     told: ScenarioFile, real: Context | None, first: str, runs: Path, tell: Tell
-) -> AbstractContextManager[Ground]:
+) -> AbstractContextManager[DrillServers]:
     if real is None:
         if first:
             raise UsageError("--first cannot be used with --stack, where the first site is always 'primary'")
@@ -104,7 +104,7 @@ def _ground(
     return clusters(runs, new_namespace(real), told.scenario, real, first or next(iter(real.sites)))
 
 
-def _clean(ground: Ground, real: Context | None, journal: Journal) -> None:
+def _clean(ground: DrillServers, real: Context | None, journal: Journal) -> None:
     """Remove what the drill created, and record what remains. A local stack is removed as a whole instead."""
     if real is None:
         return

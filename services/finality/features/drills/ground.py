@@ -29,7 +29,7 @@ from finality.lab.stack.redis_server import empty
 from finality.lab.stack.tcp_ports import HOST
 from finality.settings import Context, Site, SourceOptions, load_context
 
-__all__ = ["Ground", "Place", "clusters", "config_text", "local_stack"]
+__all__ = ["DrillServers", "Place", "clusters", "config_text", "local_stack"]
 
 _FILES = ("ca_file", "cert_file", "key_file")
 
@@ -47,7 +47,7 @@ class Place(NamedTuple):
         return self.folder / f"{site}.toml"
 
 
-class Ground(Protocol):
+class DrillServers(Protocol):
     """The servers of a drill, with fault injection. `killed` says what is killed along with a site."""
 
     servers: Literal["stack", "clusters"]
@@ -88,7 +88,7 @@ def _toml(value: Any) -> str:
 
 
 class _Stack:
-    """A `Ground` on a local stack that was started for this drill."""
+    """A `DrillServers` on a local stack that was started for this drill."""
 
     servers: Literal["stack", "clusters"] = "stack"
     killed: Literal["brokers", "services"] = "brokers"
@@ -99,27 +99,27 @@ class _Stack:
         self._lines = lines
 
     def kill(self, site: str) -> None:
-        """See `Ground`."""
+        """See `DrillServers`."""
         for broker in self._stack.brokers(site):
             broker.kill()
 
     def start(self, site: str) -> None:
-        """See `Ground`."""
+        """See `DrillServers`."""
         for broker in self._stack.brokers(site):
             broker.start(deadline_s=120)
 
     def cut(self, is_cut: bool) -> None:
-        """See `Ground`."""
+        """See `DrillServers`."""
         for line in self._lines.values():
             line.mode = Mode.SWALLOW if is_cut else Mode.CALM
 
     def empty_redis(self, site: str) -> None:
-        """See `Ground`."""
+        """See `DrillServers`."""
         empty(self._stack.redis_urls[site])
 
 
 class _Clusters:
-    """A `Ground` on existing clusters, whose servers the drill does not control."""
+    """A `DrillServers` on existing clusters, whose servers the drill does not control."""
 
     servers: Literal["stack", "clusters"] = "clusters"
     killed: Literal["brokers", "services"] = "services"
@@ -128,20 +128,20 @@ class _Clusters:
         self.place = place
 
     def kill(self, site: str) -> None:
-        """See `Ground`."""
+        """See `DrillServers`."""
 
     def start(self, site: str) -> None:
-        """See `Ground`."""
+        """See `DrillServers`."""
 
     def cut(self, is_cut: bool) -> None:
-        """See `Ground`."""
+        """See `DrillServers`."""
 
     def empty_redis(self, site: str) -> None:
-        """See `Ground`."""
+        """See `DrillServers`."""
 
 
 @contextmanager
-def local_stack(folder: Path, name: str, scenario: Scenario, tell: Any) -> Iterator[Ground]:
+def local_stack(folder: Path, name: str, scenario: Scenario, tell: Any) -> Iterator[DrillServers]:
     """Start local servers for one drill, and remove them afterwards, even after an error."""
     with ExitStack() as held:
         held.callback((folder / f"{name}.lock").unlink, missing_ok=True)  # The name is never reused.
@@ -157,7 +157,7 @@ def local_stack(folder: Path, name: str, scenario: Scenario, tell: Any) -> Itera
 
 
 @contextmanager
-def clusters(folder: Path, name: str, scenario: Scenario, real: Context, first: str) -> Iterator[Ground]:
+def clusters(folder: Path, name: str, scenario: Scenario, real: Context, first: str) -> Iterator[DrillServers]:
     """Use the clusters of a configuration, in a separate namespace. `first` is the initially active site.
 
     Raises `UsageError` if the scenario cannot run there.

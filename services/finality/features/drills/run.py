@@ -16,7 +16,7 @@ from finality.core.errors import Failed, FinalityError
 from finality.core.names import Names
 from finality.core.plurals import counted
 from finality.features.drills.followed_log import Followed
-from finality.features.drills.ground import Ground
+from finality.features.drills.ground import DrillServers
 from finality.features.drills.journal import Journal
 from finality.features.drills.load import Load
 from finality.features.drills.raw_records import keep_topics, write_rows
@@ -54,7 +54,7 @@ class Drill:
 
     def __init__(
         self,
-        ground: Ground,
+        ground: DrillServers,
         told: ScenarioFile,
         folder: Path,
         journal: Journal,

@@ -13,7 +13,7 @@ from contextlib import nullcontext
 from functools import partial
 
 from finality.core.errors import Failed
-from finality.features.drills.ground import Ground
+from finality.features.drills.ground import DrillServers
 from finality.features.drills.journal import Journal
 from finality.features.drills.load import Load
 from finality.features.drills.scenario import SITES, Scenario, Step, seconds
@@ -37,7 +37,7 @@ class Operator:
 
     def __init__(
         self,
-        ground: Ground,
+        ground: DrillServers,
         services: Services,
         load: Load,
         journal: Journal,

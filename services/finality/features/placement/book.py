@@ -15,7 +15,7 @@ import msgspec
 from finality.features.placement.nodes import Node, NodeClass, Use, classes_of
 from finality.settings.placement_table import ZoneOptions, bytes_of, millicores_of
 
-__all__ = ["Book", "Claim", "ZoneId"]
+__all__ = ["CapacityLedger", "Claim", "ZoneId"]
 
 ZoneId = tuple[str, str]  # cluster and zone
 _REMEMBERED = 100_000  # nodes, including those that are gone
@@ -39,7 +39,7 @@ class Claim(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
         return f"{self.tenant}/{self.id}"
 
 
-class Book:
+class CapacityLedger:
     """The ledger of committed capacity.
 
     `nodes` is keyed by cluster and name. `located` has the cluster and class of every node that was ever seen.

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from finality.core.results.nodes import STALE_MS, NodeReport
-from finality.features.placement.book import Book, Claim, ZoneId
+from finality.features.placement.book import CapacityLedger, Claim, ZoneId
 from finality.features.placement.constraints import class_objections
 from finality.features.placement.evidence import Evidence, SeriesView
 from finality.features.placement.nodes import Node
@@ -46,7 +46,7 @@ class Engine:
     """
 
     def __init__(self, options: PlacementOptions) -> None:
-        self.book = Book(options.zones)
+        self.book = CapacityLedger(options.zones)
         self.evidence = Evidence(options.seconds("retry_after"))
         self.sharing = Sharing(self.book, options.tenants)
         self.policies: Mapping[str, Sequence[Policy]] = {}

@@ -8,7 +8,7 @@ from math import inf
 from statistics import median_high
 from typing import NamedTuple
 
-from finality.features.placement.book import Book
+from finality.features.placement.book import CapacityLedger
 from finality.features.placement.documents import PlacerStatus, Rebalancing, TenantQuota, iso_time
 from finality.features.placement.quotas import Quotas
 from finality.features.placement.request import Request
@@ -35,7 +35,7 @@ class Sharing:
     `demand` has the millicores for which each tenant is waiting.
     """
 
-    def __init__(self, book: Book, listed: Mapping[str, SlaClass]) -> None:
+    def __init__(self, book: CapacityLedger, listed: Mapping[str, SlaClass]) -> None:
         self.quotas = Quotas(listed)
         self.demand: Counter[str] = Counter()
         self.fragmentation = 0.0

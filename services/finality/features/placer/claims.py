@@ -15,7 +15,7 @@ from finality.features.placement.claims import ClaimAsked, ClaimGranted
 from finality.features.placement.documents import iso_time
 from finality.features.placement.ranking import Ranking
 from finality.features.placement.request import Request, stability_of
-from finality.features.placer.desk import Desk
+from finality.features.placer.desk import PlacerState
 from finality.settings.placement_table import bytes_of, millicores_of
 
 __all__ = ["ClaimsFront"]
@@ -32,7 +32,7 @@ class ClaimsFront:
     unknown.
     """
 
-    def __init__(self, desk: Desk, has_ended: Callable[[str], bool]) -> None:
+    def __init__(self, desk: PlacerState, has_ended: Callable[[str], bool]) -> None:
         self._desk, self._has_ended = desk, has_ended
         self._longest_s = desk.options.seconds("max_lease")
 

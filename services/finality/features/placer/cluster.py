@@ -13,7 +13,7 @@ from finality.features.kubernetes.client import Box, Client, Resource
 from finality.features.kubernetes.streams import Item, Stream
 from finality.features.placement.book import Claim
 from finality.features.placement.nodes import Node
-from finality.features.placer.desk import Desk
+from finality.features.placer.desk import PlacerState
 from finality.features.placer.objects import claim_id_of, created_at, is_unschedulable, node_from, size_of
 
 __all__ = ["ClusterWatch"]
@@ -33,7 +33,7 @@ class ClusterWatch:
     """Lists and then watches on threads of its own. The cluster is uncounted until both lists are complete, and again
     as soon as a watch fails. The owner then replaces this object, so that the cluster is listed anew."""
 
-    def __init__(self, desk: Desk, name: str, client: Client, tenant_of: Callable[[str], str]) -> None:
+    def __init__(self, desk: PlacerState, name: str, client: Client, tenant_of: Callable[[str], str]) -> None:
         self._desk, self._name, self._tenant_of = desk, name, tenant_of
         self._stop, self._error = threading.Event(), ""
         self._items: queue.Queue[Item] = queue.Queue(10_000)

@@ -15,13 +15,13 @@ from finality.features.placement.request import Request
 from finality.features.placer.journal import Journal
 from finality.settings.placement_table import PlacementOptions
 
-__all__ = ["Desk"]
+__all__ = ["PlacerState"]
 
 _BINDING_S = 1.0  # how long a request waits for Pods that are about to be bound
 _REPEAT_S = 60.0  # between two records of the same rejection
 
 
-class Desk:
+class PlacerState:
     """The placer's state. Hold `lock` for every call and every use of the engine, except while waiting for the journal.
 
     - `journal`: None while `absence` says why there is none.

@@ -15,7 +15,7 @@ from finality.core.errors import Failed, FinalityError, UsageError
 from finality.features.kubernetes.client import Box, Client, Refusal, Resource
 from finality.features.placement.ranking import Ranking
 from finality.features.placement.request import stability_of
-from finality.features.placer.desk import Desk
+from finality.features.placer.desk import PlacerState
 from finality.features.placer.objects import annotations_of, request_of
 
 __all__ = ["Extender"]
@@ -30,7 +30,7 @@ class Extender:
     """The scheduler extender. `clients` is keyed by cluster, and `instance` is the third part of their job keys."""
 
     def __init__(
-        self, desk: Desk, clients: Mapping[str, Client], tenant_of: Callable[[str], str], instance: str
+        self, desk: PlacerState, clients: Mapping[str, Client], tenant_of: Callable[[str], str], instance: str
     ) -> None:
         self._desk, self._clients, self._tenant_of, self._instance = desk, clients, tenant_of, instance
 

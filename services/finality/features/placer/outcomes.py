@@ -16,7 +16,7 @@ from finality.core.job_key import parse_job_key
 from finality.core.results.achievement import Achieved
 from finality.features.placement.evidence import WINDOW_S
 from finality.features.placement.evidence import Run as NodeRun
-from finality.features.placer.desk import Desk
+from finality.features.placer.desk import PlacerState
 from finality.index.job_index import Subscriber
 from finality.index.job_query import JobQuery
 from finality.index.read_index import IndexReader
@@ -35,7 +35,7 @@ _Counted = tuple[str, str, str, NodeRun]
 class Outcomes(Subscriber):
     """Counts the runs that have the label `node`, or whose claim the placer still knows."""
 
-    def __init__(self, desk: Desk, jobs: IndexReader) -> None:
+    def __init__(self, desk: PlacerState, jobs: IndexReader) -> None:
         self._desk, self._jobs = desk, jobs
 
     def started(self, site: OpenSite, numbers: Mapping[int, int], epoch: int) -> None:

@@ -20,7 +20,7 @@ from finality.features.placement.documents import (
     status_in,
 )
 from finality.features.placement.policy import POLICIES, Policy, policies_in
-from finality.features.placer.desk import Desk
+from finality.features.placer.desk import PlacerState
 
 __all__ = ["Reporting"]
 
@@ -31,7 +31,7 @@ _SERIES, _TENANTS = 50, 100  # for which it reports what each class has delivere
 class Reporting:
     """Reads and writes the placer's notes. Only the service's own thread uses it, except for `figures`."""
 
-    def __init__(self, desk: Desk, notes: Followed, site: str) -> None:
+    def __init__(self, desk: PlacerState, notes: Followed, site: str) -> None:
         self._desk, self._notes, self._site = desk, notes, site
         self._policies_seen = self._nodes_seen = -1
         self._reports: dict[str, NodeReport] = {}

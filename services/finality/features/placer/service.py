@@ -21,7 +21,7 @@ from finality.features.placement.claims import ClaimAsked
 from finality.features.placement.nodes import Use, node_of
 from finality.features.placer.claims import ClaimsFront
 from finality.features.placer.cluster import ClusterWatch
-from finality.features.placer.desk import Desk
+from finality.features.placer.desk import PlacerState
 from finality.features.placer.extender import Extender
 from finality.features.placer.journal import Journal
 from finality.features.placer.outcomes import Outcomes
@@ -71,7 +71,7 @@ class PlacerService:
     def __init__(self, shared: Shared, address: Address) -> None:
         self._context = context = shared.context
         self._kafka, self._site = KafkaSettings.of(context.site(shared.site).kafka), shared.site
-        self._desk = desk = Desk(context.placement)
+        self._desk = desk = PlacerState(context.placement)
         self._watches: dict[str, ClusterWatch] = {}
         self._epoch, self._is_active, self._began = 0, True, 0.0
         self._due: dict[str, float] = {}

@@ -19,7 +19,7 @@ from finality.features.alerts.line import GIVEN_UP_MS, Line, ReceiverHealth
 from finality.features.alerts.problem import Problem
 from finality.features.alerts.receivers.chosen import kind_of
 from finality.features.alerts.sender import Senders
-from finality.features.alerts.standing import Standing
+from finality.features.alerts.standing import StoredAlert
 from finality.features.self_monitoring.findings import Finding
 from finality.options import AlertOptions
 from finality.runtime.service_log import SERVICE_LOG, ServiceLog
@@ -32,7 +32,7 @@ _FLAPPING_MS = 600_000  # One that returns within this time then needs as long t
 
 SYSTEM_ALERTS = Collection(
     "system-alert",
-    Standing,
+    StoredAlert,
     key="SITE/GROUP",
     about="A system alert, and what each receiver was sent",
     expiry=Expiry(
@@ -54,7 +54,7 @@ class Notifier:
         self._site = site
         self._notes = notes
         self._clock = clock
-        self._alerts: dict[str, Standing] = {}
+        self._alerts: dict[str, StoredAlert] = {}
         self._first_seen: dict[str, int] = {}
         self._last_seen: dict[str, int] = {}
         self._lines: list[Line] | None = None
@@ -69,7 +69,7 @@ class Notifier:
         self.current = {}
         self._load()
         for group, finding in findings.items():
-            alert = self._alerts.get(group) or Standing(SYSTEM_TENANT, f"{self._site}/{group}", _CAUSE)
+            alert = self._alerts.get(group) or StoredAlert(SYSTEM_TENANT, f"{self._site}/{group}", _CAUSE)
             lasted = elapsed - self._first_seen[group]
             if alert.is_open or lasted >= finding.wait_s * 1_000:
                 self._alerts[group] = alert
@@ -118,7 +118,7 @@ class Notifier:
                 self._save(group)
             line.close()
 
-    def _alerts_for(self, line: Line) -> dict[str, Standing]:
+    def _alerts_for(self, line: Line) -> dict[str, StoredAlert]:
         """Return the alerts for a receiver, except that of its own outage, which could only arrive after it is over."""
         return {group: row for group, row in self._alerts.items() if group != f"receiver/{line.name}"}
 

@@ -26,7 +26,7 @@ from finality.site.fork.opening import Opening, find_opening
 from finality.site.fork.orphans import FATES, Beyond, Orphan, find_earlier, orphans_of
 from finality.site.fork.parting import Sides, follow_new, follow_old
 from finality.site.fork.partition import Partition
-from finality.site.fork.told import Told, outcomes_behind, shared_log
+from finality.site.fork.told import DivergedOutcome, outcomes_behind, shared_log
 
 __all__ = ["Histories", "Keep", "Progress", "Takeover", "opening_of", "report_of", "takeover_of"]
 
@@ -66,7 +66,7 @@ class Histories(NamedTuple):
 class _Part(NamedTuple):
     row: dict[str, Any]
     beyond: Beyond | None = None
-    told: Sequence[Told] = ()
+    told: Sequence[DivergedOutcome] = ()
     outcomes: int = 0
     lag_ms: int = 0
 
@@ -197,7 +197,7 @@ def _part_of(takeover: Takeover, histories: Histories, partition: int, keep: Kee
     return _Part(row, beyond, told, outcomes, max(0, beyond.last_at - found.at) if found.at >= 0 else 0)
 
 
-def _told_row(partition: int, row: Told) -> dict[str, Any]:
+def _told_row(partition: int, row: DivergedOutcome) -> dict[str, Any]:
     now = row.now or None
     place = {"partition": partition, "index": row.number, "job": row.job}
     return {**place, "outcome": row.outcome, "now": now, "verdict": row.verdict}

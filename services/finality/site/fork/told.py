@@ -17,7 +17,7 @@ from finality.site.fork.opening import Opening
 from finality.site.fork.partition import Partition
 from finality.verify import FarLog
 
-__all__ = ["SharedLog", "Told", "outcomes_behind", "shared_log"]
+__all__ = ["DivergedOutcome", "SharedLog", "outcomes_behind", "shared_log"]
 
 _SAYS = (b'"kind":"outcome"', b'"kind":"amendment"')
 
@@ -31,7 +31,7 @@ class SharedLog(NamedTuple):
     new: int
 
 
-class Told(NamedTuple):
+class DivergedOutcome(NamedTuple):
     """An outcome that only the old site published. `now` is the outcome at the new site, or "" if the job is open."""
 
     number: int
@@ -72,7 +72,7 @@ def outcomes_behind(
     since: int,
     now_of: Callable[[str], str],
     most: int,
-) -> tuple[list[Told], int]:
+) -> tuple[list[DivergedOutcome], int]:
     """Return the old site's first `most` outcomes after the shared index, and their total number.
 
     `logs` has the old and the new site's log. `since` is the offset from which the new site's log continues alone.
@@ -97,7 +97,7 @@ def outcomes_behind(
     for _, job, _, amends in told:
         if job not in words and 0 < amends <= shared.number:
             words[job] = now_of(job)
-    return [Told(number, job, outcome, words.get(job, "")) for number, job, outcome, _ in told], total
+    return [DivergedOutcome(number, job, outcome, words.get(job, "")) for number, job, outcome, _ in told], total
 
 
 def _entries_behind(old: Partition, stream: bytes, shared: SharedLog) -> Iterator[CertifiedEntry]:

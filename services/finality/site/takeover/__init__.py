@@ -4,7 +4,7 @@
 logs. `run.py` combines these steps, and resumes wherever an earlier attempt stopped.
 """
 
-from finality.site.takeover.judge import Wanted
+from finality.site.takeover.judge import TakeoverRequest
 from finality.site.takeover.run import take_over
 
 __all__ = ["Wanted", "take_over"]

@@ -14,7 +14,7 @@ from finality.settings import Context
 from finality.site.lag import lag_of
 from finality.site.open_site import OpenSite, open_site
 from finality.site.status import known_fold, rows_of, tips_of
-from finality.site.takeover.judge import Seen
+from finality.site.takeover.judge import ObservedSite
 
 __all__ = ["Sites", "ask"]
 
@@ -44,9 +44,9 @@ class Sites:
         return self.opened.get(name)
 
 
-def ask(context: Context, sites: Sites) -> dict[str, Seen]:
+def ask(context: Context, sites: Sites) -> dict[str, ObservedSite]:
     """Return the state of each site, as `judge` needs it."""
-    found = {name: Seen(trouble=text) for name, text in sites.troubles.items()}
+    found = {name: ObservedSite(trouble=text) for name, text in sites.troubles.items()}
     found |= zip(sites.opened, map_concurrently(_seen_or_trouble, sites.opened.values()), strict=True)
     leads = max((row.leads for row in found.values() if row.leads is not None), default=None)
     first = sites.opened.get(leads.site) if leads is not None else None
@@ -57,14 +57,14 @@ def ask(context: Context, sites: Sites) -> dict[str, Seen]:
     return {name: found[name] for name in context.sites}
 
 
-def _seen_or_trouble(site: OpenSite) -> Seen:
+def _seen_or_trouble(site: OpenSite) -> ObservedSite:
     try:
         return _seen(site)
     except DependencyError as error:
-        return Seen(trouble=str(error))
+        return ObservedSite(trouble=str(error))
 
 
-def _seen(site: OpenSite) -> Seen:
+def _seen(site: OpenSite) -> ObservedSite:
     control, written = ControlLog(), {}
     for record in read_to_end(site.kafka, site.names.control, 0):
         control.read(record)
@@ -77,7 +77,7 @@ def _seen(site: OpenSite) -> Seen:
     if has_missed_takeover:
         leads, age_s = ActiveSite(last.epoch, *last.active), inf
     earlier = sorted(control.homes)[-2:-1]
-    seen = Seen(
+    seen = ObservedSite(
         leads=leads,
         before=control.homes[earlier[0]].site if earlier else "",
         is_member=rule is not None,

@@ -9,13 +9,13 @@ from finality.core.errors import DependencyError, Failed, IntegrityFault, UsageE
 from finality.core.interfaces import ActiveSite
 from finality.core.plurals import counted
 
-__all__ = ["RECENT_S", "Move", "Seen", "Wanted", "judge"]
+__all__ = ["RECENT_S", "Move", "ObservedSite", "TakeoverRequest", "judge"]
 
 RECENT_S = 3600.0  # For this long, repeating a command resumes its takeover and never reverses it.
 _FIRST_FOLD = 2
 
 
-class Wanted(NamedTuple):
+class TakeoverRequest(NamedTuple):
     """The requested switchover (`planned`) or failover (`forced`).
 
     `to` is the target site, or "" for the other one. `fenced` describes how the old site was stopped. `behind` and
@@ -31,7 +31,7 @@ class Wanted(NamedTuple):
     behind_s: float = 30.0
 
 
-class Seen(NamedTuple):
+class ObservedSite(NamedTuple):
     """The observed state of one site.
 
     - `trouble`: why it is unreachable, or "".
@@ -72,7 +72,7 @@ class Move(NamedTuple):
     is_ordered: bool
 
 
-def judge(wanted: Wanted, seen: Mapping[str, Seen]) -> Move:
+def judge(wanted: TakeoverRequest, seen: Mapping[str, ObservedSite]) -> Move:
     """Return the takeover to perform.
 
     Raises `UsageError`, `DependencyError`, `Failed` or `IntegrityFault` to reject it.
@@ -117,7 +117,7 @@ def judge(wanted: Wanted, seen: Mapping[str, Seen]) -> Move:
     return move
 
 
-def _other(newest: ActiveSite, seen: Mapping[str, Seen], ordered_s: float) -> str:
+def _other(newest: ActiveSite, seen: Mapping[str, ObservedSite], ordered_s: float) -> str:
     others = [name for name in seen if name != newest.site]
     if len(others) != 1:
         raise UsageError(f"specify the site to make active: --to {' or --to '.join(others) or 'SITE'}")
@@ -129,7 +129,7 @@ def _other(newest: ActiveSite, seen: Mapping[str, Seen], ordered_s: float) -> st
     return others[0]
 
 
-def _check_target(move: Move, target: Seen) -> None:
+def _check_target(move: Move, target: ObservedSite) -> None:
     name = move.target.site
     if target.trouble:
         raise DependencyError(f"{name} cannot take over: {target.trouble}")
@@ -160,7 +160,7 @@ def _check_target(move: Move, target: Seen) -> None:
         )
 
 
-def _check_planned(wanted: Wanted, move: Move, seen: Mapping[str, Seen]) -> None:
+def _check_planned(wanted: TakeoverRequest, move: Move, seen: Mapping[str, ObservedSite]) -> None:
     old, target = seen[move.old], seen[move.target.site]
     if old.trouble:
         raise DependencyError(
@@ -179,7 +179,7 @@ def _check_planned(wanted: Wanted, move: Move, seen: Mapping[str, Seen]) -> None
         )
 
 
-def _check_forced(wanted: Wanted, move: Move, seen: Mapping[str, Seen]) -> None:
+def _check_forced(wanted: TakeoverRequest, move: Move, seen: Mapping[str, ObservedSite]) -> None:
     if not (wanted.fenced or wanted.accept_fork):
         raise UsageError(
             f"specify how {move.old} was stopped (--fenced 'power off'), or use --accept-fork if it may still be "

@@ -21,7 +21,7 @@ from finality.site.open_site import OpenSite
 from finality.site.takeover.ask import Sites, ask
 from finality.site.takeover.follow import FollowedLog, Reached
 from finality.site.takeover.give_again import give_again_if_retained
-from finality.site.takeover.judge import Move, Wanted, judge
+from finality.site.takeover.judge import Move, TakeoverRequest, judge
 from finality.site.takeover.order import carry_over, order, ordered_at
 
 __all__ = ["Tell", "take_over"]
@@ -31,7 +31,9 @@ _POLL_S = 0.1
 _PLANNED_S, _FORCED_S = 8.0, 3.0  # The timeouts for a site's response in a switchover and in a failover.
 
 
-def take_over(context: Context, wanted: Wanted, wait_s: float, tell: Tell, *, dry_run: bool = False) -> dict[str, Any]:
+def take_over(
+    context: Context, wanted: TakeoverRequest, wait_s: float, tell: Tell, *, dry_run: bool = False
+) -> dict[str, Any]:
     """Make a site active, and return the document of `schemas/cli/site-takeover.json`.
 
     `tell` receives a line for each phase. Raises as `judge` and `order` do, and `Failed` if a partition has no leader
@@ -128,7 +130,7 @@ def _count(rows: Any) -> int:
     return sum("passed" in row.at for row in rows)
 
 
-def _settle(context: Context, sites: Sites, move: Move, wanted: Wanted, tell: Tell) -> list[dict[str, Any]]:
+def _settle(context: Context, sites: Sites, move: Move, wanted: TakeoverRequest, tell: Tell) -> list[dict[str, Any]]:
     """Finish the takeover, and return the steps that are still pending.
 
     This applies the commands again after a failover, and records the epoch in the other sites' control topics.
@@ -156,7 +158,7 @@ def _settle(context: Context, sites: Sites, move: Move, wanted: Wanted, tell: Te
 
 
 def _document(
-    move: Move, wanted: Wanted, rows: dict[int, Reached], debts: list[dict[str, Any]], began_ms: int
+    move: Move, wanted: TakeoverRequest, rows: dict[int, Reached], debts: list[dict[str, Any]], began_ms: int
 ) -> dict[str, Any]:
     """Build the result of `take_over`. Its times come from the log records."""
     phases = []

@@ -21,12 +21,12 @@ from finality.site.open_site import KnownSites, OpenSite
 from finality.site.status import rows_of, tips_of
 from finality.site.takeover.failback import View, left_by
 
-__all__ = ["WayBack"]
+__all__ = ["FailbackSteps"]
 
 _LOOK_S = 1.0
 
 
-class WayBack:
+class FailbackSteps:
     """Implements `Return` for the target `site`, which defaults to the originally active one.
 
     `wait_s` is how long to wait for operators and services. `take_over` performs the switchover. Without `creates`, an

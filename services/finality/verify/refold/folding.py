@@ -14,7 +14,7 @@ from finality.verify.refold.control import Control
 from finality.verify.refold.describing import fitted
 from finality.verify.refold.events import Refused, cause_of, read_event
 from finality.verify.refold.jobs import CLOSED, DISPUTED, STALE, Job
-from finality.verify.refold.life import Life
+from finality.verify.refold.life import JobLifecycle
 from finality.verify.refold.origins import PLACE, senders_of
 from finality.verify.refold.owed.children import end_children
 from finality.verify.refold.owed.contracts import Contract, built_in
@@ -58,7 +58,7 @@ class Folding:
         self.cascades: dict[str, int] = {}
         self.requesters: dict[str, str] = {}
         self.control = Control(genesis)
-        self.life = Life(self)
+        self.life = JobLifecycle(self)
         self.ageing = Ageing(self)
         self.silence = Silence()
         self._heap: list[tuple[int, str, int]] = []

@@ -34,12 +34,12 @@ from finality.verify.refold.owed.statements import described, is_overdue, latene
 from finality.verify.refold.silence import POSTPONEMENT, settling_time
 from finality.verify.refold.world import World
 
-__all__ = ["FAMILY", "Life"]
+__all__ = ["FAMILY", "JobLifecycle"]
 
 FAMILY = 1000  # the most children that end with their root in one step
 
 
-class Life:
+class JobLifecycle:
     """Applies the job lifecycle rules when an event arrives or a timer is due."""
 
     def __init__(self, world: World) -> None:

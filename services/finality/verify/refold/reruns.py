@@ -7,7 +7,7 @@ from typing import Any
 
 from finality.verify.refold.events import ENDED, key_of_order, read_event
 from finality.verify.refold.jobs import RERUN, Job
-from finality.verify.refold.life import Life
+from finality.verify.refold.life import JobLifecycle
 from finality.verify.refold.orders import command_id
 from finality.verify.refold.writing import canonical
 
@@ -17,7 +17,7 @@ _CARRIED = ("at", "conditions", "deleted", "end", "message", "metrics", "parts",
 _NAME = re.compile(r"[!-~]{1,253}\n.{1,200}", re.DOTALL)
 
 
-def repair(life: Life, event: dict[str, Any]) -> Job | None:
+def repair(life: JobLifecycle, event: dict[str, Any]) -> Job | None:
     """Process an event with `repairs`. Return the job that took it."""
     world, rerun = life.world, event["job"]
     key = world.requesters.get(event["repairs"], "")
@@ -49,14 +49,14 @@ def repair(life: Life, event: dict[str, Any]) -> Job | None:
     return job
 
 
-def _begin(life: Life, job: Job) -> None:
+def _begin(life: JobLifecycle, job: Job) -> None:
     job.signature = ""
     is_overdue = not job.is_v4 and 0 < job.timers["deadline"] <= life.world.log_time
     if is_overdue and job.contract.deadline and "EXPIRED" in [rule["on"] for rule in job.contract.compensations]:
         job.timers["deadline"] = life.world.start(job.key, "deadline", job.contract.deadline)
 
 
-def ask_for_rerun(life: Life, key: str, name: str, seconds: int) -> dict[str, str]:
+def ask_for_rerun(life: JobLifecycle, key: str, name: str, seconds: int) -> dict[str, str]:
     """Apply the command `rerun`. Return the fields of its control entry."""
     world = life.world
     if not _NAME.fullmatch(name) or not 1 <= seconds <= 30 * 86_400:

@@ -13,7 +13,7 @@ from finality.core.errors import Retry
 from finality.core.interfaces import Appender
 from finality.core.records import CHECKPOINT, KIND
 from finality.workers.reconciler.leader import Role
-from finality.workers.reconciler.partition import Place
+from finality.workers.reconciler.partition import PartitionContext
 
 __all__ = ["LastSave", "renew_checkpoint"]
 
@@ -23,20 +23,20 @@ _FOLLOWER_NS = 500_000_000  # A leader that was stopped at the same moment needs
 _LIMIT_NS = 5_000_000_000
 
 
-def renew_checkpoint(place: Place, appender: Appender) -> None:
+def renew_checkpoint(place: PartitionContext, appender: Appender) -> None:
     """Request a digest if this process leads the partition and its saved state has lost its input record."""
     replica = place.seat.replica
     if replica.needs_checkpoint and _append(place, appender):
         replica.needs_checkpoint = False
 
 
-def _can_append(place: Place) -> bool:
+def _can_append(place: PartitionContext) -> bool:
     replica = place.seat.replica
     is_active = place.seat.role is Role.LEADER and not place.claim.is_over and replica.input.active == replica.home
     return is_active and replica.fold.state.fold_version >= _FIRST_FOLD
 
 
-def _append(place: Place, appender: Appender) -> bool:
+def _append(place: PartitionContext, appender: Appender) -> bool:
     if _can_append(place):
         with suppress(Retry):
             appender.append(place.seat.replica.partition, None, b"", ((KIND, CHECKPOINT),))
@@ -53,12 +53,12 @@ class LastSave:
         self._asked: dict[int, list[int]] = {}  # by partition: the input position at each checkpoint record
         self._followed: set[int] = set()  # partitions that another voter has led during this shutdown
 
-    def is_done(self, places: list[Place], now: int) -> bool:
+    def is_done(self, places: list[PartitionContext], now: int) -> bool:
         """Take the next step in every partition. Returns True when nothing more can be saved. now: monotonic ns."""
         unsaved = [place for place in places if not self._is_saved(place, now)]
         return not unsaved or now - self._began > _LIMIT_NS
 
-    def _is_saved(self, place: Place, now: int) -> bool:
+    def _is_saved(self, place: PartitionContext, now: int) -> bool:
         replica, flusher = place.seat.replica, place.flusher
         if flusher is None or place.view is None or replica.quarantine is not None:
             return True

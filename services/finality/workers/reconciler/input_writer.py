@@ -14,7 +14,7 @@ from finality.core.quorum.votes import quorum_clock
 from finality.core.records import COMMAND, KIND, TICK
 from finality.workers.reconciler.clocks import ReferenceClock
 from finality.workers.reconciler.leader import Role
-from finality.workers.reconciler.partition import Place
+from finality.workers.reconciler.partition import PartitionContext
 from finality.workers.reconciler.tick_contents import TickContents
 
 __all__ = ["InputWriter"]
@@ -51,7 +51,7 @@ class InputWriter:
         self._ports = ports
         self._control = control
 
-    def lead(self, place: Place, now: int) -> None:
+    def lead(self, place: PartitionContext, now: int) -> None:
         """Append the commands and ticks that are due in a partition that this process leads.
 
         `now` is in monotonic ns.
@@ -69,13 +69,13 @@ class InputWriter:
         except Retry:
             return  # The producer's queue is full, so the next round retries.
 
-    def append(self, place: Place, command: Numbered, now: int) -> None:
+    def append(self, place: PartitionContext, command: Numbered, now: int) -> None:
         """Append a command, and again when it was not read back in time. Raises `Retry` when the queue is full."""
         if place.injected == command.place and now - place.inject_at < _INJECT_AGAIN_NS:
             return
         self._write(place, command, now)
 
-    def _append_from(self, place: Place, command: Numbered, now: int) -> None:
+    def _append_from(self, place: PartitionContext, command: Numbered, now: int) -> None:
         """Append consecutive contracts together where they can share a block.
 
         Only the first is repeated, because a batch that is overdue usually just waits behind a backlog.
@@ -88,14 +88,14 @@ class InputWriter:
         elif now - place.inject_at >= _INJECT_AGAIN_NS:
             self._write(place, command, now)
 
-    def _write(self, place: Place, command: Numbered, now: int) -> None:
+    def _write(self, place: PartitionContext, command: Numbered, now: int) -> None:
         partition = place.seat.replica.partition
         self._ports.probe.at("command.append", partition)
         self._ports.input_appender.append(partition, None, command.value, ((KIND, COMMAND),))
         place.injected = command.place
         place.inject_at = now
 
-    def alerts(self, place: Place, name: str, now: int) -> list[Alert]:
+    def alerts(self, place: PartitionContext, name: str, now: int) -> list[Alert]:
         """Return a CLOCK alert if this voter leads the partition and its time is suspect. `name` is the voter's ID."""
         replica, doubt = place.seat.replica, place.clocks.checked.doubt
         if doubt is None or place.seat.role is not Role.LEADER or now - doubt.since < _ALERT_AFTER_NS:
@@ -104,7 +104,7 @@ class InputWriter:
         text = f"CLOCK: {site} partition {partition}, {name}: {doubt.text}"
         return [Alert("CLOCK", site, name, partition, doubt.cause, text)]
 
-    def _tick(self, place: Place, now: int) -> None:
+    def _tick(self, place: PartitionContext, now: int) -> None:
         replica = place.seat.replica
         state = replica.fold.state
         voters = replica.tip.voters_of(replica.home.site)

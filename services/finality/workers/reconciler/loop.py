@@ -47,7 +47,7 @@ from finality.workers.reconciler.input_writer import InputWriter
 from finality.workers.reconciler.leader import Identity, Leadership, Role
 from finality.workers.reconciler.lease import LeaseHolder
 from finality.workers.reconciler.liveness import Liveness
-from finality.workers.reconciler.partition import Place
+from finality.workers.reconciler.partition import PartitionContext
 from finality.workers.reconciler.raise_alerts import Alarms
 from finality.workers.reconciler.succession import Succession
 from finality.workers.reconciler.tick_contents import TickContents
@@ -134,7 +134,7 @@ class Reconciler:
             TickContents(ports.tenant_lag, ports.intake, ports.validator, ports.is_stalled, ports.collectors),
         )
         self._voting = Voting(me, ports, self._options, self._writer)
-        self._places: dict[int, Place] = {}
+        self._places: dict[int, PartitionContext] = {}
         for partition, replica in replicas.items():
             feeds = (Liveness(ports.input, partition), Liveness(ports.log, partition))
             seat = Leadership(replica, feeds[1], me, ports.log_appender, ports.probe)
@@ -143,7 +143,9 @@ class Reconciler:
             flusher = None
             if ports.open_state is not None:
                 flusher = Flusher(replica, ports.open_state, ports.probe, self._options.flush_ms)
-            self._places[partition] = Place(seat, feeds, claim, alarms, flusher, Succession(replica, self._control))
+            self._places[partition] = PartitionContext(
+                seat, feeds, claim, alarms, flusher, Succession(replica, self._control)
+            )
         self._told_at = self._round_at = -(2**62)
         self._fold_times = Spread()
         self._open_alerts: Counter[str] = Counter()
@@ -162,7 +164,7 @@ class Reconciler:
             if not all(place.seat.is_idle for place in self._places.values()):
                 read += self._read_log()  # The last block has usually arrived during the wait for input.
         now = self._ports.clock.monotonic_ns()
-        places: Mapping[int, Place] = self._places
+        places: Mapping[int, PartitionContext] = self._places
         is_round = self._read_control() or now >= self._round_at
         if not is_round:
             places = {partition: place for partition, place in places.items() if place.is_awake}
@@ -264,7 +266,7 @@ class Reconciler:
         wait_ms = self._options.calm_exchange_ms if is_calm else self._options.idle_exchange_ms
         self._round_at = now + wait_ms * 1_000_000
 
-    def _land(self, places: Mapping[int, Place], now: int) -> None:
+    def _land(self, places: Mapping[int, PartitionContext], now: int) -> None:
         ports = self._ports
         for report in ports.log_appender.poll():
             self._places[report.partition].seat.delivered(report)

@@ -13,10 +13,10 @@ from finality.workers.reconciler.liveness import Liveness
 from finality.workers.reconciler.raise_alerts import Alarms
 from finality.workers.reconciler.succession import Succession
 
-__all__ = ["Place"]
+__all__ = ["PartitionContext"]
 
 
-class Place:
+class PartitionContext:
     """A reconciler's state for one partition.
 
     - `feeds` tracks the input and log readers. `view` is the last response from Redis.

@@ -13,7 +13,7 @@ from finality.core.quorum.replica import Replica
 from finality.core.quorum.votes import PartitionView, Proposal, ProposeWrite, Vote, VoterState, VoteWrite, Write
 from finality.workers.reconciler.input_writer import InputWriter
 from finality.workers.reconciler.leader import Identity, Role
-from finality.workers.reconciler.partition import Place
+from finality.workers.reconciler.partition import PartitionContext
 
 if TYPE_CHECKING:
     from finality.workers.reconciler.loop import ReconcilerInterfaces, ReconcilerOptions
@@ -40,7 +40,7 @@ class Voting:
         self.due_at = -(2**62)
         self.times = Spread()
 
-    def step(self, places: Mapping[int, Place], is_round: bool, now: int) -> None:
+    def step(self, places: Mapping[int, PartitionContext], is_round: bool, now: int) -> None:
         """Exchange votes: in a round for all partitions, else for those that wait for a quorum."""
         if not is_round:
             if now < self.due_at:
@@ -54,7 +54,7 @@ class Voting:
             self.due_at = now + (min(pause, _FIRST_RETRY_NS) if has_news and was_quiet else pause)
             self._exchange(places, now)
 
-    def _publish_alone(self, place: Place, now: int) -> bool:
+    def _publish_alone(self, place: PartitionContext, now: int) -> bool:
         """A site's only voter is its own quorum, so it needs Redis only in the rounds, which renew its lease."""
         view = place.seat.with_sole_vote(place.view) if place.view is not None else None
         if view is None or not place.claim.holds(view) or not place.claim.is_fit(now):
@@ -64,7 +64,7 @@ class Voting:
         self.times.add((self._ports.clock.monotonic_ns() - now) / 1e9)
         return True
 
-    def _exchange(self, places: Mapping[int, Place], now: int) -> None:
+    def _exchange(self, places: Mapping[int, PartitionContext], now: int) -> None:
         wall = self._ports.clock.wall_ns()
         elsewhere = self._ports.others.newest()
         writes: list[Write] = []
@@ -108,7 +108,9 @@ class Voting:
             if place.view is not None:
                 self._decide(place, place.view, now)
 
-    def _attest(self, partition: int, place: Place, proposal: Proposal | None, now: int, wall: int) -> list[Write]:
+    def _attest(
+        self, partition: int, place: PartitionContext, proposal: Proposal | None, now: int, wall: int
+    ) -> list[Write]:
         """Return the write of this replica's row, if Redis does not have its votes yet or its clock is due (every
         second).
 
@@ -130,7 +132,7 @@ class Voting:
             return []
         return [VoteWrite(partition, tuple([seat.signed(vote) for vote in votes.values()]), wall)]
 
-    def _decide(self, place: Place, view: PartitionView, now: int) -> None:
+    def _decide(self, place: PartitionContext, view: PartitionView, now: int) -> None:
         seat = place.seat
         place.clocks.look(view.rows, now)
         place.claim.look(view, now)
@@ -147,7 +149,7 @@ class Voting:
         if seat.publish(view, now):
             self.times.add((self._ports.clock.monotonic_ns() - place.asked[1]) / 1e9)
 
-    def _succeed(self, place: Place, view: PartitionView, now: int) -> None:
+    def _succeed(self, place: PartitionContext, view: PartitionView, now: int) -> None:
         """Take the next failover step, if this site is to become active."""
         seat, succession = place.seat, place.succession
         if seat.role is Role.LEADER:

@@ -19,7 +19,7 @@ from finality.api.routes.alerts import alert_routes
 from finality.core.names import Names
 from finality.core.notes import note_key
 from finality.features.alerts.silences import SILENCE, Silence
-from finality.features.alerts.standing import ALERT, Standing
+from finality.features.alerts.standing import ALERT, StoredAlert
 from finality.settings import Context
 from support.api.alert_case import HOUR, problem
 from support.api.api_case import CONTRACT, ApiCase, model_events
@@ -63,7 +63,7 @@ class Door(NamedTuple):
 
 def say_alerts(gate: GateCase) -> None:
     """One of acme's, with a silence for it alone."""
-    alert = Standing("acme", "nightly", "VIOLATED")
+    alert = StoredAlert("acme", "nightly", "VIOLATED")
     alert.add(problem(1, gate.now // 10**6), gate.now // 10**6, HOUR)
     silence = Silence("acme", "*", "new disks of acme", "me", 1, 0, "22:00", "UTC", HOUR)
     for kind, says in ((ALERT, alert), (SILENCE, silence)):

@@ -14,7 +14,7 @@ from litestar import Litestar
 
 from finality.api.access import access_of, open_access, proxies
 from finality.api.access.gate import Gate
-from finality.api.access.keeper import Keeper
+from finality.api.access.keeper import TokenRefresher
 from finality.api.access.session_routes import session_routes
 from finality.api.access.tokens import TOKEN
 from finality.api.http import serve
@@ -41,7 +41,7 @@ def is_open(gate: Gate, headers: dict[str, str] = LOCAL) -> bool:
 def restarted(case: GateCase, days: int) -> Gate:
     """The gate of a new process, or of another site, that reads the compacted notes some days later."""
     case.now += days * DAY_NS
-    return Gate(Keeper(case.kept.read_again(case.now), case), None, case, is_local=True)
+    return Gate(TokenRefresher(case.kept.read_again(case.now), case), None, case, is_local=True)
 
 
 @pytest.mark.parametrize("ending", ["removed", "expired"])

@@ -13,7 +13,7 @@ from litestar.testing import TestClient
 
 from finality.api.routes.alerts import alert_routes
 from finality.features.alerts.silences import SILENCE, Silence
-from finality.features.alerts.standing import ALERT, Standing
+from finality.features.alerts.standing import ALERT, StoredAlert
 from support.api.alert_case import HOUR, problem
 from support.api.api_case import ApiCase
 from support.api.gate_case import GateCase
@@ -30,9 +30,9 @@ class Desk(NamedTuple):
         headers = {"authorization": f"Bearer {self.gate.add('operator', [tenant]).text}"}
         return self.client.request(method, f"/api/v1/{path}", json=body, headers=headers)
 
-    def open_alert(self, **changed: Any) -> Standing:
+    def open_alert(self, **changed: Any) -> StoredAlert:
         """Write an open alert of acme."""
-        alert, now = Standing("acme", "nightly", "VIOLATED"), self.gate.now // 10**6
+        alert, now = StoredAlert("acme", "nightly", "VIOLATED"), self.gate.now // 10**6
         alert.add(problem(1, now), now, HOUR)
         self.gate.gate.say(ALERT, "1", {**msgspec.to_builtins(alert), **changed})
         return alert

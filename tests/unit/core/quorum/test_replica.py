@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from finality.core.jobs.fold import Made
+from finality.core.jobs.fold import EmittedEntry
 from finality.core.log.accept_blocks import MAX_BLOCK_BYTES, encode_log_record
 from finality.core.quorum.replica import Quarantine, Replica
 from finality.core.records import EVENT, GENESIS, KIND, Record
@@ -50,13 +50,13 @@ def certified(rows: list[Record], each: int) -> list[Record]:
     return log
 
 
-def fold_fault(change: Callable[[list[Made]], list[Made]], at: int) -> Plant:
+def fold_fault(change: Callable[[list[EmittedEntry]], list[EmittedEntry]], at: int) -> Plant:
     """The fold says something else of the record at a position."""
 
     def plant(replica: Replica, _: list[Record]) -> None:
         step = replica.fold.step
 
-        def wrong(position: int, *record: Any) -> list[Made]:
+        def wrong(position: int, *record: Any) -> list[EmittedEntry]:
             made = step(position, *record)
             return change(made) if position == at else made
 
@@ -65,7 +65,7 @@ def fold_fault(change: Callable[[list[Made]], list[Made]], at: int) -> Plant:
     return plant
 
 
-def flipped(made: list[Made]) -> list[Made]:
+def flipped(made: list[EmittedEntry]) -> list[EmittedEntry]:
     """Another outcome."""
     for row in made:
         row.entry = row.entry.replace(b"SATISFIED", b"VIOLATED")

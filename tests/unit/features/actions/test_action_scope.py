@@ -11,7 +11,7 @@ from finality.features.actions.action import read_action
 from finality.features.actions.namespaces import namespace_owners
 from finality.features.actions.order import Order
 from finality.features.actions.scope import scope_warning
-from finality.features.actions.targets import Means, carry_out
+from finality.features.actions.targets import ExecutionContext, carry_out
 from finality.options import KubernetesOptions
 from finality.settings import ActionOptions, Context
 from support.api.order_case import action_of
@@ -35,7 +35,7 @@ def run(target, spec, namespace="acme", name="migrate", **kubernetes):
     order = Order("rerun", 1, ("c", "v"), "1", "ab" * 16, "acme/s/i/job/1", "1", name=name, labels=labels)
     owners = namespace_owners(Context(sites={}, kubernetes=KubernetesOptions(**kubernetes)), ["acme", "blue"])
     options = ActionOptions(targets=(target.url,), commands=("echo",))
-    return carry_out(action, Means(options, action.spec, order), owners)
+    return carry_out(action, ExecutionContext(options, action.spec, order), owners)
 
 
 @pytest.mark.parametrize(

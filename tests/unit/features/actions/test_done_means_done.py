@@ -17,7 +17,7 @@ import pytest
 from finality.features.actions.http_client import Away
 from finality.features.actions.order import Order
 from finality.features.actions.orders import orders_in
-from finality.features.actions.targets import Means, Result, carry_out
+from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.outbound.route import Route
 from finality.settings import ActionOptions
 from support.api.order_case import Killed, OrderCase, action_of, order_of
@@ -47,7 +47,7 @@ def run(spec: str, *allowed: str, is_again: bool = False, is_rehearsal: bool = F
     order = Order(action="rerun", contract=("c", "v"), expires_after=str(300 * 10**9), **usual | fields)
     action = action_of(spec)
     options = ActionOptions(targets=tuple(url for url in allowed if "://" in url), commands=allowed)
-    return carry_out(action, Means(options, action.spec, order, is_rehearsal, is_again))
+    return carry_out(action, ExecutionContext(options, action.spec, order, is_rehearsal, is_again))
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ import pytest
 from finality.features.actions.action import read_actions
 from finality.features.actions.order import Order
 from finality.features.actions.orders import orders_in
-from finality.features.actions.targets import Means, Result, carry_out
+from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.settings import ActionOptions
 from support.api.order_case import Killed, OrderCase, action_of, order_of
 from support.waiting import until
@@ -35,7 +35,7 @@ def run(spec: str, allowed: str, **described: Any) -> Result:
     order = Order("rerun", 1, ("c", "v"), "1", ID, "acme/kubernetes/prod/job/7f3c", "1", **described)
     action = action_of(spec)
     options = ActionOptions(targets=(allowed,)) if "://" in allowed else ActionOptions(commands=(allowed,))
-    return carry_out(action, Means(options, action.spec, order))
+    return carry_out(action, ExecutionContext(options, action.spec, order))
 
 
 @pytest.mark.parametrize("is_rerun", [True, False])

@@ -13,7 +13,7 @@ import pytest
 
 from finality.features.actions.http_client import Away
 from finality.features.actions.order import read_order
-from finality.features.actions.targets import Means, Result, carry_out
+from finality.features.actions.targets import ExecutionContext, Result, carry_out
 from finality.settings import ActionOptions
 from support.api.order_case import OrderCase, action_of, order_of
 from support.waiting import until
@@ -37,7 +37,7 @@ def done(
     assert order is not None
     action = action_of(spec)
     options = ActionOptions(targets=(target.url,) if target is not None else (), commands=commands)
-    return carry_out(action, Means(options, action.spec, order, **means)), ident
+    return carry_out(action, ExecutionContext(options, action.spec, order, **means)), ident
 
 
 def test_kubernetes_makes_one_job_and_one_rollout(target: OrderTarget, tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from finality.features.alerts import postman
 from finality.features.alerts.http_post import Post
 from finality.features.alerts.outbox.receipts import backlog_of
 from finality.features.alerts.outbox.records import Receipt, miss_of
-from finality.features.alerts.standing import UNFINISHED, BrokenJob, Standing, Told
+from finality.features.alerts.standing import UNFINISHED, BrokenJob, DeliveryState, StoredAlert
 from finality.runtime.service_log import SERVICE_LOG
 from support.api.alert_case import HOUR, KINDS, MINUTE, AlertCase, problem
 from support.waiting import PATIENCE_S, until
@@ -115,7 +115,7 @@ def test_a_request_that_gets_no_response_times_out(cases: list[AlertCase], monke
     silent = cases[0].servers["webhook"]
     silent.faults.append(Fault(0))
     monkeypatch.setattr(postman, "_TIMEOUT_S", 0.05)
-    with closing(postman.Postman("silent")) as sender:
+    with closing(postman.SenderThread("silent")) as sender:
         sender.give(Post(silent.url, b"{}"))
         answer = sender.answer(PATIENCE_S)
     assert answer is not None
@@ -309,7 +309,7 @@ def test_only_a_dependant_of_a_root_that_the_receiver_knows_waits_for_the_hourly
     heard.sequence = sequence
     if root == "open":
         heard.upstream = BrokenJob(root, {}, {}, now, 0, what=UNFINISHED)
-    alert = Standing(
-        "acme", "nightly", "VIOLATED", turn=1, told={"team": Told(True, "taken", 1, 1, now, updates=(now,))}
+    alert = StoredAlert(
+        "acme", "nightly", "VIOLATED", turn=1, told={"team": DeliveryState(True, "taken", 1, 1, now, updates=(now,))}
     )
     assert backlog_of(alert, [heard, joining], "team", {}).due == now + wait

@@ -11,7 +11,7 @@ from finality.features.alerts.changes import news_of_change
 from finality.features.alerts.http_post import http_post
 from finality.features.alerts.listing import Listed, alert_row
 from finality.features.alerts.live_messages import MESSAGES
-from finality.features.alerts.news import News
+from finality.features.alerts.news import AlertNotification
 from finality.features.alerts.receivers.alertmanager import Alertmanager
 from finality.features.alerts.receivers.chosen import kind_of
 from finality.features.alerts.receivers.pagerduty import PagerDuty
@@ -309,7 +309,7 @@ def test_the_message_says_how_late_an_overdue_run_has_ended(watched):
 def test_programs_keep_a_recovered_root_but_their_title_names_what_still_fails():
     root = BrokenJob("acme/a/b/c/1", {}, {}, 0, 1, series="src", message="OSError: disk full", what="failed")
     dependant = BrokenJob("acme/a/b/c/2", {}, {}, 0, 1, series="dep", message="KeyError: day", what="failed")
-    news = News("id", 1, True, "acme", "src", "VIOLATED", 1, (root, dependant), 0, 0, "")
+    news = AlertNotification("id", 1, True, "acme", "src", "VIOLATED", 1, (root, dependant), 0, 0, "")
     news = news._replace(root=root, is_incident=True, is_root_ok=True, affected=("dep",), affected_count=1)
     title = "src (acme) is OK again, but dep is still failing: KeyError: day"
     data = json.loads(webhook_body(news))["data"]

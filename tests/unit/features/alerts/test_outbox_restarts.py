@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from finality.features.alerts.outbox import machine
 from finality.features.alerts.outbox.records import MISSES
 from finality.features.alerts.progress import MARKS, Mark, position_of
-from finality.features.alerts.standing import ALERTS, Standing, Told, ident_of
+from finality.features.alerts.standing import ALERTS, DeliveryState, StoredAlert, ident_of
 from support.across_runs.dependent_runs import MINUTE, SECOND, contract
 from support.across_runs.watched_site import DAY, WatchedSite
 
@@ -90,10 +90,10 @@ def test_a_cursor_from_a_lost_history_skips_nothing_and_repeats_nothing(
 def test_an_open_alert_of_an_earlier_release_keeps_its_id_and_is_not_sent_again(watched, monkeypatch):
     site = watched(fleet={"selector": {"job": "fleet.*"}})
     monkeypatch.setattr(site.problems, "step", list)
-    alert, names = Standing("default", "fleet", "VIOLATED"), [f"fleet.{number}" for number in range(7)]
+    alert, names = StoredAlert("default", "fleet", "VIOLATED"), [f"fleet.{number}" for number in range(7)]
     for name in names:
         alert.add(site.problems.problem("VIOLATED", site.jobs.job(site.run(name, "FAILED").job)), site.case.now, 0)
-    alert = replace(alert, id="earlier", told={"webhook": Told(True, "taken", 1, 7, site.case.now)})
+    alert = replace(alert, id="earlier", told={"webhook": DeliveryState(True, "taken", 1, 7, site.case.now)})
     ALERTS.put(site.case.kept.notes, ident_of("default", "fleet", "VIOLATED"), alert, site.case.wall_ns())
     site.use_receivers()
     for name in names:

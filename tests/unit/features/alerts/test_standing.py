@@ -6,17 +6,17 @@ import msgspec
 import pytest
 
 from finality.features.alerts.problem import ENDINGS
-from finality.features.alerts.standing import KNOWN, Standing, short_name
+from finality.features.alerts.standing import KNOWN, StoredAlert, short_name
 from support.api.alert_case import HOUR, MINUTE, problem
 
 T = 1_750_000_000_000
 
 
-def standing(cause: str = "VIOLATED") -> Standing:
-    return Standing("acme", "nightly", cause)
+def standing(cause: str = "VIOLATED") -> StoredAlert:
+    return StoredAlert("acme", "nightly", cause)
 
 
-def opened(cause: str = "VIOLATED", jobs: int = 1) -> Standing:
+def opened(cause: str = "VIOLATED", jobs: int = 1) -> StoredAlert:
     alert = standing(cause)
     for number in range(jobs):
         assert alert.add(problem(number, T + number, cause), T + number, HOUR)

@@ -6,7 +6,7 @@ import pytest
 
 from finality.core.contracts.duration_words import rounded_duration
 from finality.core.error_line import error_line
-from finality.features.alerts.news import News, brief_of
+from finality.features.alerts.news import AlertNotification, brief_of
 from finality.features.alerts.requirements import unmet_in_words
 from finality.features.alerts.standing import BrokenJob, described
 from finality.settings import ReceiverOptions
@@ -206,5 +206,5 @@ def test_a_duration_is_rounded(seconds, words):
 def test_the_message_about_an_open_job_says_what_is_wrong_once(cause, fields, title):
     phase = "FAILED" if cause == "DRIFT" else "RUNNING"
     job = BrokenJob("acme/a/b/c/1", {"phase": "SUCCEEDED"}, {"phase": phase}, 0, 1, series="load", **fields)
-    news = News("id", 1, True, "acme", "load", cause, 1, (job,), 0, 0, "")
+    news = AlertNotification("id", 1, True, "acme", "load", cause, 1, (job,), 0, 0, "")
     assert (news.title, brief_of(news)) == (title, [])

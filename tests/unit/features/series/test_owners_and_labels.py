@@ -11,7 +11,7 @@ from finality.core.contracts.contract import compile_contract, contract_of_tree
 from finality.core.errors import UsageError
 from finality.core.notes import Notes
 from finality.features.alerts.audience import mismatch
-from finality.features.alerts.news import News
+from finality.features.alerts.news import AlertNotification
 from finality.features.alerts.receivers.mail import Mail
 from finality.features.alerts.receivers.plugin import PluginReceiver
 from finality.features.alerts.silences import SILENCES, Silence
@@ -59,7 +59,7 @@ def test_every_http_receiver_gets_the_profile(kind, cause):
 
 @pytest.mark.parametrize("kind", [Mail("", "", "a@example.com", ["b@example.com"]), PluginReceiver("pager")])
 def test_email_and_plugins_get_the_profile(kind):
-    news = News("id", 1, True, "acme", "nightly", "VIOLATED", 1, (), 0, 0, "", profile=Profile(**FIELDS))
+    news = AlertNotification("id", 1, True, "acme", "nightly", "VIOLATED", 1, (), 0, 0, "", profile=Profile(**FIELDS))
     body = quopri.decodestring(kind.post(news, 0).body).decode()
     assert [text for text in FIELDS.values() if text not in body] == []
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from finality.core.jobs.compensation import imported_before
-from finality.core.jobs.entries import Made
+from finality.core.jobs.entries import EmittedEntry
 from finality.core.jobs.fast.shapes import Shapes
 from finality.core.jobs.fast.state import FastState
 from finality.core.jobs.job_rules import JobRules
@@ -30,7 +30,7 @@ class FastEvents:
         self._limited = set(state.tenants.limits)
         self.accelerated = self.fallbacks = 0
 
-    def fold(self, values: Sequence[bytes], number: int, made: list[Made]) -> int:
+    def fold(self, values: Sequence[bytes], number: int, made: list[EmittedEntry]) -> int:
         """Fold events from `number` on, as `UsualEvents.fold` does."""
         state, first = self._state, number
         if state.fold_version < 3:

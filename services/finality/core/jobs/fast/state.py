@@ -13,7 +13,7 @@ from typing import Any
 
 from finality.accelerator import ACCELERATOR
 from finality.core.hashing import encode
-from finality.core.jobs.entries import Made
+from finality.core.jobs.entries import EmittedEntry
 from finality.core.jobs.families.open_children import OpenChildren
 from finality.core.jobs.fast.open_jobs import SharedChildren, SharedJobs
 from finality.core.jobs.job import Job
@@ -41,7 +41,7 @@ class FastState(State):
     def __init__(self, genesis: Genesis) -> None:
         super().__init__(genesis)
         self._sum_items = ACCELERATOR.module.sum_items
-        self.store = ACCELERATOR.module.Store(Made)
+        self.store = ACCELERATOR.module.Store(EmittedEntry)
         self.jobs = SharedJobs(self.store, self._take, lambda key: self._unpack(key, self.store.body(key)))
         self._indices: list[OpenChildren] = []
         self._settled: list[tuple[int, dict[str, bytes]]] = []  # bodies by key, after the index of the first outcome
@@ -96,7 +96,7 @@ class FastState(State):
             self.store.remove_foreign(key)
         super().drop_tombstones(keys)
 
-    def publish_settled(self, count: int, index: int, ordinal: int, made: list[Made]) -> None:
+    def publish_settled(self, count: int, index: int, ordinal: int, made: list[EmittedEntry]) -> None:
         """Append the outcomes of jobs that the store has concluded. index, ordinal: those of the first one."""
         self._settled.append((index, {}))
         self.store.publish_settled(count, (index, ordinal), made, self._settled[-1][1])

@@ -19,7 +19,7 @@ from finality.core.job_key import MAX_KEY_BYTES, is_job_key
 from finality.core.jobs.ageing.timeline import LEAP
 from finality.core.jobs.describing.description import describe
 from finality.core.jobs.describing.in_entries import MAX_ENTRY, gains_of, is_introduced
-from finality.core.jobs.entries import Made
+from finality.core.jobs.entries import EmittedEntry
 from finality.core.jobs.job import ENDED_PLACE, NO_TIME, Job, OrderKey
 from finality.core.jobs.job_rules import JobRules
 from finality.core.jobs.outcome import ended_late, lacks_start
@@ -64,7 +64,9 @@ class UsualEvents:
     how far a source's time may be ahead of log time, or None in events mode.
     """
 
-    def __init__(self, state: State, rules: JobRules, collect: Callable[[int], list[Made]], leap: int | None) -> None:
+    def __init__(
+        self, state: State, rules: JobRules, collect: Callable[[int], list[EmittedEntry]], leap: int | None
+    ) -> None:
         self._state = state
         self._rules = rules
         self._collect = collect
@@ -73,7 +75,7 @@ class UsualEvents:
         self._groups: dict[str, _Group] = {}
         self._pending: dict[tuple[Contract, str], Pending] = {}
 
-    def fold(self, values: Sequence[bytes], number: int, made: list[Made]) -> int:
+    def fold(self, values: Sequence[bytes], number: int, made: list[EmittedEntry]) -> int:
         """Fold events from index `number` on, and return the index of the first one that needs the general rules."""
         state = self._state
         if self._ruled != (state.control_epoch, state.control_number):
@@ -105,13 +107,13 @@ class UsualEvents:
                 if len(entry) <= MAX_ENTRY:
                     job.signature = signature
                     state.index += 1
-                    made.append(Made(state.index, len(made), "delta", entry))
+                    made.append(EmittedEntry(state.index, len(made), "delta", entry))
                     continue
             self._rules.settle(job, contract, moved)
             made += self._collect(len(made))
         return number
 
-    def _end(self, job: Job, made: list[Made]) -> bool:
+    def _end(self, job: Job, made: list[EmittedEntry]) -> bool:
         """Make the job's outcome final at once. Return False to leave that to the rules."""
         state, contract = self._state, job.contract
         if job.is_v4 and (contract.deadline or job.phase == "CANCELLED") and _may_be_late(job, contract):
@@ -124,7 +126,7 @@ class UsualEvents:
         job.deadline = job.settle = job.due = job.running = 0
         job.signature = ""
         state.index = job.final = state.index + 1
-        made.append(Made(state.index, len(made), "outcome", entry))
+        made.append(EmittedEntry(state.index, len(made), "outcome", entry))
         state.bury_at_once(job)
         if job.description is not None and job.key in self._rules.children.parents:
             self._rules.children.drop(job.key)

@@ -26,7 +26,7 @@ from finality.core.jobs.describing.description import Description
 from finality.core.jobs.describing.in_entries import message_of
 from finality.core.jobs.job import NO_TIME, Job
 from finality.core.jobs.outcome import judge, outcome_of
-from finality.core.jobs.unmet_terms import Lack
+from finality.core.jobs.unmet_terms import UnmetTerms
 
 __all__ = [
     "DescribedEvent",
@@ -209,7 +209,7 @@ def plain_outcome(job: Job, log_time: int) -> bytes:
     return _encode(entry)
 
 
-def pending_of(contract: Contract, phase: str, lack: Lack) -> Pending:
+def pending_of(contract: Contract, phase: str, lack: UnmetTerms) -> Pending:
     """The shared parts of a delta."""
     return Pending(
         lack.signature,

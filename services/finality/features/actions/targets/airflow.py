@@ -21,7 +21,7 @@ from uuid import UUID
 
 from finality.features.actions.action import Airflow, AirflowClear, AirflowTrigger
 from finality.features.actions.http_client import Answer, Away, InDoubt, Refused
-from finality.features.actions.targets.means import Means, secret_text
+from finality.features.actions.targets.means import ExecutionContext, secret_text
 
 __all__ = ["airflow"]
 
@@ -34,7 +34,7 @@ _Run = dict[str, Any]
 class _Dag:
     """The part of the API that belongs to one DAG."""
 
-    def __init__(self, target: Airflow, means: Means, name: str) -> None:
+    def __init__(self, target: Airflow, means: ExecutionContext, name: str) -> None:
         self.name, self._http = name, means.http()
         base = target.url.rstrip("/")
         self._place = f"{base}/api/v2/dags/{quote(name, safe='')}"
@@ -80,7 +80,7 @@ class _Dag:
         return None
 
 
-def airflow(target: Airflow, means: Means) -> str:
+def airflow(target: Airflow, means: ExecutionContext) -> str:
     """Execute an Airflow action, and return a summary of the response."""
     if target.trigger is not None:
         return _trigger(target.trigger, _Dag(target, means, means.text(target.trigger.dag)), means)
@@ -94,7 +94,7 @@ def airflow(target: Airflow, means: Means) -> str:
     raise Refused("the job's name does not identify a DAG of this Airflow; specify clear.dag")
 
 
-def _trigger(trigger: AirflowTrigger, dag: _Dag, means: Means) -> str:
+def _trigger(trigger: AirflowTrigger, dag: _Dag, means: ExecutionContext) -> str:
     name = f"finality{'' if means.is_rerun else '_action'}__{means.order.id}"
     if means.is_again and dag.run(name):
         return f"{name} was triggered before"
@@ -108,7 +108,7 @@ def _trigger(trigger: AirflowTrigger, dag: _Dag, means: Means) -> str:
     return answer.text
 
 
-def _logical_date(dag: _Dag, means: Means) -> str | None:
+def _logical_date(dag: _Dag, means: ExecutionContext) -> str | None:
     """The date that gives tasks their `ds`. It must be unique in a DAG, so each further run adds a millisecond."""
     if not means.is_rerun:
         return None
@@ -121,7 +121,7 @@ def _logical_date(dag: _Dag, means: Means) -> str | None:
     return (began + means.order.attempt * _MS).isoformat() if began else None
 
 
-def _clear(clear: AirflowClear, dag: _Dag, means: Means) -> str:
+def _clear(clear: AirflowClear, dag: _Dag, means: ExecutionContext) -> str:
     run = _run_to_clear(clear, dag, means)
     name, state = run["dag_run_id"], run.get("state")
     body = {"dry_run": False, "dag_run_id": name, "only_failed": True, "reset_dag_runs": False}
@@ -144,7 +144,7 @@ def _clear(clear: AirflowClear, dag: _Dag, means: Means) -> str:
     return f"{answer.status or 'dry run'}: {len(tasks)} tasks of {name} go again"
 
 
-def _run_to_clear(clear: AirflowClear, dag: _Dag, means: Means) -> _Run:
+def _run_to_clear(clear: AirflowClear, dag: _Dag, means: ExecutionContext) -> _Run:
     """The run that the action or the job names. Only if neither names one, the newest that failed."""
     if clear.run:
         run, wanted = dag.run(means.text(clear.run)), f"run {means.text(clear.run)}"
@@ -159,14 +159,14 @@ def _run_to_clear(clear: AirflowClear, dag: _Dag, means: Means) -> _Run:
     return run
 
 
-def _own_dags(means: Means) -> list[str]:
+def _own_dags(means: ExecutionContext) -> list[str]:
     """The possible DAGs of a whole run, longest first. Its name is NAMESPACE.DAG, and both parts may contain dots."""
     parts = means.order.name.split(".") if means.values["kind"] == "run" else []
     names = [".".join(parts[first:]) for first in range(1, len(parts))]
     return [name for name in names if re.fullmatch(r"\w[\w.-]*", name)][:_MOST_DAGS]
 
 
-def _missed_slot(means: Means) -> datetime | None:
+def _missed_slot(means: ExecutionContext) -> datetime | None:
     """The slot of the validator's placeholder job, which its key has under every fold version."""
     if means.values["instance"] == "expected":
         with suppress(ValueError):
@@ -174,7 +174,7 @@ def _missed_slot(means: Means) -> datetime | None:
     return None
 
 
-def _run_date(means: Means) -> datetime | None:
+def _run_date(means: ExecutionContext) -> datetime | None:
     """The logical date of the job's DAG run, or its `run_after` if it has none."""
     with suppress(ValueError, OverflowError):
         ident = UUID(means.values["id.1"])

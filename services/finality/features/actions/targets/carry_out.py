@@ -23,7 +23,7 @@ from finality.features.actions.namespaces import NamespaceOwners
 from finality.features.actions.scope import check_values
 from finality.features.actions.targets.airflow import airflow
 from finality.features.actions.targets.kubernetes import kubernetes
-from finality.features.actions.targets.means import Means
+from finality.features.actions.targets.means import ExecutionContext
 from finality.features.actions.targets.plugin import plugin
 from finality.features.actions.targets.programs import dbt, local_command
 from finality.features.actions.targets.slurm import slurm
@@ -44,7 +44,7 @@ class Result(NamedTuple):
     answer: str
 
 
-def _http(target: HttpRequest, means: Means) -> str:
+def _http(target: HttpRequest, means: ExecutionContext) -> str:
     headers = {name: means.text(text) for name, text in target.headers.items()}
     headers |= {"Idempotency-Key": means.order.id, **means.bearer(target.token)}
     body = None if target.json is None else means.tree(target.json)
@@ -52,7 +52,7 @@ def _http(target: HttpRequest, means: Means) -> str:
     return means.http().change(target.method, means.part(target.url), headers, body, see_other).text
 
 
-_TARGETS: dict[type, Callable[[Any, Means], str]] = {
+_TARGETS: dict[type, Callable[[Any, ExecutionContext], str]] = {
     Airflow: airflow,
     Argo: argo,
     Dbt: dbt,
@@ -74,7 +74,7 @@ def may_repeat(action: Action) -> bool:
 
 
 @secret_scope()
-def carry_out(action: Action, means: Means, owners: NamespaceOwners | None = None) -> Result:
+def carry_out(action: Action, means: ExecutionContext, owners: NamespaceOwners | None = None) -> Result:
     """Execute an action. Raises `Away` if the target is unreachable, in which case a retry can help."""
     target = action.target
     if missing := missing_names(action.texts, means.values):

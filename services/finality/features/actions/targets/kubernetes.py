@@ -17,7 +17,7 @@ from typing import Any
 from finality.core.event import ORDER_LABEL
 from finality.features.actions.action import Kubernetes, Secret
 from finality.features.actions.http_client import Answer, Away, Http, Refused
-from finality.features.actions.targets.means import Means
+from finality.features.actions.targets.means import ExecutionContext
 
 __all__ = ["kubernetes"]
 
@@ -29,7 +29,7 @@ _GENERATED = ("controller-uid", "job-name", "batch.kubernetes.io/controller-uid"
 _NOT_COPIED = ("batch.kubernetes.io/", "kubectl.kubernetes.io/", "argocd.argoproj.io/", "helm.sh/", "meta.helm.sh/")
 
 
-def kubernetes(target: Kubernetes, means: Means) -> str:
+def kubernetes(target: Kubernetes, means: ExecutionContext) -> str:
     """Execute a Kubernetes action, and return a summary of the response."""
     host, port = os.environ.get("KUBERNETES_SERVICE_HOST", ""), os.environ.get("KUBERNETES_SERVICE_PORT", "443")
     host = f"[{host}]" if ":" in host else host
@@ -74,7 +74,7 @@ def _write(http: Http, method: str, place: str, headers: Mapping[str, str], body
     return "409 AlreadyExists"
 
 
-def _copy_of(answer: Answer, means: Means) -> dict[str, Any]:
+def _copy_of(answer: Answer, means: ExecutionContext) -> dict[str, Any]:
     """The Job without its owner, status and selector. Its texts are not searched for placeholders."""
     job, uid = answer.object_with("Kubernetes", "metadata", "spec"), means.values["id"]
     if _UID.fullmatch(uid) and _part(job, "metadata").get("uid") != uid:
@@ -88,7 +88,7 @@ def _copy_of(answer: Answer, means: Means) -> dict[str, Any]:
     return {"metadata": metadata, "spec": spec}
 
 
-def _new_job(manifest: dict[str, Any], means: Means) -> dict[str, Any]:
+def _new_job(manifest: dict[str, Any], means: ExecutionContext) -> dict[str, Any]:
     """The manifest with its name and marks, and without what the API server generates for each Job."""
     job = {"apiVersion": "batch/v1", "kind": "Job", **manifest}
     job.pop("status", None)

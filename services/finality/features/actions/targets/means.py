@@ -18,7 +18,7 @@ from finality.outbound.route import Route
 from finality.settings import ActionOptions
 from finality.settings.scrubbing import remember_secret, scrub
 
-__all__ = ["Means", "Ran", "TimedOut", "secret_text"]
+__all__ = ["ExecutionContext", "Ran", "TimedOut", "secret_text"]
 
 _SHOWN = 300
 # The environment variables that programs inherit. The others may hold the executor's secrets.
@@ -56,7 +56,7 @@ def secret_text(secret: Secret | None) -> str:
         raise Refused(f"the secret {secret.file} cannot be read: {getattr(error, 'strerror', None) or error}") from None
 
 
-class Means:
+class ExecutionContext:
     """The context in which a target executes one request.
 
     `told` records what was done, in readable form. `is_rehearsal` means that nothing is changed. `is_again` means that

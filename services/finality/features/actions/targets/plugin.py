@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from finality.features.actions.action import PluginCall
 from finality.features.actions.http_client import Away, Refused
-from finality.features.actions.targets.means import Means
+from finality.features.actions.targets.means import ExecutionContext
 from finality.plugins.registry import PLUGINS
 
 __all__ = ["plugin"]
 
 
-def plugin(target: PluginCall, means: Means) -> str:
+def plugin(target: PluginCall, means: ExecutionContext) -> str:
     """Call the plugin. If it raises, crashes or hangs, the request may have had its effect."""
     order, arguments = means.order, means.tree(target.arguments)
     means.told.append(f"plugin {target.name} {arguments}")

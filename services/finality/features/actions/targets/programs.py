@@ -14,7 +14,7 @@ import msgspec
 
 from finality.features.actions.action import Dbt, LocalCommand
 from finality.features.actions.http_client import Away, Refused
-from finality.features.actions.targets.means import Means, secret_text
+from finality.features.actions.targets.means import ExecutionContext, secret_text
 from finality.features.actions.targets.slurm import slurm
 
 __all__ = ["dbt", "local_command", "slurm"]
@@ -39,13 +39,13 @@ class _Results(msgspec.Struct):
     results: list[_Node]
 
 
-def local_command(target: LocalCommand, means: Means) -> str:
+def local_command(target: LocalCommand, means: ExecutionContext) -> str:
     """Run the command, and return the end of its output."""
     words = [target.run[0], *means.tree(target.run[1:])]
     return means.run(words, target.folder, target.env).text
 
 
-def dbt(target: Dbt, means: Means) -> str:
+def dbt(target: Dbt, means: ExecutionContext) -> str:
     """Retry what failed in the last command of a project, one retry at a time."""
     project = Path(target.project).absolute()
     more = ["--profiles-dir", target.profiles] if target.profiles else []
@@ -69,7 +69,7 @@ def dbt(target: Dbt, means: Means) -> str:
         os.close(lock)
 
 
-def _require_failure(folder: Path, means: Means) -> None:
+def _require_failure(folder: Path, means: ExecutionContext) -> None:
     """Raise `Refused` unless the last dbt command is the job's and has failures.
 
     A retry of nothing, or of another command, would succeed and so satisfy a job that it has not repaired.

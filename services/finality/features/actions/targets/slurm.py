@@ -13,7 +13,7 @@ import time
 
 from finality.features.actions.action import Slurm
 from finality.features.actions.http_client import Away, InDoubt, Refused
-from finality.features.actions.targets.means import Means, Ran, TimedOut, secret_text
+from finality.features.actions.targets.means import ExecutionContext, Ran, TimedOut, secret_text
 
 __all__ = ["slurm"]
 
@@ -29,7 +29,7 @@ _CLOCK_MARGIN_S = 3_600
 class _Commands:
     """Slurm's programs. They raise `Away` if a daemon does not answer."""
 
-    def __init__(self, target: Slurm, means: Means) -> None:
+    def __init__(self, target: Slurm, means: ExecutionContext) -> None:
         self._means = means
         self._folder = f"{target.programs.rstrip('/')}/" if target.programs else ""
         self._env = {name: os.environ[name] for name in ("SLURM_CONF", "SLURM_CONF_SERVER") if name in os.environ}
@@ -62,7 +62,7 @@ class _Commands:
         raise Refused(f"exit code {ran.code}: {ran.tail}")
 
 
-def slurm(target: Slurm, means: Means) -> str:
+def slurm(target: Slurm, means: ExecutionContext) -> str:
     """Put a job back into the queue, or submit a script."""
     commands = _Commands(target, means)
     if target.requeue:
@@ -81,7 +81,7 @@ def slurm(target: Slurm, means: Means) -> str:
     return f"dry run: {tried.tail}"
 
 
-def _requeue(ident: str, commands: _Commands, means: Means) -> str:
+def _requeue(ident: str, commands: _Commands, means: ExecutionContext) -> str:
     """ident: a job's ID, or that of one run of a `scrontab` job."""
     if not re.fullmatch(r"[0-9]+([_+][0-9]+)?(@[0-9]+)?", ident):
         raise Refused(f"{ident[:60]!r} is not the ID of one Slurm job; check requeue")
@@ -104,7 +104,7 @@ def _requeue(ident: str, commands: _Commands, means: Means) -> str:
     return commands.change("scontrol", "requeue", job)
 
 
-def _was_submitted(comment: str, commands: _Commands, means: Means) -> bool:
+def _was_submitted(comment: str, commands: _Commands, means: ExecutionContext) -> bool:
     """Whether the script was already submitted. Raises `InDoubt` if Slurm's records are inconclusive."""
     if commands.has("squeue"):
         queue = commands.look("squeue", "--noheader", "--all", "--states=all", "--format=%j %k")

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from finality.features.actions.action import Argo, GitHub
 from finality.features.actions.http_client import Away, Refused
-from finality.features.actions.targets.means import Means
+from finality.features.actions.targets.means import ExecutionContext
 
 __all__ = ["argo", "github"]
 
@@ -18,7 +18,7 @@ _GITHUB = {"Accept": "application/vnd.github+json", "X-GitHub-Api-Version": "202
 _MOVED = (301, 302, 307, 308)
 
 
-def argo(target: Argo, means: Means) -> str:
+def argo(target: Argo, means: ExecutionContext) -> str:
     """Retry a workflow that failed."""
     http, headers = means.http(), means.bearer(target.token)
     name, space = means.part(target.retry), means.part(target.namespace)
@@ -36,7 +36,7 @@ def argo(target: Argo, means: Means) -> str:
     return http.change("PUT", f"{place}/retry", headers, wanted).text[:100]
 
 
-def github(target: GitHub, means: Means) -> str:
+def github(target: GitHub, means: ExecutionContext) -> str:
     """Run the failed jobs of a run again."""
     http, headers = means.http(), {**_GITHUB, **means.bearer(target.token)}
     base = target.url.rstrip("/")

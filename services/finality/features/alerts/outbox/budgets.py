@@ -9,13 +9,13 @@ from msgspec.structs import replace
 from finality.features.alerts.outbox.grouping import absent_link
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.outbox.records import Miss
-from finality.features.alerts.standing import Standing
+from finality.features.alerts.standing import StoredAlert
 
 __all__ = ["merge_budget", "stands_for_others"]
 
 
 def merge_budget(
-    alert: Standing, alerts: Mapping[str, Standing], misses: MissTable, audience: Callable[[str], tuple[str, ...]]
+    alert: StoredAlert, alerts: Mapping[str, StoredAlert], misses: MissTable, audience: Callable[[str], tuple[str, ...]]
 ) -> Miss | None:
     """Exclude from a budget alert the receivers that are already notified of the incident.
 
@@ -49,22 +49,22 @@ def merge_budget(
     return replace(miss, key=alert.id, joined=0, replaced=0, below=0, why="repaired", has_dependants=False)
 
 
-def stands_for_others(alert: Standing, alerts: Mapping[str, Standing]) -> bool:
+def stands_for_others(alert: StoredAlert, alerts: Mapping[str, StoredAlert]) -> bool:
     """Whether this alert replaced, for one of its receivers, the alert of another budget that is still burning."""
     return any(other.count and alert.told.keys() & other.covered for other in _siblings(alert, alerts).values())
 
 
-def _anchor(cause: Miss, alerts: Mapping[str, Standing], misses: MissTable) -> Miss:
+def _anchor(cause: Miss, alerts: Mapping[str, StoredAlert], misses: MissTable) -> Miss:
     """A miss below its threshold has no alert, but its root or a miss that follows from it may have opened one."""
     links = [link for link in (cause.subject, *cause.links) if cause.below and not link.startswith(absent_link(""))]
     related = (one for link in links for one in misses.find("link", (cause.tenant, link)))
     return next((one for one in related if _is_in_open_alert(one, alerts)), cause)
 
 
-def _is_in_open_alert(miss: Miss, alerts: Mapping[str, Standing]) -> bool:
+def _is_in_open_alert(miss: Miss, alerts: Mapping[str, StoredAlert]) -> bool:
     return miss.alert in alerts and alerts[miss.alert].turn == miss.turn
 
 
-def _siblings(alert: Standing, alerts: Mapping[str, Standing]) -> dict[str, Standing]:
+def _siblings(alert: StoredAlert, alerts: Mapping[str, StoredAlert]) -> dict[str, StoredAlert]:
     found = alerts.items() if alert.incident else ()
     return {ident: one for ident, one in found if one.incident == alert.incident and one.is_open and one is not alert}

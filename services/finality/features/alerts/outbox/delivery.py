@@ -15,7 +15,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from finality.features.alerts.receivers.kind import Rhythm
-from finality.features.alerts.standing import Standing, Told
+from finality.features.alerts.standing import DeliveryState, StoredAlert
 
 __all__ = ["GATHER_MS", "GIVEN_UP_MS", "Backlog", "condition_backlog", "is_repeat", "next_message", "update_at"]
 
@@ -41,14 +41,14 @@ class Backlog(NamedTuple):
     first: int = 0  # The lowest sequence number that waits for an update.
 
 
-def update_at(told: Told, joined: int, is_dependant: bool) -> int:
+def update_at(told: DeliveryState, joined: int, is_dependant: bool) -> int:
     """When a miss that joined a known alert is sent."""
     is_hourly = is_dependant or len(told.updates) >= _PROMPT_UPDATES
     earliest = told.updates[-1] + _HOUR_MS if told.updates and is_hourly else 0
     return max(joined + (_DEPENDANT_MS if is_dependant else _SERIES_MS), earliest)
 
 
-def condition_backlog(alert: Standing, name: str, is_wanted: bool, is_silenced: bool, renewed: int) -> Backlog:
+def condition_backlog(alert: StoredAlert, name: str, is_wanted: bool, is_silenced: bool, renewed: int) -> Backlog:
     """The backlog of an alert about a present condition, such as DRIFT. It is not sent once it is over."""
     told = alert.told.get(name)
     if is_silenced or not is_wanted or not alert.is_open or alert.summary or name in alert.covered:
@@ -65,8 +65,14 @@ def condition_backlog(alert: Standing, name: str, is_wanted: bool, is_silenced: 
 
 
 def next_message(
-    alert: Standing, told: Told | None, backlog: Backlog, rhythm: Rhythm, now: int, renewed: int, is_acknowledged: bool
-) -> Told | None:
+    alert: StoredAlert,
+    told: DeliveryState | None,
+    backlog: Backlog,
+    rhythm: Rhythm,
+    now: int,
+    renewed: int,
+    is_acknowledged: bool,
+) -> DeliveryState | None:
     """Return the receiver's delivery state after it accepts its next message, or None if no message is due."""
     if not alert.is_open and now - alert.ended >= GIVEN_UP_MS:
         return None
@@ -94,29 +100,33 @@ def next_message(
     return _while_open(alert, told, backlog, rhythm, now, is_acknowledged)
 
 
-def is_repeat(before: Told | None, message: Told) -> bool:
+def is_repeat(before: DeliveryState | None, message: DeliveryState) -> bool:
     """Whether the message has the ID of the one before."""
     return before is not None and before.how != "refused" and before.identity == message.identity
 
 
-def _is_past_condition(alert: Standing) -> bool:
+def _is_past_condition(alert: StoredAlert) -> bool:
     is_about_runs = alert.cause not in ("SYSTEM", "NOT_JUDGED") and not alert.is_summary
     return is_about_runs and not alert.has_misses and not alert.count
 
 
-def _opening(alert: Standing, backlog: Backlog, rhythm: Rhythm, now: int) -> Told:
+def _opening(alert: StoredAlert, backlog: Backlog, rhythm: Rhythm, now: int) -> DeliveryState:
     """If the alert is already over, people get only its ending, and programs get its opening first."""
     is_open = alert.is_open or not rhythm.is_human
     turn = alert.turn - (is_open != alert.is_open)
-    told = Told(is_open, "taken", turn, alert.count, now, covers=backlog.covers, labels=backlog.labels)
+    told = DeliveryState(is_open, "taken", turn, alert.count, now, covers=backlog.covers, labels=backlog.labels)
     return replace(told, is_late=not alert.is_open)
 
 
-def _ending(alert: Standing, told: Told, backlog: Backlog, now: int) -> Told:
-    return Told(False, "taken", alert.turn, 0, now, covers=max(told.covers, backlog.covers), labels=told.labels)
+def _ending(alert: StoredAlert, told: DeliveryState, backlog: Backlog, now: int) -> DeliveryState:
+    return DeliveryState(
+        False, "taken", alert.turn, 0, now, covers=max(told.covers, backlog.covers), labels=told.labels
+    )
 
 
-def _repeated_ending(alert: Standing, told: Told | None, rhythm: Rhythm, now: int, renewed: int) -> Told | None:
+def _repeated_ending(
+    alert: StoredAlert, told: DeliveryState | None, rhythm: Rhythm, now: int, renewed: int
+) -> DeliveryState | None:
     if told is None or alert.is_open or told.turn != alert.turn:
         return None
     if told.how == "refused":
@@ -129,8 +139,8 @@ def _repeated_ending(alert: Standing, told: Told | None, rhythm: Rhythm, now: in
 
 
 def _while_open(
-    alert: Standing, told: Told, backlog: Backlog, rhythm: Rhythm, now: int, is_acknowledged: bool
-) -> Told | None:
+    alert: StoredAlert, told: DeliveryState, backlog: Backlog, rhythm: Rhythm, now: int, is_acknowledged: bool
+) -> DeliveryState | None:
     age = abs(now - told.at)
     is_update = backlog.due is not None and backlog.due <= now
     is_stale = 0 < rhythm.resend <= age  # Even a silenced alert must be repeated for a receiver that forgets it.

@@ -7,9 +7,17 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from finality.features.alerts.news import News
+from finality.features.alerts.news import AlertNotification
 from finality.features.alerts.outbox.records import Miss
-from finality.features.alerts.standing import KNOWN, NAMED_SERIES, WORST, BrokenJob, Standing, Told, short_name
+from finality.features.alerts.standing import (
+    KNOWN,
+    NAMED_SERIES,
+    WORST,
+    BrokenJob,
+    DeliveryState,
+    StoredAlert,
+    short_name,
+)
 from finality.features.series.profile import Profile, combined, with_texts_of
 
 __all__ = ["describe_alert", "describe_news", "describe_present"]
@@ -27,7 +35,7 @@ class _Digest(NamedTuple):
     is_root_ok: bool  # The root has recovered, but a run that followed from it has not.
 
 
-def describe_alert(alert: Standing, misses: Collection[Miss]) -> None:
+def describe_alert(alert: StoredAlert, misses: Collection[Miss]) -> None:
     """Set the fields that lists show. Earlier releases continue from the same fields after a rollback."""
     runs = _without_budgets(misses)
     counted = [miss for miss in runs if _counts(miss)] or runs
@@ -46,7 +54,9 @@ def describe_alert(alert: Standing, misses: Collection[Miss]) -> None:
     alert.most = max(alert.most, alert.count)
 
 
-def describe_news(news: News, alert: Standing, misses: Collection[Miss], name: str, message: Told) -> News:
+def describe_news(
+    news: AlertNotification, alert: StoredAlert, misses: Collection[Miss], name: str, message: DeliveryState
+) -> AlertNotification:
     """Complete a message with the root and with the receiver's own misses."""
 
     def is_new(miss: Miss) -> bool:
@@ -55,14 +65,21 @@ def describe_news(news: News, alert: Standing, misses: Collection[Miss], name: s
     return _described(news, alert, _covered(misses, name, message), name, message, is_new)
 
 
-def describe_present(news: News, alert: Standing, misses: Collection[Miss], name: str) -> News:
+def describe_present(
+    news: AlertNotification, alert: StoredAlert, misses: Collection[Miss], name: str
+) -> AlertNotification:
     """Like `describe_news`, for the live message of an open alert. It shows all that is failing, new or not."""
     return _described(news, alert, misses, name, alert.told[name], lambda miss: False)
 
 
 def _described(
-    news: News, alert: Standing, misses: Collection[Miss], name: str, message: Told, is_new: Callable[[Miss], bool]
-) -> News:
+    news: AlertNotification,
+    alert: StoredAlert,
+    misses: Collection[Miss],
+    name: str,
+    message: DeliveryState,
+    is_new: Callable[[Miss], bool],
+) -> AlertNotification:
     first_turn = 0 if alert.is_summary else message.turn - (not message.open)
     own = [miss for miss in misses if name in miss.receipts and miss.receipts[name].reaches]
     if not (own := [miss for miss in own if miss.turn >= first_turn or is_new(miss)]):
@@ -96,7 +113,7 @@ def _described(
     )
 
 
-def _has_lead(alert: Standing) -> bool:
+def _has_lead(alert: StoredAlert) -> bool:
     """Whether its title is about one run. A summary or a notice has only an owner that all its runs share."""
     return not alert.is_summary and alert.cause != "NOT_JUDGED"
 
@@ -108,7 +125,7 @@ def _recovered_series(own: list[Miss], everything: Collection[Miss], root: Broke
     return tuple(name for name, miss in latest.items() if miss.why in _RECOVERED)
 
 
-def _covered(misses: Collection[Miss], name: str, message: Told) -> Collection[Miss]:
+def _covered(misses: Collection[Miss], name: str, message: DeliveryState) -> Collection[Miss]:
     """A repeated message leaves out what has joined since its first attempt, because an update will bring that."""
     own = [miss for miss in misses if name in miss.receipts and miss.receipts[name].reaches]
     later = {miss.key for miss in own if miss.receipts[name].is_waiting and miss.sequence > message.covers}

@@ -8,7 +8,7 @@ from functools import partial
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.outbox.records import Miss, Receipt
 from finality.features.alerts.problem import ENDINGS
-from finality.features.alerts.standing import Standing, ident_of
+from finality.features.alerts.standing import StoredAlert, ident_of
 from finality.index.members import Member
 
 __all__ = [
@@ -45,7 +45,7 @@ def own_alert(miss: Miss) -> str:
     return ident_of(miss.tenant, miss.contract, miss.cause, miss.series if miss.by_series else "", miss.route)
 
 
-def alert_for(miss: Miss, misses: MissTable, alerts: Mapping[str, Standing]) -> tuple[str, str]:
+def alert_for(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredAlert]) -> tuple[str, str]:
     """The key of the miss's alert, and its incident."""
     is_open = partial(_is_open, alerts)
     if (related := next(filter(is_open, _related(miss, misses)), None)) is not None:
@@ -59,7 +59,7 @@ def alert_for(miss: Miss, misses: MissTable, alerts: Mapping[str, Standing]) -> 
     return own_alert(miss), miss.key
 
 
-def already_heard(miss: Miss, misses: MissTable, alerts: Mapping[str, Standing]) -> dict[str, Receipt]:
+def already_heard(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredAlert]) -> dict[str, Receipt]:
     """Return the receipts of a miss that needs no alert, because all its receivers were notified of its incident."""
     if any(_is_open(alerts, other) for other in _related(miss, misses)):
         return {}
@@ -71,7 +71,7 @@ def already_heard(miss: Miss, misses: MissTable, alerts: Mapping[str, Standing])
     return {}
 
 
-def _is_open(alerts: Mapping[str, Standing], miss: Miss) -> bool:
+def _is_open(alerts: Mapping[str, StoredAlert], miss: Miss) -> bool:
     return miss.alert in alerts and alerts[miss.alert].turn == miss.turn
 
 
@@ -97,7 +97,7 @@ def leaves_at(miss: Miss, quiet: int) -> int | None:
     return miss.joined + (quiet if is_brief else _FORGOTTEN_MS)
 
 
-def is_held(alert: Standing, own: Collection[Miss], misses: MissTable) -> bool:
+def is_held(alert: StoredAlert, own: Collection[Miss], misses: MissTable) -> bool:
     """Whether "resolved" would mislead, because something that the alert names is failing in another alert."""
     if alert.cause not in ENDINGS or ending_of(own) == "closed":
         return False
@@ -112,7 +112,7 @@ def is_held(alert: Standing, own: Collection[Miss], misses: MissTable) -> bool:
     )
 
 
-def ends_at(alert: Standing, own: Collection[Miss], quiet: int, started: int = 0) -> int:
+def ends_at(alert: StoredAlert, own: Collection[Miss], quiet: int, started: int = 0) -> int:
     """When an alert without failing runs ends. It waits if it flaps, or if only an unrelated run has succeeded.
 
     `started` is when the validator started. The dependants' outcomes may have been waiting for that.

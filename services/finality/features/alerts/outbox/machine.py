@@ -27,7 +27,7 @@ from finality.features.alerts.outbox.tenant_limits import OpenAlerts, limit_seri
 from finality.features.alerts.problem import ENDINGS, Problem
 from finality.features.alerts.progress import Mark
 from finality.features.alerts.silences import Silence, silence_of_alert, silence_over
-from finality.features.alerts.standing import Standing, alert_id, ident_of, short_name
+from finality.features.alerts.standing import StoredAlert, alert_id, ident_of, short_name
 from finality.features.series.destinations import is_destination
 from finality.features.series.profile import Profile
 
@@ -52,7 +52,7 @@ class Outbox:
         self,
         quiet: int,
         receivers: list[Receiver],
-        alerts: Mapping[str, Standing],
+        alerts: Mapping[str, StoredAlert],
         misses: Iterable[Miss],
         now: int,
         choices: TeamChoices = NO_CHOICES,
@@ -207,7 +207,7 @@ class Outbox:
         is_shared = shared in self.alerts and short_name(problem.job) in self.alerts[shared].jobs
         if is_shared or not self._open.has_room(problem.tenant, ident):
             ident, series = shared, ""
-        alert = self.alerts.get(ident) or Standing(*names, series=series, receivers=problem.receivers)
+        alert = self.alerts.get(ident) or StoredAlert(*names, series=series, receivers=problem.receivers)
         was_open = alert.is_open
         if alert.add(problem, now, self._quiet):
             self.alerts[ident] = alert
@@ -216,7 +216,7 @@ class Outbox:
             if series and not was_open:
                 self._bursts.opened(ident, alert)
 
-    def clear_conditions(self, cause: str, clear: Callable[[Standing], bool]) -> None:
+    def clear_conditions(self, cause: str, clear: Callable[[StoredAlert], bool]) -> None:
         """`clear` removes jobs from an open alert with this cause, and returns whether there were any."""
         found = ((ident, one) for ident, one in self.alerts.items() if one.cause == cause and not one.is_summary)
         self.delivered([ident for ident, alert in found if alert.is_open and not alert.has_misses and clear(alert)])
@@ -259,7 +259,7 @@ class Outbox:
         ]
         return bool(own) and all(miss.series and miss.why in ("recovered", "repaired") for miss in own)
 
-    def is_silenced(self, alert: Standing, now: int) -> bool:
+    def is_silenced(self, alert: StoredAlert, now: int) -> bool:
         """Whether a silence covers an alert about a condition, or the incident that a budget belongs to."""
         return bool(silence_of_alert(self._silences, alert, now, (alert.id, alert.incident or alert.id)))
 
@@ -305,7 +305,7 @@ class Outbox:
         series = miss.series if miss.by_series else ""
         if series and ident == grouping.own_alert(miss) and not self._open.has_room(miss.tenant, ident):
             ident, series = ident_of(miss.tenant, miss.contract, miss.cause, "", miss.route), ""
-        new = Standing(miss.tenant, miss.contract, miss.cause, series=series, receivers=miss.route)
+        new = StoredAlert(miss.tenant, miss.contract, miss.cause, series=series, receivers=miss.route)
         alert = self.alerts.setdefault(ident, new)
         if _is_unadopted(alert):
             self.adopt(ident, (), now)
@@ -400,7 +400,7 @@ class Outbox:
         elif due is not None:
             self._due[ident] = due
 
-    def _follow(self, ident: str, alert: Standing, now: int) -> int | None:
+    def _follow(self, ident: str, alert: StoredAlert, now: int) -> int | None:
         """End an open alert if it is over. Otherwise return when time alone can change it."""
         if alert.is_summary:
             drop_ended_members(ident, alert, self.alerts)
@@ -428,10 +428,10 @@ class Outbox:
             alert.end(now, grouping.ending_of(own))
         return None
 
-    def _is_closed(self, alert: Standing | None) -> bool:
+    def _is_closed(self, alert: StoredAlert | None) -> bool:
         return alert is not None and alert.id in self._closings and self._closings[alert.id].opened == alert.opened
 
-    def _follow_condition(self, alert: Standing, now: int) -> int | None:
+    def _follow_condition(self, alert: StoredAlert, now: int) -> int | None:
         is_new = alert.cause == "BUDGET" and not any(told.open for told in alert.told.values())
         if is_new:
             if miss := merge_budget(alert, self.alerts, self.misses, lambda ident: self._audience(ident, now)):
@@ -442,7 +442,7 @@ class Outbox:
             return now + _RETRY_MS
         return None if alert.look(now, self._quiet) or alert.count else alert.emptied + self._quiet
 
-    def _settle(self, ident: str, alert: Standing, now: int) -> None:
+    def _settle(self, ident: str, alert: StoredAlert, now: int) -> None:
         misses, silenced = list(self.misses.find("carrier", ident)), {}
         for miss in misses if self._silences else ():
             ids = alert.id, self.alerts.get(miss.alert, alert).id
@@ -475,7 +475,7 @@ class Outbox:
         return audience
 
 
-def _is_unadopted(alert: Standing) -> bool:
+def _is_unadopted(alert: StoredAlert) -> bool:
     return alert.is_open and alert.cause in ENDINGS and not alert.has_misses and not alert.is_summary
 
 

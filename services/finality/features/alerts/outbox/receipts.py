@@ -9,7 +9,7 @@ from typing import NamedTuple
 from finality.features.alerts.audience import mismatch
 from finality.features.alerts.outbox.delivery import GATHER_MS, GIVEN_UP_MS, Backlog, update_at
 from finality.features.alerts.outbox.records import Miss, Receipt
-from finality.features.alerts.standing import UNFINISHED, BrokenJob, Standing, Told
+from finality.features.alerts.standing import UNFINISHED, BrokenJob, DeliveryState, StoredAlert
 from finality.options import ReceiverOptions
 
 __all__ = ["Receiver", "backlog_of", "receipts_of", "why_unmatched"]
@@ -49,7 +49,7 @@ def why_unmatched(miss: Miss, receivers: Sequence[Receiver]) -> str:
 
 
 def receipts_of(
-    alert: Standing, misses: Sequence[Miss], receiver: Receiver, silenced: Mapping[str, str], now: int, quiet: int
+    alert: StoredAlert, misses: Sequence[Miss], receiver: Receiver, silenced: Mapping[str, str], now: int, quiet: int
 ) -> dict[str, Receipt]:
     """The receipts that change, by the key of their miss. `silenced` has the silence of each miss that has one."""
     name, told, changes = receiver.name, alert.told.get(receiver.name), {}
@@ -79,11 +79,11 @@ def _is_undecided(miss: Miss, receipt: Receipt | None, receiver: Receiver) -> bo
     return receipt.is_waiting or (not receipt.reaches and not miss.why)
 
 
-def _is_current(alert: Standing, told: Told | None, miss: Miss) -> bool:
+def _is_current(alert: StoredAlert, told: DeliveryState | None, miss: Miss) -> bool:
     return told is not None and (alert.is_summary or miss.turn >= told.turn)
 
 
-def _decide(alert: Standing, miss: Miss, receiver: Receiver, silence: str, is_known: bool, now: int) -> Receipt:
+def _decide(alert: StoredAlert, miss: Miss, receiver: Receiver, silence: str, is_known: bool, now: int) -> Receipt:
     told, before = alert.told.get(receiver.name), miss.receipts.get(receiver.name)
     if told is not None and miss.sequence <= told.covers and before is not None:
         if told.how == "taken" and before.is_waiting:
@@ -105,7 +105,7 @@ def _decide(alert: Standing, miss: Miss, receiver: Receiver, silence: str, is_kn
     return _PENDING
 
 
-def backlog_of(alert: Standing, misses: Sequence[Miss], name: str, silenced: Mapping[str, str]) -> Backlog:
+def backlog_of(alert: StoredAlert, misses: Sequence[Miss], name: str, silenced: Mapping[str, str]) -> Backlog:
     """When the receiver's next opening or update is due."""
     own = [miss for miss in misses if name in miss.receipts]
     told, waiting = alert.told.get(name), [miss for miss in own if miss.receipts[name].is_waiting]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Mapping
 
-from finality.features.alerts.standing import ANY_CONTRACT, WORST, Standing, ident_of
+from finality.features.alerts.standing import ANY_CONTRACT, WORST, StoredAlert, ident_of
 from finality.features.series.profile import combined
 
 __all__ = ["Bursts", "drop_ended_members"]
@@ -27,13 +27,13 @@ class Bursts:
         self._loose: dict[str, dict[str, int]] = {}  # those that are in no summary, by tenant
         self._summaries: dict[tuple[object, ...], str] = {}
 
-    def opened(self, ident: str, alert: Standing) -> None:
+    def opened(self, ident: str, alert: StoredAlert) -> None:
         """Count an alert about a series."""
         self._times.setdefault(alert.tenant, deque(maxlen=_MOST + 1)).append(alert.opened)
         self._loose.setdefault(alert.tenant, {})[ident] = alert.opened
 
     def absorb(
-        self, alerts: dict[str, Standing], now: int, audience: Callable[[str], tuple[str, ...]]
+        self, alerts: dict[str, StoredAlert], now: int, audience: Callable[[str], tuple[str, ...]]
     ) -> dict[str, list[str]]:
         """Put the unsent alerts of each burst into summaries, and return the new members of each summary."""
         added: dict[str, list[str]] = {}
@@ -53,12 +53,12 @@ class Bursts:
             alerts[key].members = tuple(dict.fromkeys((*alerts[key].members, *members)))
         return added
 
-    def _summary(self, alerts: dict[str, Standing], alert: Standing, receivers: tuple[str, ...], now: int) -> str:
+    def _summary(self, alerts: dict[str, StoredAlert], alert: StoredAlert, receivers: tuple[str, ...], now: int) -> str:
         kind = alert.tenant, receivers, alert.has_misses
         found = alerts.get(self._summaries.get(kind, ""))
         if found is None or not found.is_open or now - found.broke > _WINDOW_MS or found.count >= _MAX_MEMBERS:
             key = ident_of(alert.tenant, ANY_CONTRACT, alert.cause, f"{alert.id} {alert.turn}", receivers)
-            found = Standing(alert.tenant, ANY_CONTRACT, alert.cause, key, turn=1, opened=now, receivers=receivers)
+            found = StoredAlert(alert.tenant, ANY_CONTRACT, alert.cause, key, turn=1, opened=now, receivers=receivers)
             alerts[key], self._summaries[kind], found.has_misses = found, key, alert.has_misses
             found.profile = alert.profile
         found.profile = combined([found.profile, alert.profile])
@@ -66,7 +66,7 @@ class Bursts:
         return found.id
 
 
-def drop_ended_members(ident: str, summary: Standing, alerts: Mapping[str, Standing]) -> None:
+def drop_ended_members(ident: str, summary: StoredAlert, alerts: Mapping[str, StoredAlert]) -> None:
     """Keep the open members, and show one run of each of the first few."""
     known = {key: alerts[key] for key in summary.members if key in alerts}
     summary.most = max(summary.most, len(known))

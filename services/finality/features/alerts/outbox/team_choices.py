@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from finality.features.alerts.outbox.receipts import Receiver
 from finality.features.alerts.outbox.records import Miss
-from finality.features.alerts.standing import Standing
+from finality.features.alerts.standing import StoredAlert
 from finality.features.series.destinations import Choice, Subject, is_destination, receiver_for
 
 __all__ = ["NO_CHOICES", "TeamChoices"]
@@ -26,7 +26,7 @@ class TeamChoices(NamedTuple):
         derived = set(filter(is_destination, miss.route))
         return derived if miss.cause == "BUDGET" else derived | self._of(miss.tenant, miss.contract, [miss.series])
 
-    def of_condition(self, alert: Standing) -> set[str]:
+    def of_condition(self, alert: StoredAlert) -> set[str]:
         """Return the destinations of an alert that has no records of misses, such as DRIFT."""
         if alert.is_summary:
             return set(filter(is_destination, alert.receivers))

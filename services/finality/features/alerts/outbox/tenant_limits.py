@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from finality.features.alerts.outbox.miss_table import MissTable
 from finality.features.alerts.outbox.records import Miss
 from finality.features.alerts.problem import ENDINGS
-from finality.features.alerts.standing import Standing
+from finality.features.alerts.standing import StoredAlert
 
 __all__ = ["MAX_FAILING_SERIES", "MAX_OPEN_ALERTS", "OpenAlerts", "limit_series", "redundant_record"]
 
@@ -21,12 +21,12 @@ MAX_FAILING_SERIES = 20_000
 class OpenAlerts:
     """The keys of each tenant's open alerts on single series."""
 
-    def __init__(self, alerts: Mapping[str, Standing]) -> None:
+    def __init__(self, alerts: Mapping[str, StoredAlert]) -> None:
         self._keys = defaultdict[str, set[str]](set)
         for key, alert in alerts.items():
             self.update(key, alert)
 
-    def update(self, key: str, alert: Standing) -> None:
+    def update(self, key: str, alert: StoredAlert) -> None:
         """Record that an alert has opened or ended."""
         if alert.is_open and alert.series:
             self._keys[alert.tenant].add(key)
@@ -46,7 +46,7 @@ def limit_series(miss: Miss, misses: MissTable) -> None:
         miss.route = tuple(sorted(miss.receipts)) or miss.route
 
 
-def redundant_record(miss: Miss, misses: MissTable, alerts: Mapping[str, Standing], limit: int) -> Miss | None:
+def redundant_record(miss: Miss, misses: MissTable, alerts: Mapping[str, StoredAlert], limit: int) -> Miss | None:
     """At the tenant's limit of records, the one that this miss replaces. The miss takes over its state."""
     last = misses.latest("owner", miss.owner)
     if last is None or len(misses.find("tenant", miss.tenant)) < limit or (miss.below and not last.below):

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import News, iso, text_of
+from finality.features.alerts.news import AlertNotification, iso, text_of
 from finality.features.alerts.receivers.kind import Rhythm, Verdict
 
 __all__ = ["Alertmanager"]
@@ -33,15 +33,15 @@ class Alertmanager:
     def __init__(self, url: str) -> None:
         self.url = url.rstrip("/").removesuffix(_PATH) + _PATH
 
-    def post(self, news: News, now: int, lasts: int = 5 * _MINUTE) -> Post:
+    def post(self, news: AlertNotification, now: int, lasts: int = 5 * _MINUTE) -> Post:
         """See `Kind`. lasts: how long an open alert stays unless it is sent again, in ms."""
         return Post(self.url, encode([self._alert(news, now, lasts)]))
 
-    def post_all(self, batch: Sequence[News], now: int) -> Post:
+    def post_all(self, batch: Sequence[AlertNotification], now: int) -> Post:
         """See `BatchKind`."""
         return Post(self.url, encode([self._alert(news, now, 5 * _MINUTE) for news in batch]))
 
-    def _alert(self, news: News, now: int, lasts: int) -> dict[str, object]:
+    def _alert(self, news: AlertNotification, now: int, lasts: int) -> dict[str, object]:
         lines = [f"{job.job}: {text_of(job)}" for job in news.jobs] + news.details
         labels = {
             "alertname": news.name,

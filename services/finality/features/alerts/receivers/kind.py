@@ -7,7 +7,7 @@ from enum import Enum
 from typing import NamedTuple, Protocol
 
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import News
+from finality.features.alerts.news import AlertNotification
 
 __all__ = ["BatchKind", "Budget", "Kind", "Rhythm", "Verdict", "verdict_of"]
 
@@ -61,7 +61,7 @@ class Kind(Protocol):
     def rhythm(self) -> Rhythm:
         """The receiver's send intervals."""
 
-    def post(self, news: News, now: int) -> Post:
+    def post(self, news: AlertNotification, now: int) -> Post:
         """Build the request for a notification. `now` is in ms UTC."""
 
     def verdict(self, answer: Answer) -> Verdict:
@@ -71,7 +71,7 @@ class Kind(Protocol):
 class BatchKind(Kind, Protocol):
     """A receiver whose `rhythm.batch` is more than 1."""
 
-    def post_all(self, batch: Sequence[News], now: int) -> Post:
+    def post_all(self, batch: Sequence[AlertNotification], now: int) -> Post:
         """Return one request for several messages."""
 
 

@@ -13,7 +13,7 @@ from email.utils import format_datetime
 
 from finality.features.alerts.http_post import Answer, Post
 from finality.features.alerts.mail_text import mail_text
-from finality.features.alerts.news import News
+from finality.features.alerts.news import AlertNotification
 from finality.features.alerts.receivers.kind import Rhythm, Verdict
 
 __all__ = ["Mail"]
@@ -32,7 +32,7 @@ class Mail:
         self._sender = sender
         self._recipients = recipients
 
-    def post(self, news: News, now: int) -> Post:
+    def post(self, news: AlertNotification, now: int) -> Post:
         """See `Kind`. `smtp_post` reads the envelope from the message's headers."""
         message = EmailMessage(SMTP.clone(cte_type="7bit"))
         domain = self._sender.rpartition("@")[2]

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import News, iso, text_of
+from finality.features.alerts.news import AlertNotification, iso, text_of
 from finality.features.alerts.receivers.kind import Rhythm, Verdict, verdict_of
 from finality.options import PAGERDUTY_URL
 
@@ -28,7 +28,7 @@ class PagerDuty:
         self.url = url or PAGERDUTY_URL
         self._key = key
 
-    def post(self, news: News, now: int) -> Post:
+    def post(self, news: AlertNotification, now: int) -> Post:
         """See `Kind`."""
         event = {
             "routing_key": self._key,
@@ -41,7 +41,7 @@ class PagerDuty:
         """See `Kind`."""
         return verdict_of(answer)
 
-    def _payload(self, news: News) -> dict[str, object]:
+    def _payload(self, news: AlertNotification) -> dict[str, object]:
         details = {job.job: text_of(job) for job in news.jobs}
         payload = {
             "summary": news.current_title[:_SUMMARY],

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import News
+from finality.features.alerts.news import AlertNotification
 from finality.features.alerts.receivers.kind import Rhythm, Verdict, verdict_of
 from finality.features.alerts.receivers.standard_webhook import webhook_body, webhook_id
 
@@ -20,7 +20,7 @@ class PluginReceiver:
     def __init__(self, plugin: str) -> None:
         self._plugin = plugin
 
-    def post(self, news: News, now: int) -> Post:
+    def post(self, news: AlertNotification, now: int) -> Post:
         """See `Kind`."""
         alert = {"id": webhook_id(news), **json.loads(webhook_body(news))}
         return Post(f"plugin://{self._plugin}", json.dumps(alert).encode())

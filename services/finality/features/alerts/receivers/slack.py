@@ -14,7 +14,7 @@ import re
 
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import News, brief_of
+from finality.features.alerts.news import AlertNotification, brief_of
 from finality.features.alerts.receivers.kind import Rhythm, Verdict, verdict_of
 
 __all__ = ["Slack", "title_markup"]
@@ -34,7 +34,7 @@ class Slack:
     def __init__(self, url: str) -> None:
         self.url = url
 
-    def post(self, news: News, now: int) -> Post:
+    def post(self, news: AlertNotification, now: int) -> Post:
         """See `Kind`."""
         lines = [title_markup(news)]
         lines += [f"{label}: {_code(text)}" for label, text in brief_of(news)]
@@ -55,7 +55,7 @@ class Slack:
         return verdict_of(answer)
 
 
-def title_markup(news: News) -> str:
+def title_markup(news: AlertNotification) -> str:
     """Return the title in Slack's markup, with users' text made inert."""
     return "".join(_code(part) if at % 2 else part for at, part in enumerate(news.title_parts))
 

@@ -12,7 +12,7 @@ import msgspec
 
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import News
+from finality.features.alerts.news import AlertNotification
 from finality.features.alerts.receivers.kind import Rhythm, Verdict, verdict_of
 from finality.features.alerts.receivers.slack_card import Card, card_of, content_of
 from finality.options import SLACK_URL
@@ -77,7 +77,7 @@ class SlackBot:
         self._url = (url or SLACK_URL).rstrip("/")
         self._token = token
 
-    def post(self, news: News, now: int) -> Post:
+    def post(self, news: AlertNotification, now: int) -> Post:
         """See `Kind`."""
         return self.message(card_of(news))
 

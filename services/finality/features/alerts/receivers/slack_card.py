@@ -14,7 +14,7 @@ from urllib.parse import urlencode
 
 import msgspec
 
-from finality.features.alerts.news import News, brief_of
+from finality.features.alerts.news import AlertNotification, brief_of
 from finality.features.alerts.problem import ENDINGS
 from finality.features.alerts.receivers.slack import title_markup
 from finality.features.alerts.standing import BrokenJob
@@ -43,7 +43,7 @@ class Card(msgspec.Struct, frozen=True, omit_defaults=True):
     links: tuple[tuple[str, str], ...] = ()
 
 
-def card_of(news: News, *, shows_error: bool = True) -> Card:
+def card_of(news: AlertNotification, *, shows_error: bool = True) -> Card:
     """Return the card of a message. It has no link that a job has supplied."""
     rows = [("", line) for line in news.change.lines] if news.change else brief_of(news)
     if len(rows) > _MAX_ROWS:
@@ -92,7 +92,7 @@ def _past_problem(root: BrokenJob, shown: list[str]) -> list[tuple[str, str]]:
     return [("The problem was", ": ".join(filter(None, (root.what, missed))))]
 
 
-def _page(news: News) -> tuple[str, str]:
+def _page(news: AlertNotification) -> tuple[str, str]:
     if news.change or not news.base:
         return "", ""
     if news.mark or news.cause in ("SYSTEM", "APPROVAL"):
@@ -100,7 +100,7 @@ def _page(news: News) -> tuple[str, str]:
     return "Open the incident", f"{news.base}/alerts?{urlencode({'id': news.id})}"
 
 
-def _colour(news: News) -> str:
+def _colour(news: AlertNotification) -> str:
     if news.change or news.mark:
         return _GREY
     if news.is_good:

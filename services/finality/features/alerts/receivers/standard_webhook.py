@@ -16,7 +16,7 @@ import msgspec
 from finality.core.errors import UsageError
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import News, iso
+from finality.features.alerts.news import AlertNotification, iso
 from finality.features.alerts.receivers.kind import Rhythm, Verdict
 from finality.features.alerts.standing import BrokenJob
 from finality.site.audit.changes import Change
@@ -43,7 +43,7 @@ class StandardWebhook:
         if not secret.startswith(_PREFIX) or len(self._secret) not in _SECRET:
             raise UsageError(f"a webhook key must be {_PREFIX} followed by 24 to 64 random bytes in base64")
 
-    def post(self, news: News, now: int) -> Post:
+    def post(self, news: AlertNotification, now: int) -> Post:
         """See `Kind`."""
         ident, second, body = webhook_id(news), now // 1000, webhook_body(news)
         signed = hmac.digest(self._secret, f"{ident}.{second}.".encode() + body, sha256)
@@ -61,12 +61,12 @@ class StandardWebhook:
         return Verdict.TAKEN if 200 <= answer.status < 300 else Verdict.LATER
 
 
-def webhook_id(news: News) -> str:
+def webhook_id(news: AlertNotification) -> str:
     """The ID of a message, which is the same in each retry."""
     return f"{news.id}-{news.turn}" + (f"-{news.reminder}" if news.reminder else "")
 
 
-def webhook_body(news: News) -> bytes:
+def webhook_body(news: AlertNotification) -> bytes:
     """The JSON document of a message."""
     return _body(news) if news.change is None else _change_body(news.change)
 
@@ -81,7 +81,7 @@ def _change_body(change: Change) -> bytes:
         change = msgspec.structs.replace(change, differences=change.differences[:-1], more=change.more + 1)
 
 
-def _body(news: News) -> bytes:
+def _body(news: AlertNotification) -> bytes:
     """The whole alert, with as many jobs as fit."""
     jobs = [{**msgspec.to_builtins(job), "since": iso(job.since), "link": news.link_of(job.job)} for job in news.jobs]
     affected = list(news.affected)

@@ -17,7 +17,7 @@ from typing import Any
 
 from finality.core.hashing import encode
 from finality.features.alerts.http_post import Answer, Post
-from finality.features.alerts.news import News, brief_of
+from finality.features.alerts.news import AlertNotification, brief_of
 from finality.features.alerts.receivers.kind import Budget, Rhythm, Verdict, verdict_of
 
 __all__ = ["Teams"]
@@ -35,7 +35,7 @@ class Teams:
     def __init__(self, url: str) -> None:
         self.url = url
 
-    def post(self, news: News, now: int) -> Post:
+    def post(self, news: AlertNotification, now: int) -> Post:
         """See `Kind`."""
         title = _text(news.title, weight="Bolder", color="Attention" if news.is_open else "Good")
         jobs = list(map(_text, news.details if news.change else map(": ".join, brief_of(news))))
@@ -45,7 +45,7 @@ class Teams:
             jobs.pop()
         return Post(self.url, body, secret=self.url)
 
-    def post_all(self, batch: Sequence[News], now: int) -> Post:
+    def post_all(self, batch: Sequence[AlertNotification], now: int) -> Post:
         """Summarise several messages with a line for each, open alerts first. Those that do not fit are counted."""
         still_open = sum(news.is_open for news in batch)
         heading = f"{len(batch):,} alerts have changed: {still_open:,} open, {len(batch) - still_open:,} ended"

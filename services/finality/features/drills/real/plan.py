@@ -15,9 +15,9 @@ from finality.features.drills.scenario import SITES, ScenarioFile, Step, seconds
 from finality.kafka.send_command import read_control
 from finality.settings import Context
 from finality.site.leading import leading_site
-from finality.site.takeover import Wanted, take_over
+from finality.site.takeover import TakeoverRequest, take_over
 from finality.site.takeover.failback import fail_back
-from finality.site.takeover.way_back import WayBack
+from finality.site.takeover.way_back import FailbackSteps
 
 __all__ = ["PATIENCE_S", "Move", "Plan", "moves_of", "plan_of", "require_harmless"]
 
@@ -106,7 +106,7 @@ def plan_of(told: ScenarioFile, context: Context, first: str) -> Plan:
     second = next(site for site in context.sites if site != leads.name)
     moves = moves_of(told, leads.name, second)
     if moves[0].is_return:
-        fail_back(WayBack(context, second, 0, lambda home: None, creates=False), lambda line: None, dry_run=True)
-    take_over(context, Wanted(planned=True, forced=False, to=second), 0, lambda line: None, dry_run=True)
+        fail_back(FailbackSteps(context, second, 0, lambda home: None, creates=False), lambda line: None, dry_run=True)
+    take_over(context, TakeoverRequest(planned=True, forced=False, to=second), 0, lambda line: None, dry_run=True)
     newest = read_control(leads.kafka, leads.names).leads
     return Plan(told, context, leads.name, newest.epoch if newest is not None else 1, moves, extent_of(context))

@@ -17,9 +17,9 @@ from finality.features.drills.real.plan import PATIENCE_S, Move, Plan
 from finality.features.drills.real.sources import Places, ends_of, unread_before
 from finality.site.fork.progress import ProgressLines
 from finality.site.open_site import open_site
-from finality.site.takeover import Wanted, take_over
+from finality.site.takeover import TakeoverRequest, take_over
 from finality.site.takeover.failback import fail_back
-from finality.site.takeover.way_back import WayBack
+from finality.site.takeover.way_back import FailbackSteps
 
 __all__ = ["Steps"]
 
@@ -73,7 +73,7 @@ class Steps:
         self._journal.tell(f"asking {move.to} to take over from {old}")
         if move.is_return:
             progress = ProgressLines(self._journal.tell)
-            way = WayBack(self._context, move.to, PATIENCE_S, self._lead, creates=False, progress=progress)
+            way = FailbackSteps(self._context, move.to, PATIENCE_S, self._lead, creates=False, progress=progress)
             fail_back(way, self._say)
         else:
             trouble = self._wait(lambda: self._refusal(move.to))
@@ -90,12 +90,14 @@ class Steps:
             self._say(f"  start: finality run {words}")
 
     def _lead(self, home: Home) -> None:
-        take_over(self._context, Wanted(planned=True, forced=False, to=home.site), PATIENCE_S, self._say)
+        take_over(self._context, TakeoverRequest(planned=True, forced=False, to=home.site), PATIENCE_S, self._say)
 
     def _refusal(self, to: str) -> str:
         """Return why a switchover would be rejected now, or ""."""
         try:
-            take_over(self._context, Wanted(planned=True, forced=False, to=to), 0, lambda line: None, dry_run=True)
+            take_over(
+                self._context, TakeoverRequest(planned=True, forced=False, to=to), 0, lambda line: None, dry_run=True
+            )
         except (Failed, DependencyError) as error:
             return str(error)
         return ""

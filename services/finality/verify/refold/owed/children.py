@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import Any
 
 from finality.verify.refold.events import read_event
-from finality.verify.refold.life import Life
+from finality.verify.refold.life import JobLifecycle
 from finality.verify.refold.world import World
 from finality.verify.refold.writing import canonical
 
 __all__ = ["end_children"]
 
 
-def end_children(world: World, life: Life, event: dict[str, Any]) -> None:
+def end_children(world: World, life: JobLifecycle, event: dict[str, Any]) -> None:
     """Give each child that has not ended, and has not reported since, the phase INCONCLUSIVE."""
     for key, job in sorted(world.open_jobs.items()):
         seen = job.evidence
